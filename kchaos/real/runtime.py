@@ -169,6 +169,11 @@ class RealRuntime:
             error.add_note(f"in task {task.get_name()} of {self.address}")
             self._world.failed(error)
 
+    def survive(self, what: str, error: Exception) -> None:
+        """Raise the bug, which ends the run."""
+        error.add_note(f"in {what}")
+        raise error
+
     def gate(self) -> RealGate:
         """Return a closed gate."""
         return RealGate()

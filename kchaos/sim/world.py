@@ -123,6 +123,12 @@ class SimRuntime:
             error.add_note(f"in task {task.get_name()} of {self.address} at t={self._loop.time():.3f}")
             self._loop.call_exception_handler({"exception": error})
 
+    def survive(self, what: str, error: Exception) -> None:
+        """Hand a bug to the world's ``on_bug``, or raise it."""
+        if self._world.on_bug is None:
+            raise error
+        self._world.on_bug(f"{self.address}: {what}", error)
+
     def gate(self) -> SimGate:
         """Return a closed gate."""
         return SimGate(self._loop)
@@ -185,6 +191,8 @@ class World:
         self.network = SimNetwork(self, self.picker)
         self._graveyard: list[Process] = []
         self.on_boot: dict[str, list[Callable[[], None]]] = {}
+        self.on_bug: Callable[[str, Exception], None] | None = None
+        """Gets the exceptions that a process can survive. Without it they end the run."""
 
     def random(self, key: str) -> random.Random:
         """Return a fresh stream keyed by the world's seed and ``key``."""

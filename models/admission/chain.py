@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import NamedTuple
 
-from kchaos.models.admission import accounts, certificates, classes, quotas, scheduling
+from kchaos.models.admission import accounts, ceiling, certificates, classes, quotas, scheduling
 from kchaos.models.admission.attempt import Attempt, Mutator, Validator
 from kchaos.models.api.errors import ApiError, forbidden, not_found
 from kchaos.models.api.request import Request
@@ -118,6 +118,7 @@ _MUTATORS: tuple[tuple[Mutator, Callable[[Write], bool]], ...] = (
     (classes.with_ingress_class, _on(("ingresses", "", CREATE))),
 )
 _VALIDATORS: tuple[tuple[Validator, Callable[[Write], bool]], ...] = (
+    (ceiling.check_pod_count, _on(_NEW_POD)),
     (_check_limits, _on(_NEW_POD, _RESIZE, _NEW_CLAIM, _CLAIM)),
     (accounts.check_ephemeral_containers, _on(_EPHEMERAL)),
     (_restrict_nodes, _on(("resourceslices", "", DELETE))),

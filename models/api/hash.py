@@ -6,6 +6,7 @@ DeepHashObject with spew's ``%#v``), so the dump is reproduced here from the str
 
 from __future__ import annotations
 
+import json
 import random
 from typing import Any
 
@@ -116,6 +117,9 @@ def _body(value: Any, go_type: str) -> str:
         return _int_or_string(value)
     if struct.endswith("/v1.Time"):
         return "{Time:(time.Time){wall:(uint64)0 ext:(int64)0 loc:(*time.Location)<nil>}}"
+    if struct.endswith("/v1.FieldsV1"):  # raw JSON, in a template that was copied with its managedFields
+        raw = json.dumps(value, separators=(",", ":"), sort_keys=True).encode()
+        return f"{{Raw:([]uint8)[{' '.join(map(str, raw))}]}}"
     fields = types().structs[struct]
     table = value or {}
     shown = []

@@ -85,7 +85,10 @@ class Informer:
         """Call ``handler`` now for each existing object, and then for each change."""
         self._handlers.append(handler)
         for obj in self.values():
-            handler(None, obj)
+            try:
+                handler(None, obj)
+            except Exception as error:
+                self._rt.survive(f"{self.resource} {key_of(obj)}", error)
 
     def start(self) -> None:
         """Begin to list and watch."""
@@ -186,7 +189,10 @@ class Informer:
         if new is None and last is not None:
             old = last
         for handler in self._handlers:
-            handler(old, new)
+            try:
+                handler(old, new)
+            except Exception as error:
+                self._rt.survive(f"{self.resource} {key}", error)
 
 
 class Informers:

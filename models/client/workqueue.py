@@ -20,7 +20,7 @@ MAX_S = 1000.0
 class WorkQueue:
     """Calls ``sync(key)`` for each key added; an ApiError puts the key back with back-off.
 
-    Other errors fail the run.
+    Any other error is a bug. It ends a simulation, and in a served cluster puts the key back too.
     """
 
     def __init__(
@@ -112,6 +112,9 @@ class WorkQueue:
         except ApiError as error:
             if self.on_error is not None:
                 self.on_error(key, error)
+            self.add_rate_limited(key)
+        except Exception as error:
+            self._rt.survive(f"{self.name} {key}", error)
             self.add_rate_limited(key)
         else:
             self.forget(key)

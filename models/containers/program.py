@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from functools import lru_cache
 from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj
+from kchaos.models.containers.endless import never_ends
 from kchaos.models.containers.shell import Output, Pause, Read, Shell, Unknown
 from kchaos.models.containers.surroundings import Surroundings, with_references
 
@@ -67,13 +69,18 @@ def course(container: Obj, around: Surroundings, real_s: Callable[[float], float
 def _outcome(words: tuple[str, ...], env: tuple[tuple[str, str], ...], stdin: bool) -> tuple[float, int] | None:
     container = {"command": words, "stdin": stdin, "env": [{"name": name, "value": value} for name, value in env]}
     found = course(container, Surroundings(lambda _: {}, {}, container, lambda _: "", ""), lambda _: 0.0)
-    return None if found.code is None else (found.seconds, found.code)
+    if found.code is not None:
+        return found.seconds, found.code
+    return (math.inf, 0) if found.known or never_ends(words) else None
 
 
 def outcome(container: Obj) -> tuple[float, int] | None:
-    """Return the seconds after which a container ends by itself and its exit code, if its spec alone tells."""
+    """Return the seconds after which a container ends by itself and its exit code, if its spec alone tells.
+
+    The seconds are infinite for a command that never ends.
+    """
     words = (*(container.get("command") or ()), *(container.get("args") or ()))
-    if not words:
+    if not words and not container.get("stdin"):
         return None
     variables = container.get("env") or ()
     elsewhere = container.get("envFrom") or any("valueFrom" in one for one in variables)

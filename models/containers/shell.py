@@ -9,6 +9,7 @@ import posixpath
 import re
 from collections.abc import Callable, Generator
 from datetime import UTC, datetime
+from itertools import dropwhile
 from typing import NamedTuple
 
 from kchaos.models.containers.script import MAX_TEXT, Command, Unsupported, expand, parse
@@ -22,7 +23,8 @@ _DURATION = re.compile(r"(\d{1,15}\.?\d*|\.\d+)([smhd]?)", re.ASCII)
 _UNITS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r", "\\": "\\"}
 _NO_FILE = "No such file or directory (a simulated container has only the files of its volumes)"
-_SHELLS = ("sh", "bash", "ash", "dash")
+SHELLS = ("sh", "bash", "ash", "dash")
+_BUILT_IN = ("cd", "command", "echo", "exec", "exit", "export", "false", "pwd", "set", "true")
 
 
 class Output(NamedTuple):
@@ -81,12 +83,16 @@ def _redirected(process: Process, targets: dict[int, int]) -> Process:
     try:
         step = next(process)
         while True:
-            if not isinstance(step, Output):
-                step = process.send((yield step))
-                continue
-            if targets[step.stream]:
-                yield Output(targets[step.stream], step.data)
-            step = process.send(b"")
+            answer = b""
+            try:
+                if not isinstance(step, Output):
+                    answer = yield step
+                elif targets[step.stream]:
+                    yield Output(targets[step.stream], step.data)
+            except Interrupt as interrupt:  # a shell at its prompt survives it
+                step = process.throw(interrupt)
+            else:
+                step = process.send(answer)
     except StopIteration as end:
         return int(end.value)
 
@@ -119,7 +125,7 @@ class Shell:
             name, args = posixpath.basename(args[0]), args[1:]
         if name in ("true", ":", "false", "exec"):
             return int(name == "false")
-        if name in _SHELLS:
+        if name in SHELLS:
             return (yield from self._sh(args))
         if name in _FACTS:
             return (yield from self._fact(name, args))
@@ -199,6 +205,20 @@ class Shell:
         code = yield from self._env([*assignments, *argv]) if assignments else self._command(argv)
         if argv[0] == "exec" and argv[1:]:
             raise _Exit(code)
+        return code
+
+    def _lookup(self, args: list[str]) -> Process:
+        """Be ``command``, which runs a program or with ``-v`` tells where it is."""
+        args = list(dropwhile(("-p", "--", "command").__contains__, args))
+        if args[:1] not in (["-v"], ["-V"]):
+            return (yield from self._env(args)) if args else 0
+        code = NOT_FOUND
+        for one in args[1:]:
+            if posixpath.basename(one) in (*_PROGRAMS, *_FACTS, *SHELLS, "true", "false", "exec"):
+                yield _say(one if "/" in one or one in _BUILT_IN else f"/bin/{one}")
+                code = 0
+            else:
+                yield Unknown(one)
         return code
 
     def _exit(self, args: list[str]) -> Process:
@@ -341,6 +361,7 @@ _FACTS = ("date", "hostname", "id", "pwd", "whoami")
 _PROGRAMS: dict[str, Callable[[Shell, list[str]], Process]] = {
     "cat": Shell._cat,
     "cd": Shell._cd,
+    "command": Shell._lookup,
     "echo": Shell._echo,
     "env": Shell._env,
     "exit": Shell._exit,

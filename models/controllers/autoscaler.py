@@ -131,7 +131,7 @@ class HorizontalPodAutoscalers(Controller):
         state.due_s = (state.due_s if now_s - state.due_s < LATE_S else now_s) + SYNC_S + self.drift_s
         status, target = scaler.get("status") or {}, self._target(autoscaler(scaler))
         if target is None:
-            unchanged = settled = any(one["reason"] == "FailedGetScale" for one in status.get("conditions") or ())
+            unchanged = settled = any(one.get("reason") == "FailedGetScale" for one in status.get("conditions") or ())
         else:
             seen = self._observe(scaler, target)
             decision = self._decide(scaler, state, seen, now_s)
@@ -146,7 +146,7 @@ class HorizontalPodAutoscalers(Controller):
         self._set_timer(key, state, background=settled)
         if not unchanged and not state.syncing:
             state.syncing = True
-            self.rt.spawn(self._sync(scaler, state), f"{self.name} {key}")
+            self.spawn(partial(self._sync, scaler, state), f"{self.name} {key}")
 
     # -- what to do ----------------------------------------------------------------------------------------------------
 
@@ -214,13 +214,15 @@ class HorizontalPodAutoscalers(Controller):
 
     async def _sync(self, scaler: Obj, state: _State) -> None:
         """Sync by metrics. What fails is tried again at the next tick."""
-        status, warnings = await self._reconcile(scaler, state)
         try:
-            await self._write_status(scaler, status)
-        except ApiError as error:
-            warnings += (("FailedUpdateStatus", error.message),)
-        self._warn(scaler, state, warnings)
-        state.syncing = False
+            status, warnings = await self._reconcile(scaler, state)
+            try:
+                await self._write_status(scaler, status)
+            except ApiError as error:
+                warnings += (("FailedUpdateStatus", error.message),)
+            self._warn(scaler, state, warnings)
+        finally:
+            state.syncing = False
 
     async def _reconcile(self, scaler: Obj, state: _State) -> tuple[Obj, Reasons]:
         """Scale the target if needed. Return the new status and the warnings."""

@@ -159,11 +159,11 @@ def next_status(status: Obj, decision: Decision, now: str) -> Obj:
 def status_without_metrics(status: Obj, decision: Decision, now: str) -> Obj:
     """Return the next status where there are no metrics, whose condition would replace ScalingDisabled."""
     out = {**status, "currentReplicas": decision.current, "desiredReplicas": decision.wanted}
-    kept = [one for one in status.get("conditions") or () if one["reason"] != DISABLED]
+    kept = [one for one in status.get("conditions") or () if one.get("reason") != DISABLED]
     return next_status({**out, "conditions": kept}, decision, now)
 
 
 def status_is_current(status: Obj, replicas: int) -> bool:
     """Return whether the status is up to date for an autoscaler without metrics that leaves ``replicas`` unchanged."""
-    reasons = [one["reason"] for one in status.get("conditions") or ()]
+    reasons = [one.get("reason") for one in status.get("conditions") or ()]
     return status.get("currentReplicas") == replicas == status.get("desiredReplicas") and GOT_SCALE in reasons

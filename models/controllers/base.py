@@ -102,6 +102,17 @@ class Controller:
     def start(self) -> None:
         """Start working. Called once all informers have synced."""
 
+    def spawn(self, work: Callable[[], Awaitable[None]], what: str) -> None:
+        """Start work that has no queue. In a served cluster, a bug in it costs only that work."""
+
+        async def guarded() -> None:
+            try:
+                await work()
+            except Exception as error:
+                self.rt.survive(what, error)
+
+        self.rt.spawn(guarded(), what)
+
     def event(self, regarding: Obj, kind: str, reason: str, message: str) -> None:
         """Record a Kubernetes Event from this controller."""
         self.ctx.event(self.name, regarding, kind, reason, message)

@@ -106,7 +106,7 @@ class CronJobController(Controller):
         """Remove finished and missing jobs from the active list. Return whether the status changed."""
         changed = False
         for job in jobs:
-            listed = any(one["uid"] == uid(job) for one in active)
+            listed = any(one.get("uid") == uid(job) for one in active)
             end = decide.finished(job)
             if not listed and not end:
                 self.event(
@@ -116,7 +116,7 @@ class CronJobController(Controller):
                     f"Saw a job that the controller did not create or forgot: {name(job)}",
                 )
             elif listed and end:
-                active[:] = [one for one in active if one["uid"] != uid(job)]
+                active[:] = [one for one in active if one.get("uid") != uid(job)]
                 self.event(cron, "Normal", "SawCompletedJob", f"Saw completed job: {name(job)}, condition: {end}")
                 changed = True
             done = (job.get("status") or {}).get("completionTime") if end == "Complete" else None
@@ -124,16 +124,20 @@ class CronJobController(Controller):
                 status["lastSuccessfulTime"] = done
                 changed = True
         known = {uid(job): None for job in jobs}
-        for one in [one for one in active if one["uid"] not in known]:
-            try:
-                await self.api.get("jobs", namespace(cron), one["name"])
-            except ApiError as error:
-                if error.reason != "NotFound":
-                    raise
-                self.event(cron, "Normal", "MissingJob", f"Active job went missing: {one['name']}")
+        for one in [one for one in active if one.get("uid") not in known]:
+            if not await self._exists(namespace(cron), one.get("name", "")):
+                self.event(cron, "Normal", "MissingJob", f"Active job went missing: {one.get('name', '')}")
                 active.remove(one)
                 changed = True
         return changed
+
+    async def _exists(self, space: str, job: str) -> bool:
+        try:
+            return bool(job and await self.api.get("jobs", space, job))
+        except ApiError as error:
+            if error.reason != "NotFound":
+                raise
+            return False
 
     async def _start_due(self, cron: Obj, status: Obj, active: list[Obj]) -> bool:
         """Start the job that is due, if any. Return whether the status changed."""
@@ -170,7 +174,7 @@ class CronJobController(Controller):
             shown = format_datetime(datetime.fromtimestamp(int(start_s), UTC))
             self.event(cron, "Warning", "MissSchedule", f"Missed scheduled time to start a job: {shown}")
             return False
-        if any(one["name"] == decide.job_name(cron, start_s) for one in active) or status.get(
+        if any(one.get("name") == decide.job_name(cron, start_s) for one in active) or status.get(
             "lastScheduleTime"
         ) == stamp(start_s):
             return False
@@ -181,9 +185,9 @@ class CronJobController(Controller):
             return False
         if policy == "Replace":
             for one in list(active):
-                job = await self.api.get("jobs", namespace(cron), one["name"])
+                job = await self.api.get("jobs", namespace(cron), one.get("name", ""))
                 if not await self._delete(cron, job, active):
-                    raise ApiError("InternalError", f"could not replace job {one['name']}")
+                    raise ApiError("InternalError", f"could not replace job {name(job)}")
         try:
             job = await self.api.create("jobs", namespace(cron), decide.new_job(cron, start_s))
             self.event(cron, "Normal", "SuccessfulCreate", f"Created job {name(job)}")
@@ -209,5 +213,5 @@ class CronJobController(Controller):
                 return False
         else:
             self.event(cron, "Normal", "SuccessfulDelete", f"Deleted job {name(job)}")
-        active[:] = [one for one in active if one["uid"] != uid(job)]
+        active[:] = [one for one in active if one.get("uid") != uid(job)]
         return True

@@ -343,9 +343,9 @@ class DeploymentController(Controller):
             return deployment
         conditions = list(get(deployment, "status", "conditions", default=()))
         found = progress.find(conditions, "Progressing")
-        if found is not None and found["reason"] == progress.TIMED_OUT:
+        if found is not None and found.get("reason") == progress.TIMED_OUT:
             return deployment
-        noted = found is not None and found["reason"] == progress.PAUSED
+        noted = found is not None and found.get("reason") == progress.PAUSED
         paused = bool(deployment["spec"].get("paused"))
         if paused is noted:
             return deployment

@@ -42,10 +42,10 @@ def find(conditions: list[Obj], kind: str) -> Obj | None:
 def with_condition(conditions: list[Obj], new: Obj) -> list[Obj]:
     """Return the conditions with ``new`` last, unless its status and reason are unchanged (SetDeploymentCondition)."""
     old = find(conditions, new["type"])
-    if old is not None and old["status"] == new["status"] and old["reason"] == new["reason"]:
+    if old is not None and old["status"] == new["status"] and old.get("reason") == new.get("reason"):
         return conditions
     if old is not None and old["status"] == new["status"]:
-        new = {**new, "lastTransitionTime": old["lastTransitionTime"]}
+        new = {**new, "lastTransitionTime": old.get("lastTransitionTime")}
     return [*without(conditions, new["type"]), new]
 
 
@@ -78,17 +78,23 @@ def _progressing(old: Obj, new: Obj) -> bool:
 def rolled_out(deployment: Obj) -> bool:
     """Return whether the last rollout has ended. The status then no longer depends on the time."""
     found = find(list(get(deployment, "status", "conditions", default=())), "Progressing")
-    return found is not None and found["reason"] == NEW_AVAILABLE
+    return found is not None and found.get("reason") == NEW_AVAILABLE
 
 
 def timed_out(deployment: Obj, conditions: list[Obj], wall_s: float) -> bool:
     """Return whether there was no progress for progressDeadlineSeconds (DeploymentTimedOut)."""
     found = find(conditions, "Progressing")
-    if not has_deadline(deployment) or found is None or found["reason"] == NEW_AVAILABLE:
+    if not has_deadline(deployment) or found is None or found.get("reason") == NEW_AVAILABLE:
         return False
-    if found["reason"] == TIMED_OUT:
+    if found.get("reason") == TIMED_OUT:
         return True
-    return parse(found["lastUpdateTime"]) + float(deployment["spec"]["progressDeadlineSeconds"]) < wall_s
+    return _deadline_s(deployment, found) < wall_s
+
+
+def _deadline_s(deployment: Obj, progressing: Obj) -> float:
+    """Return when the time for progress is over. A condition without a time is as old as can be."""
+    since = progressing.get("lastUpdateTime")
+    return (parse(since) if since else 0.0) + float(deployment["spec"]["progressDeadlineSeconds"])
 
 
 def calculate(deployment: Obj, new: Obj | None, sets: list[Obj], now: str) -> Obj:
@@ -131,7 +137,7 @@ def rollout_status(deployment: Obj, new: Obj | None, sets: list[Obj], now: str, 
     done = (
         status.get("replicas", 0) == status.get("updatedReplicas", 0)
         and before is not None
-        and before["reason"] == NEW_AVAILABLE
+        and before.get("reason") == NEW_AVAILABLE
     )
     if has_deadline(deployment) and not done:
         who = f'ReplicaSet "{name(new)}"' if new is not None else f'Deployment "{name(deployment)}"'
@@ -141,7 +147,7 @@ def rollout_status(deployment: Obj, new: Obj | None, sets: list[Obj], now: str, 
         elif _progressing(old, status):
             one = new_condition("Progressing", "True", "ReplicaSetUpdated", f"{who} is progressing.", now)
             if before is not None and before["status"] == "True":
-                one["lastTransitionTime"] = before["lastTransitionTime"]
+                one["lastTransitionTime"] = before.get("lastTransitionTime")
             conditions = [*without(conditions, "Progressing"), one]
         elif timed_out(deployment, conditions, wall_s):
             text = f"{who} has timed out progressing."
@@ -155,15 +161,18 @@ def _failure(sets: list[Obj], new: Obj | None) -> Obj | None:
     for rs in [*([new] if new is not None else []), *sets]:
         for one in get(rs, "status", "conditions", default=()):
             if one["type"] == "ReplicaFailure":
-                return {**one, "lastUpdateTime": one["lastTransitionTime"]}
+                return {**one, "lastUpdateTime": one.get("lastTransitionTime")}
     return None
 
 
 def deadline_check_delay_s(deployment: Obj, status: Obj, wall_s: float) -> float | None:
     """Return the seconds until the next progress deadline check, or None for never (requeueStuckDeployment)."""
     found = find(status["conditions"], "Progressing")
-    if not has_deadline(deployment) or found is None or complete(deployment, status) or found["reason"] == TIMED_OUT:
+    if (
+        not has_deadline(deployment)
+        or found is None
+        or complete(deployment, status)
+        or found.get("reason") == TIMED_OUT
+    ):
         return None
-    return (
-        max(0.0, parse(found["lastUpdateTime"]) + float(deployment["spec"]["progressDeadlineSeconds"]) - wall_s) + 1.0
-    )
+    return max(0.0, _deadline_s(deployment, found) - wall_s) + 1.0

@@ -53,6 +53,7 @@ from kchaos.models.controllers.job_decide import (
     verdict,
     wanted_active,
 )
+from kchaos.models.controllers.job_indexes import Indexes
 from kchaos.models.controllers.job_status import JobSync, count_freed_pods, record_finished_pods
 from kchaos.models.controllers.ownership import claim
 from kchaos.models.controllers.podcontrol import BURST, Response, pod_from_template, send_all, slow_start
@@ -357,7 +358,7 @@ class JobController(Controller):
                 if terminating_count
                 else []
             )
-            taken = [*sync.done, *sync.failed, *(one for one in busy if one is not None)]
+            taken = sync.done | sync.failed | Indexes.of(one for one in busy if one is not None)
             indexes = pending_indexes(job, taken, missing)
             if per_index(job) and indexes:
                 waits = {

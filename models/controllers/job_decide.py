@@ -6,6 +6,7 @@ Source: pkg/controller/job/{job_controller,indexed_job_utils,pod_failure_policy,
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import islice
 from typing import NamedTuple
 
 from kchaos.models.api.pods import active, annotations_of, condition, ended, phase, ready, terminating, uid
@@ -13,6 +14,7 @@ from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.counters import count_in
+from kchaos.models.controllers.job_indexes import Indexes
 from kchaos.models.controllers.replicaset_victims import rank
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
@@ -86,39 +88,23 @@ def finish_s(pod: Obj, now_s: float) -> float:
 # -- indexes -----------------------------------------------------------------------------------------------------------
 
 
-def parse_indexes(text: str, completions: int) -> dict[int, None]:
-    """Parse an index list such as ``0,2-4``."""
-    out: dict[int, None] = {}
-    for part in filter(None, text.split(",")):
-        first, _, last = part.partition("-")
-        out.update(dict.fromkeys(range(int(first), min(int(last or first), completions - 1) + 1)))
-    return out
+def _listed(job: Obj, text: str | None) -> Indexes:
+    return Indexes.parse(text or "", int(job["spec"].get("completions") or 0))
 
 
-def format_indexes(indexes: Iterable[int]) -> str:
-    """Format indexes like ``0,2-4``. A range needs at least three consecutive indexes."""
-    runs: list[list[int]] = []
-    for index in sorted(indexes):
-        if runs and runs[-1][-1] == index - 1:
-            runs[-1].append(index)
-        else:
-            runs.append([index])
-    return ",".join(f"{run[0]}-{run[-1]}" if len(run) > 2 else ",".join(map(str, run)) for run in runs)
-
-
-def succeeded_indexes(job: Obj, pods: Iterable[Obj]) -> dict[int, None]:
+def succeeded_indexes(job: Obj, pods: Iterable[Obj]) -> Indexes:
     """Return which indexes have succeeded, by status and by pods not yet accounted for."""
-    done = parse_indexes(get(job, "status", "completedIndexes", default=""), int(job["spec"].get("completions") or 0))
+    done = []
     for pod in pods:
         index = index_of(job, pod)
         if index is not None and phase(pod) == "Succeeded" and tracked(pod):
-            done[index] = None
-    return done
+            done.append(index)
+    return _listed(job, get(job, "status", "completedIndexes")) | Indexes.of(done)
 
 
-def failed_indexes(job: Obj, pods: Iterable[Obj]) -> dict[int, None]:
+def failed_indexes(job: Obj, pods: Iterable[Obj]) -> Indexes:
     """Return the indexes that have failed permanently (calculateFailedIndexes)."""
-    done = parse_indexes(get(job, "status", "failedIndexes", default=""), int(job["spec"].get("completions") or 0))
+    done = []
     limit = int(job["spec"]["backoffLimitPerIndex"])
     for pod in pods:
         index = index_of(job, pod)
@@ -126,11 +112,11 @@ def failed_indexes(job: Obj, pods: Iterable[Obj]) -> dict[int, None]:
             continue
         action = policy_match(job, pod)
         if (action is not None and action[0] == "FailIndex") or count_in(pod, FAILURES) >= limit:
-            done[index] = None
-    return done
+            done.append(index)
+    return _listed(job, get(job, "status", "failedIndexes")) | Indexes.of(done)
 
 
-def delayed(job: Obj, pods: Iterable[Obj], failed: dict[int, None], skip: dict[str, None]) -> dict[int, Obj]:
+def delayed(job: Obj, pods: Iterable[Obj], failed: Indexes, skip: dict[str, None]) -> dict[int, Obj]:
     """Return, by index, the failed pods that keep their finalizer until they are replaced.
 
     Such a pod holds the failure count of its index.
@@ -151,16 +137,9 @@ def delayed(job: Obj, pods: Iterable[Obj], failed: dict[int, None], skip: dict[s
     return {i: pod for i, pod in out.items() if replaced.get(i, -1) <= count_in(pod, FAILURES) and i not in replaced}
 
 
-def pending_indexes(job: Obj, busy: Iterable[int], count: int) -> list[int]:
-    """Return the first ``count`` indexes that are not in ``busy``."""
-    taken = dict.fromkeys(busy)
-    out: list[int] = []
-    for index in range(int(job["spec"].get("completions") or 0)):
-        if len(out) >= count:
-            break
-        if index not in taken:
-            out.append(index)
-    return out
+def pending_indexes(job: Obj, taken: Indexes, count: int) -> list[int]:
+    """Return the first ``count`` indexes that are not taken."""
+    return list(islice(taken.missing(int(job["spec"].get("completions") or 0)), count))
 
 
 # -- policies ----------------------------------------------------------------------------------------------------------
@@ -193,13 +172,11 @@ def counts_as_failure(job: Obj, pod: Obj) -> bool:
     return found is None or found[0] != "Ignore"
 
 
-def success_policy(job: Obj, done: dict[int, None]) -> str | None:
+def success_policy(job: Obj, done: Indexes) -> str | None:
     """Return the message of the rule of successPolicy that the succeeded indexes meet."""
     for number, rule in enumerate(get(job, "spec", "successPolicy", "rules", default=())):
-        wanted: dict[int, None] | None = None
-        if rule.get("succeededIndexes") is not None:
-            wanted = parse_indexes(rule["succeededIndexes"], int(job["spec"].get("completions") or 0))
-        have = len([one for one in done if wanted is None or one in wanted])
+        wanted = _listed(job, rule["succeededIndexes"]) if rule.get("succeededIndexes") is not None else None
+        have = len(done) if wanted is None else len(done) + len(wanted) - len(done | wanted)
         need = rule.get("succeededCount", len(wanted) if wanted is not None else 0)
         if have >= need:
             return f"Matched rules at index {number}"
@@ -268,7 +245,7 @@ def recorded_verdict(job: Obj) -> Verdict | None:
     for kind in ("SuccessCriteriaMet", "FailureTarget"):
         found = job_condition(job, kind)
         if found is not None:
-            return kind, found["reason"], found["message"]
+            return kind, found.get("reason", ""), found.get("message", "")
     return None
 
 
@@ -294,7 +271,7 @@ def verdict(job: Obj, pods: list[Obj], failed: int, now_s: float) -> Verdict | N
     return None
 
 
-def index_verdict(job: Obj, done: dict[int, None], failed: dict[int, None]) -> Verdict | None:
+def index_verdict(job: Obj, done: Indexes, failed: Indexes) -> Verdict | None:
     """Return why a job with limits per index has failed."""
     most = job["spec"].get("maxFailedIndexes")
     if most is not None and len(failed) > most:
@@ -328,7 +305,7 @@ def count_pods(pods: Iterable[Obj]) -> tuple[list[Obj], int, int]:
     return live, sum(1 for pod in live if ready(pod)), terminating_count
 
 
-def surplus(job: Obj, live: Iterable[Obj], done: dict[int, None], at_least: int, now_s: float) -> list[Obj]:
+def surplus(job: Obj, live: Iterable[Obj], done: Indexes, at_least: int, now_s: float) -> list[Obj]:
     """Return the active pods to delete, starting with duplicates of an index (activePodsForRemoval)."""
     order = rank(live, [], now_s)
     to_delete: list[Obj] = []

@@ -18,14 +18,13 @@ from kchaos.models.controllers.job_decide import (
     Backoff,
     Verdict,
     counts_as_failure,
-    format_indexes,
     index_of,
     indexed,
-    parse_indexes,
     per_index,
     pod_failed,
     tracked,
 )
+from kchaos.models.controllers.job_indexes import Indexes
 
 
 @dataclass
@@ -40,8 +39,8 @@ class JobSync:
     terminating_count: int
     succeeded: int = 0
     backoff: Backoff = field(default_factory=Backoff)
-    done: dict[int, None] = field(default_factory=dict)
-    failed: dict[int, None] = field(default_factory=dict)
+    done: Indexes = field(default_factory=Indexes)
+    failed: Indexes = field(default_factory=Indexes)
     held: dict[int, Obj] = field(default_factory=dict)
     verdict: Verdict | None = None
     active: int = 0
@@ -84,15 +83,13 @@ def record_finished_pods(sync: JobSync, status: Obj) -> list[Obj]:
         ):
             bad.append(uid(pod))
     if indexed(job):
-        done = {
-            **parse_indexes(status.get("completedIndexes", ""), int(job["spec"].get("completions") or 0)),
-            **new_done,
-        }
+        done = Indexes.parse(status.get("completedIndexes", ""), int(job["spec"].get("completions") or 0))
+        done |= Indexes.of(new_done)
         status["succeeded"] = len(done)
         if done:
-            status["completedIndexes"] = format_indexes(done)
+            status["completedIndexes"] = str(done)
         if per_index(job):
-            status["failedIndexes"] = format_indexes(sync.failed)
+            status["failedIndexes"] = str(sync.failed)
     status.update({"active": sync.active, "ready": sync.ready, "terminating": sync.terminating_count})
     status["uncountedTerminatedPods"] = {k: v for k, v in (("succeeded", good), ("failed", bad)) if v}
     return to_free

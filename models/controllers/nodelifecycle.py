@@ -7,6 +7,8 @@ that recovers loses its NoSchedule taint immediately and its NoExecute taint in 
 
 from __future__ import annotations
 
+from functools import partial
+
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import condition, name, uid
 from kchaos.models.api.tree import Obj, put
@@ -132,7 +134,7 @@ class NodeLifecycleController(Controller):
             if status != "True" or any(health.no_execute_swap(node, status)):
                 down.append((node, status))
         if silent or down or self._retry:
-            self.rt.spawn(self._monitor(silent, down, states), "monitor nodes")
+            self.spawn(partial(self._monitor, silent, down, states), "monitor nodes")
         elif states:
             self._handle_disruption(states)
         # An overdue node will change the cluster, so the run must not end yet.
@@ -262,7 +264,7 @@ class NodeLifecycleController(Controller):
             if not was_down:
                 for node in self._nodes.values():
                     self._zone(node).queue.pop(name(node), None)
-                    self.rt.spawn(self._evict(node, "True"), f"untaint {name(node)}")
+                    self.spawn(partial(self._evict, node, "True"), f"untaint {name(node)}")
                 for zone in self._zones.values():
                     zone.rate = 0.0
             return
@@ -296,7 +298,7 @@ class NodeLifecycleController(Controller):
         node = next(iter(zone.queue))
         del zone.queue[node]
         zone.tokens_at = self.rt.now() + 1 / zone.rate
-        self.rt.spawn(self._taint_no_execute(node), f"taint {node}")
+        self.spawn(partial(self._taint_no_execute, node), f"taint {node}")
         self._schedule_taint(key)
 
     # -- taints ------------------------------------------------------------------------------------------------------

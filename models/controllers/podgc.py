@@ -82,6 +82,8 @@ class PodGarbageCollector(Controller):
             except ApiError as error:
                 if error.reason not in ("NotFound", "Conflict"):
                     break
+            except Exception as error:
+                self.rt.survive(f"collect pod {name(pod)}", error)
         self._busy = False
 
     async def _delete(self, pod: Obj, why: str) -> None:

@@ -287,6 +287,8 @@ class PersistentVolumeBinder(Controller):
     async def _fetch_claim(self, volume: Obj, wanted: str) -> Obj | None:
         """Read a volume's PVC from the API server, because it may be too new for the cache."""
         ref = volume["spec"]["claimRef"]
+        if not ref.get("name"):
+            return None
         try:
             found = await self.api.get("persistentvolumeclaims", ref.get("namespace", ""), ref["name"])
         except ApiError as error:

@@ -13,6 +13,9 @@ from kchaos.models.api.pods import available, labels, name, phase, ready, termin
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.revisions import LABEL
 
+MAX_CREATIONS = 10_000
+"""One sync looks at no more ordinals than this beyond the number of pods, however many replicas are wanted."""
+
 
 class Create(NamedTuple):
     """Create the pod of an ordinal from the current or the update revision."""
@@ -52,7 +55,7 @@ class Decision(NamedTuple):
 def ordinal_of(owner: Obj, pod: Obj) -> int:
     """Return the ordinal in a pod's name, -1 if it is not one of ``owner``'s names."""
     parent, dash, tail = name(pod).rpartition("-")
-    return int(tail) if dash and tail.isdigit() and parent == name(owner) else -1
+    return int(tail) if dash and tail.isdecimal() and parent == name(owner) else -1
 
 
 def start_of(owner: Obj) -> int:
@@ -82,13 +85,13 @@ class _Set(NamedTuple):
 
 def _sorted_out(owner: Obj, pods: list[Obj], wall_s: float) -> _Set:
     want, start = int(owner["spec"].get("replicas", 1)), start_of(owner)
-    replicas: list[Obj | None] = [None] * want
+    replicas: list[Obj | None] = [None] * min(want, len(pods) + MAX_CREATIONS)
     condemned: list[Obj] = []
     for pod in pods:
         number = ordinal_of(owner, pod)
-        if start <= number < start + want:
+        if start <= number < start + len(replicas):
             replicas[number - start] = pod
-        elif number >= 0:
+        elif number >= 0 and not start <= number < start + want:
             condemned.append(pod)
     condemned.sort(key=lambda pod: -ordinal_of(owner, pod))
     first = ""
@@ -115,7 +118,7 @@ def decide(
         actions += [Retain(pod) for pod in state.condemned] if owner["spec"].get("volumeClaimTemplates") else []
         more, proceed = _condemn(state)
         actions += more
-    if proceed:
+    if proceed and len(state.replicas) == owner["spec"].get("replicas", 1):
         actions += _roll(state, update)
     return Decision(actions, status)
 

@@ -5,6 +5,8 @@ Source: pkg/controller/tainteviction/taint_eviction.go.
 
 from __future__ import annotations
 
+from functools import partial
+
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import is_true, name, namespace, uid
 from kchaos.models.api.tree import Obj, get
@@ -116,7 +118,7 @@ class TaintEvictionController(Controller):
     def _evict(self, pod: Obj) -> None:
         self._due.pop(uid(pod), None)
         self._gone[uid(pod)] = None
-        self.rt.spawn(self._delete(pod), f"evict {name(pod)}")
+        self.spawn(partial(self._delete, pod), f"evict {name(pod)}")
 
     async def _delete(self, pod: Obj) -> None:
         self.event(pod, "Normal", "TaintManagerEviction", f"Marking for deletion Pod {namespace(pod)}/{name(pod)}")

@@ -37,7 +37,7 @@ class TtlAfterFinished(Controller):
         if ttl is None or terminating(job) or not finished(job):
             return None
         end = job_condition(job, "Complete") or job_condition(job, "Failed")
-        return parse(end["lastTransitionTime"]) + ttl if end is not None else None
+        return parse(end["lastTransitionTime"]) + ttl if end is not None and end.get("lastTransitionTime") else None
 
     async def _sync(self, key: str) -> None:
         job = self._jobs.get(key)

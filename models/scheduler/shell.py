@@ -225,7 +225,7 @@ class Scheduler:
     def _back_off(self, key: str) -> None:
         """Try a pod again after its back-off (podErrorBackoffQ)."""
         self._unschedulable.pop(key, None)
-        wait = min(BACKOFF_S[1], BACKOFF_S[0] * 2 ** (self._attempts.get(key, 1) - 1))
+        wait = min(BACKOFF_S[1], BACKOFF_S[0] * 2 ** min(self._attempts.get(key, 1) - 1, 30))
         self.rt.call_later(wait, self._retry, key)
 
     def _retry(self, key: str) -> None:
@@ -264,7 +264,12 @@ class Scheduler:
                 continue
             del self._queued[uid(pod)]
             self.engine.pending[uid(pod)] = key
-            self._schedule(pod)
+            try:
+                self._schedule(pod)
+            except Exception as error:
+                self.rt.survive(f"pod {key}", error)
+                self._attempts[uid(pod)] = self._attempts.get(uid(pod), 0) + 1
+                self._back_off(uid(pod))
 
     def _schedule(self, pod: Obj) -> None:
         key = uid(pod)

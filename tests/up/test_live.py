@@ -14,6 +14,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj
+from kchaos.models.client.workqueue import WorkQueue
 from kchaos.models.controlplane import APISERVER, MANAGER, RESTART_S
 from tests.up.conftest import Start
 
@@ -100,6 +101,21 @@ def test_a_component_that_raises_is_logged_and_restarted(
     assert world.processes[address].owner.crashed
     _pass(live, RESTART_S + 1)
     assert not world.processes[address].owner.crashed
+
+
+def test_a_bug_that_costs_one_object_is_logged_once(start: Start, caplog: pytest.LogCaptureFixture) -> None:
+    live, _ = start()
+    rt = live.control.world.start("master-0", "faulty")
+
+    async def sync(key: str) -> None:
+        raise KeyError(key)
+
+    queue = WorkQueue(rt, "faulty", sync)
+    queue.add("default/a")
+    queue.start()
+    _pass(live, 1)
+    assert queue.failures("default/a") > 3
+    assert len(caplog.records) == 1 and "faulty default/a failed" in caplog.text
 
 
 def test_the_log_and_the_history_do_not_grow(start: Start) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
+import traceback
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
@@ -58,6 +59,8 @@ class Live:
         security.authenticator.signer = self.signer
         security.authenticator.static.update(trust.tokens)
         control.hooks.on_error.append(_log_request)
+        self._bugs: set[tuple[object, ...]] = set()
+        control.world.on_bug = self._survived
         self.clients: dict[str, str] = {}
         """The users that have sent requests, with their short names. Faults may name them."""
         control.hooks.on_request.append(self._note_client)
@@ -111,6 +114,15 @@ class Live:
         address = owner.name if owner is not None else "the cluster"
         then = f"it starts again in {RESTART_S:g} s" if owner is not None and self._crash(owner) else "it goes on"
         LOG.error("%s failed, which is a bug in kchaos; %s. Please report this:", address, then, exc_info=error)
+
+    def _survived(self, what: str, error: Exception) -> None:
+        """Log a bug that has cost only one object. Its retries fail at the same place, and are not logged."""
+        place = (type(error), *((frame.f_code, line) for frame, line in traceback.walk_tb(error.__traceback__)))
+        if place not in self._bugs:
+            self._bugs.add(place)
+            LOG.error(
+                "%s failed, which is a bug in kchaos; all else goes on. Please report this:", what, exc_info=error
+            )
 
     def _crash(self, owner: Owner) -> bool:
         control, world = self.control, self.control.world

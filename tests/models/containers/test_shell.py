@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from math import inf
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.containers.program import course, outcome
-from kchaos.models.containers.shell import Output, Read, Shell
+from kchaos.models.containers.shell import Interrupt, Output, Read, Shell
 from kchaos.models.containers.surroundings import Surroundings
 from kchaos.models.containers.terminal import Terminal
 
@@ -77,6 +79,7 @@ def run(*argv: str, stdin: bytes = b"") -> tuple[str, str, int]:
         ("echo a >&2; echo b > /dev/null; echo -ne 'c\\td'", "c\td", 0),
         ("cat /etc/app/colour /one /access/token; cd /access; cat a/b; pwd", "blueblueTOKENsecret/access\n", 0),
         ("ls /access; ls /", "a\ntoken\naccess\netc\none\ntmp\n", 0),
+        ("command -v sh cd; command echo a; command -v curl", "/bin/sh\ncd\na\n", 127),
         ("cat /etc/passwd", "", 1),
         ("hostname; id -u; date", "web\n1000\nFri Jan  2 00:00:00 UTC 1970\n", 0),
     ],
@@ -122,8 +125,8 @@ def test_any_script_ends_with_a_code(parts: list[str]) -> None:
         ({"args": ["echo", "hi"]}, (0.0, 0)),
         ({"command": ["sh", "-c"], "args": ["sleep 1m; exit $N"], "env": [{"name": "N", "value": "3"}]}, (60.0, 3)),
         ({"command": ["sh"]}, (0.0, 0)),
-        ({"command": ["sh"], "stdin": True}, None),
-        ({"command": ["sleep", "infinity"]}, None),
+        ({"command": ["sh"], "stdin": True}, (inf, 0)),
+        ({"command": ["sleep", "infinity"]}, (inf, 0)),
         ({"command": ["sh", "-c", "echo a; nginx"]}, None),
         ({"command": ["cat", "/from/the/image"]}, None),
         ({}, None),
@@ -131,6 +134,38 @@ def test_any_script_ends_with_a_code(parts: list[str]) -> None:
 )
 def test_outcome(container: Obj, expected: tuple[float, int] | None) -> None:
     assert outcome(container) == expected
+
+
+@pytest.mark.parametrize(
+    ("script", "endless"),
+    [
+        ("exec sleep inf", True),
+        ("/pause", True),
+        ("setup && tail -n 0 -F /var/log/a", True),
+        ("while true; do sleep 5; done", True),
+        ("while :\ndo\n  if check; then echo $(date) 2>&1; fi # no break\ndone", True),
+        ("trap : TERM INT; sleep infinity & wait", True),
+        ("sleep infinity & work", False),
+        ("work || sleep infinity", False),
+        ("if broken; then tail -f /dev/null; fi", False),
+        ("while true; do check && break; done", False),
+        ("while true; do if check; then exit 0; fi; done", False),
+        ("while ! check; do sleep 1; done", False),
+        ("tail -f log | grep -m1 ready", False),
+        ("tail -n 5 log", False),
+        ("work 'sleep infinity'", False),
+    ],
+)
+def test_commands_that_never_end(script: str, endless: bool) -> None:
+    assert outcome({"command": ["/bin/sh", "-ec", script]}) == ((inf, 0) if endless else None)
+
+
+def test_a_shell_that_a_script_has_chosen_prompts_and_survives_ctrl_c() -> None:
+    script = "command -v bash >/dev/null && exec bash || exec sh"
+    process, prompt = Shell(AROUND, lambda: 0.0, tty=True).run(["sh", "-c", script]), Output(1, b"/ $ ")
+    assert next(process) == prompt
+    assert isinstance(process.send(b""), Read)
+    assert process.throw(Interrupt()) == prompt
 
 
 def test_a_course_has_the_times_of_its_output() -> None:

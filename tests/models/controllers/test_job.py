@@ -14,10 +14,8 @@ from kchaos.models.controllers.job_decide import (
     Backoff,
     failed_indexes,
     finish_s,
-    format_indexes,
     index_verdict,
     inherited_failures,
-    parse_indexes,
     pending_indexes,
     per_index,
     pod_failed,
@@ -28,6 +26,7 @@ from kchaos.models.controllers.job_decide import (
     verdict,
     wanted_active,
 )
+from kchaos.models.controllers.job_indexes import Indexes
 
 
 def _pod(phase: str, index: int | None = None, code: int = 0, **meta: Any) -> dict[str, Any]:
@@ -47,13 +46,13 @@ def _job(**spec: Any) -> dict[str, Any]:
 
 @pytest.mark.parametrize("text", ["", "0", "0,1", "0-2", "0,2-4,7"])
 def test_indexes_round_trip(text: str) -> None:
-    assert format_indexes(parse_indexes(text, 10)) == text
+    assert str(Indexes.parse(text, 10)) == text
 
 
 def test_indexes_done_and_pending() -> None:
     job = {**_job(completions=4, completionMode="Indexed"), "status": {"completedIndexes": "1"}}
-    assert list(succeeded_indexes(job, [_pod("Succeeded", 3), _pod("Failed", 2), _pod("Succeeded", 9)])) == [1, 3]
-    assert pending_indexes(job, [1, 3], 5) == [0, 2]
+    assert str(succeeded_indexes(job, [_pod("Succeeded", 3), _pod("Failed", 2), _pod("Succeeded", 9)])) == "1,3"
+    assert pending_indexes(job, Indexes.of([1, 3]), 5) == [0, 2]
 
 
 def test_backoff_doubles_and_success_resets_it() -> None:
@@ -83,8 +82,8 @@ def test_policies() -> None:
     assert verdict(job, [_pod("Failed", code=42)], 1, 0.0) == ("FailureTarget", "PodFailurePolicy", found[1])
     assert verdict(_job(backoffLimit=0), [], 1, 0.0) is not None
     some = _job(completions=4, successPolicy={"rules": [{"succeededIndexes": "0,2", "succeededCount": 1}]})
-    assert success_policy(some, {1: None}) is None
-    assert success_policy(some, {2: None}) == "Matched rules at index 0"
+    assert success_policy(some, Indexes.of([1])) is None
+    assert success_policy(some, Indexes.of([2])) == "Matched rules at index 0"
 
 
 def test_a_deleted_pod_has_failed_unless_only_failed_ones_are_replaced() -> None:
@@ -158,12 +157,13 @@ def test_limits_index_by_index() -> None:
         one["metadata"]["annotations"][FAILURES] = str(failures)
         return one
 
-    assert list(failed_indexes(_indexed(), [failed(0, 1), failed(1, 0), _pod("Succeeded", 2)])) == [3, 0]
-    assert list(failed_indexes(_indexed(), [failed(0, 1, finalizers=[])])) == [3]
+    assert str(failed_indexes(_indexed(), [failed(0, 1), failed(1, 0), _pod("Succeeded", 2)])) == "0,3"
+    assert str(failed_indexes(_indexed(), [failed(0, 1, finalizers=[])])) == "3"
     rules = {"rules": [{"action": "FailIndex", "onExitCodes": {"operator": "In", "values": [42]}}]}
-    assert list(
-        failed_indexes(_indexed(podFailurePolicy=rules), [_pod("Failed", 1, code=42), _pod("Failed", 2, code=1)])
-    ) == [3, 1]
+    assert (
+        str(failed_indexes(_indexed(podFailurePolicy=rules), [_pod("Failed", 1, code=42), _pod("Failed", 2, code=1)]))
+        == "1,3"
+    )
     assert (per_index(_indexed()), per_index(_indexed(None)), per_index(_job(backoffLimitPerIndex=1))) == (
         True,
         False,
@@ -192,12 +192,12 @@ def test_only_failures_after_the_last_success_count() -> None:
 
 
 def test_how_a_job_with_limits_by_index_ends() -> None:
-    assert index_verdict(_indexed(maxFailedIndexes=1), {}, {0: None}) is None
-    found = index_verdict(_indexed(maxFailedIndexes=1), {}, {0: None, 1: None})
+    assert index_verdict(_indexed(maxFailedIndexes=1), {}, Indexes.of([0])) is None
+    found = index_verdict(_indexed(maxFailedIndexes=1), {}, Indexes.of([0, 1]))
     assert found is not None
     assert found[1] == "MaxFailedIndexesExceeded"
-    assert index_verdict(_indexed(), {0: None, 1: None}, {2: None}) is None
-    found = index_verdict(_indexed(), {0: None, 1: None, 3: None}, {2: None})
+    assert index_verdict(_indexed(), Indexes.of([0, 1]), Indexes.of([2])) is None
+    found = index_verdict(_indexed(), Indexes.of([0, 1, 3]), Indexes.of([2]))
     assert found is not None
     assert found[1] == "FailedIndexes"
     assert index_verdict(_indexed(), dict.fromkeys(range(4)), {}) is None
