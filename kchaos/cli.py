@@ -283,7 +283,7 @@ def _run_cli(arguments: list[str] | None) -> int:
         _print_error(error)
         return int(error.exit_code)
     except (KeyboardInterrupt, click.Abort) as stop:  # click converts KeyboardInterrupt to Abort
-        terminated = isinstance(stop, Terminated) or isinstance(stop.__cause__, Terminated)
+        terminated = isinstance(stop, Terminated) or isinstance(stop.__context__, Terminated)
         click.echo("terminated" if terminated else "interrupted", err=True)
         return TERMINATED if terminated else INTERRUPTED
     except BrokenPipeError:

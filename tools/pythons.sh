@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Run `make demo` and the tests that depend most on Hypothesis on the oldest and the newest supported Python here, each
+# Run `make demo` and the tests that depend most on libraries on the oldest and the newest supported Python here, each
 # in its own clone. The oldest gets the lowest library versions that pyproject.toml allows, the newest the pinned ones.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -8,6 +8,8 @@ TESTS=(
   tests/engine/campaign/test_random_scenarios.py::test_every_random_scenario_is_valid
   tests/engine/statemachine/test_machine.py::test_nothing_is_found_where_nothing_is_wrong
   tests/engine/statemachine/test_machine.py::test_ci_profile_is_ignored
+  tests/up/test_command.py::test_it_is_ready_when_it_says_so_and_leaves_nothing
+  tests/server/test_bodies.py::test_bad_json_has_the_words_of_go
 )
 
 candidates=("${PYTHON:-python3}" /usr/bin/python3 python3.{11..20} {"$HOME"/.pyenv,/opt/pyenv}/versions/3.*/bin/python)

@@ -18,7 +18,8 @@ from kchaos.server.limits import DEPTH
 GO_DEPTH = 10_000
 _MOST_DUPLICATES = 100
 _SPACE = re.compile(rb"[ \t\r\n]*")
-_STRING = re.compile(rb'"(?:[^"\\\x00-\x1f]++|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*+')
+_STRING = re.compile(rb'"(?:[^"\\\x00-\x1f]++|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4}|(?!))*+')
+"""Without the branch that always fails, Python before 3.11.5 keeps what a failed repetition has consumed."""
 _HEX = re.compile(rb"[0-9a-fA-F]*")
 _NUMBER = re.compile(rb"-?(?:(0|[1-9][0-9]*)(\.[0-9]*)?((?<!\.)[eE][+-]?[0-9]*)?)?")
 _SURROGATE = re.compile("[\ud800-\udfff]")

@@ -261,7 +261,7 @@ def _semver(text: str, normalize: bool = False) -> Semver:
     short = re.fullmatch(r"v?([0-9]+(?:\.[0-9]+){0,2})((?:[-+].*)?)", text) if normalize else None
     if short is not None and (short[1].count(".") == 2 or not short[2]):
         text = ".".join(one.lstrip("0") or "0" for one in [*short[1].split("."), "", ""][:3]) + short[2]
-    number, words = "(0|[1-9][0-9]{0,18})", r"[-0-9A-Za-z]++(?:\.[-0-9A-Za-z]++)*+"
+    number, words = "(0|[1-9][0-9]{0,18})", r"[-0-9A-Za-z]++(?:\.[-0-9A-Za-z]++)*"
     found = re.fullmatch(rf"{number}\.{number}\.{number}(?:-({words}))?(?:\+{words})?", text)
     stage = found[4].split(".") if found and found[4] else []
     if found is None or any(one.isdigit() and not re.fullmatch(number, one) for one in stage):
