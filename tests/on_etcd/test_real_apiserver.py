@@ -45,8 +45,6 @@ KNOWN_DIFFERENCES = {
     # The models lack these defaults. The real server fills them in when it reads.
     "jobs": {"metadata.labels"},
     "customresourcedefinitions": {"status.storedVersions"},
-    "resourceclaims": {f"spec.devices.requests.exactly.{name}" for name in ("count", "allocationMode")},
-    "resourceclaimtemplates": {f"spec.spec.devices.requests.exactly.{name}" for name in ("count", "allocationMode")},
     # The real server has this value in spec.metrics only.
     "horizontalpodautoscalers": {"spec.targetCPUUtilizationPercentage"},
 }
