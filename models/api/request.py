@@ -58,6 +58,7 @@ class Request:
 
     A request that came by HTTP has api_version and the raw query instead, and may have user_agent, duplicates, raw,
     warnings and reply (which the server adds to), authorise_only and path. Its body is unchecked, or an ApiError.
+    While an audit log is written, every request has a trail (kchaos.models.api.trail).
 
     ``identity`` was authenticated when the connection was opened. A ``credential``
     (kchaos.models.security.authentication) overrides it, and a credential of None means anonymous.
@@ -94,3 +95,9 @@ class Request:
         sub = f"/{self.subresource}" if self.subresource else ""
         name = f"{self.namespace}/{self.name}" if self.namespace else self.name
         return f"{self.verb} {self.resource}{sub} {name}".rstrip("/ ")
+
+
+def annotate(request: Request, key: str, value: str, level: str = "Metadata") -> None:
+    """Annotate a request's audit event, if it is logged at least at ``level``."""
+    if (trail := request.options.get("trail")) is not None:
+        trail.annotate(key, value, level)

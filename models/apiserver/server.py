@@ -97,6 +97,8 @@ class Hooks:
         """Called instead by servers whose requests take time, with the seconds that it took."""
         self.on_error: list[Callable[[Request, Exception], None]] = []
         """Called by a served cluster with an unexpected exception, which its client gets as a 500."""
+        self.with_trail: Callable[[Request], Request] | None = None
+        """Set while an audit log is written. Gives a trail to a request that has not come by HTTP."""
         self.extend: Callable[[ApiServer], Extension] | None = None
         """Set in a served cluster."""
         self.interceptors: list[Interceptor] = []
@@ -108,6 +110,13 @@ class Hooks:
         """
         self.unanswered = 0
         """Requests that hang, or hung until their client gave up."""
+
+    def responded(self, request: Request, code: int, answer: Obj | None) -> None:
+        """Tell the observers of a response: an object or a Status."""
+        for hook in self.on_response:
+            hook(request, code)
+        if "own_trail" in request.options:
+            request.options["trail"].finished(code, answer)
 
     def as_answer(self, request: Request, error: Exception) -> ApiError:
         """Return what a client is told of an exception. In a simulation, an unexpected one ends the run."""
@@ -220,6 +229,8 @@ class ApiServer:
                 self.cache.close(sender, payload.payload[1])
             return
         kind = payload[0]
+        if self._hooks.with_trail is not None and kind == "req":
+            payload = (kind, payload[1], self._hooks.with_trail(payload[2]))
         if self._hooks.alone and self._rt.host in self._hooks.alone and kind in OPENING:
             self._hooks.unanswered += 1
             if kind != "req":
@@ -258,8 +269,7 @@ class ApiServer:
             error = self._hooks.as_answer(payload[2], failure)
             code = error.code
             response = ("resp", payload[1], None, error.status())
-        for hook in self._hooks.on_response:
-            hook(payload[2], code)
+        self._hooks.responded(payload[2], code, response[2] or response[3])
         if not code:  # a fault drops the response
             return
         if payload[2].verb in ("get", "list") or "api_version" in payload[2].options:
@@ -274,6 +284,8 @@ class ApiServer:
         request = Request(
             "watch", resource, namespace, options={"field_selector": fields}, identity=identity, credential=credential
         )
+        if self._hooks.with_trail is not None:
+            request = self._hooks.with_trail(request)
         try:
             self._authorise_watch(request)
             watcher = Watcher(sender, key, resource, namespace, labels, fields, bookmarks)
@@ -316,7 +328,12 @@ class ApiServer:
             stage = "complete"
         except ApiError as error:
             code = error.code
+            if "own_trail" in request.options:
+                request.options["trail"].finished(code, error.status())
             raise
+        else:
+            if "own_trail" in request.options:
+                request.options["trail"].started(code)
         finally:
             if self._hooks.on_audit and security.ordinary(request.identity):
                 for hook in self._hooks.on_audit:

@@ -152,7 +152,10 @@ def decoded_body(call: Call) -> Obj:
         body = {**body, "apiVersion": expected.api_version, "kind": expected.kind}
     if needs_decoding(call):
         body = _typed(call, body, expected)
-    return in_namespace(call, with_defaults(call, body))
+    body = with_defaults(call, body)
+    if "trail" in call.request.options:
+        call.request.options["trail"].received(body, named=True)
+    return in_namespace(call, body)
 
 
 def _typed(call: Call, body: Any, expected: Type) -> Obj:

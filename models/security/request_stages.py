@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import AS_CONNECTED, Identity, Request
+from kchaos.models.api.request import AS_CONNECTED, Identity, Request, annotate
 from kchaos.models.api.tree import Obj
 from kchaos.models.security.attributes import Attributes, attributes_of, refusal, target_of
 from kchaos.models.security.authentication import Authenticator
@@ -82,14 +82,20 @@ class Security:
     def authenticate(self, request: Request, now_s: float) -> Identity:
         """Return the requester's identity. Raises 401 for a bad credential or an identity without a user name."""
         if request.credential is not AS_CONNECTED:
-            return self.authenticator.authenticate(request.credential, now_s)
-        if not request.identity.user:
+            identity = self.authenticator.authenticate(request.credential, now_s)
+        elif not (identity := request.identity).user:
             raise ApiError("Unauthorized", "Unauthorized")
-        return request.identity
+        if "trail" in request.options:
+            request.options["trail"].authenticated(identity)
+        return identity
 
     def acting(self, identity: Identity, request: Request) -> Identity:
         """Return the effective identity after impersonation. Raises 403 if the impersonation is not allowed."""
-        return identity if request.impersonate is None else impersonated(identity, request.impersonate, self.decide)
+        if request.impersonate is not None:
+            identity = impersonated(identity, request.impersonate, self.decide)
+            if "trail" in request.options:
+                request.options["trail"].impersonates(identity)
+        return identity
 
     # -- authorisation -------------------------------------------------------------------------------------------------
 
@@ -108,6 +114,10 @@ class Security:
 
     def authorise(self, identity: Identity, request: Request, verb: str = "") -> None:
         """Raise 403 unless the request is allowed."""
+        if "trail" in request.options:  # the shortcuts below give no reason
+            allowed, reason = self.decide(attributes_of(identity, request, self.custom, verb))
+            annotate(request, "authorization.k8s.io/decision", "allow" if allowed else "forbid")
+            annotate(request, "authorization.k8s.io/reason", reason)
         if not self.enforced or MASTERS in identity.groups:
             return
         if request.resource and "api_version" not in request.options and not identity.user.startswith(PREFIX):

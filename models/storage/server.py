@@ -139,8 +139,7 @@ class EtcdApiServer(ApiServer):
         if _is_plain_read(request) and code in (200, 404):
             scoped = request if BY_PLURAL[request.resource].namespaced else replace(request, namespace="")
             self._journal.read(self._rt.host, self._etcd.member, scoped, response, at_least)
-        for hook in self._hooks.on_response:
-            hook(request, code)
+        self._hooks.responded(request, code, response or status)
         if code:  # a fault may drop the response
             self._rt.send(sender, ("resp", key, response, status))
 

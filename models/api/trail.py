@@ -1,0 +1,30 @@
+"""What the stages of one request note for the audit log. Source: staging/src/k8s.io/apiserver/pkg/audit/context.go."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Protocol
+
+if TYPE_CHECKING:
+    from kchaos.models.api.request import Identity
+
+
+class Trail(Protocol):
+    """A request has one under the option ``trail`` while an audit log is written (kchaos.models.audit)."""
+
+    def authenticated(self, user: Identity) -> None:
+        """Note who is asking."""
+
+    def impersonates(self, user: Identity) -> None:
+        """Note in whose name."""
+
+    def annotate(self, key: str, value: str, level: str) -> None:
+        """Add an annotation, if the request is logged at least at this level. The first value of a key stays."""
+
+    def received(self, body: Any, named: bool = False) -> None:
+        """Note the decoded body. With ``named``, it is the object that the request is about."""
+
+    def started(self, code: int) -> None:
+        """Note that the answer to a long-running request has begun."""
+
+    def finished(self, code: int, answer: Any) -> None:
+        """Note the answer: an object, a Status, or None."""
