@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
-from kchaos.engine.up.kubeconfig import NAME, entries, read
+from kchaos.engine.support.kubeconfig import entries, read
+from kchaos.engine.up.kubeconfig import NAME
 from kchaos.engine.up.remote import tls_context
 
 T = TypeVar("T")

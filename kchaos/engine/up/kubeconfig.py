@@ -12,14 +12,13 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
 
+from kchaos.engine.support.kubeconfig import entries, read
 from kchaos.errors import InvalidScenario, Location
 
 NAME = "kchaos"
 """The name of the cluster, the context and the user."""
 FILE = "kubeconfig"
-MAX_BYTES = 10_000_000
 _ELSEWHERE = "choose another file with --kubeconfig"
 
 
@@ -70,29 +69,6 @@ def remove_stale() -> None:
                 path.unlink()
     with suppress(OSError):  # clusters use it
         folder.rmdir()
-
-
-def read(path: Path) -> dict[str, Any]:
-    """Return the content of a kubeconfig; empty if it is no YAML mapping. Raises OSError."""
-    import yaml
-
-    with path.open("rb") as file:
-        data = file.read(MAX_BYTES)
-    try:
-        found = yaml.safe_load(data)
-    except (yaml.YAMLError, RecursionError, ValueError):
-        return {}
-    return found if isinstance(found, dict) else {}
-
-
-def entries(config: dict[str, Any], what: str) -> dict[str, dict[str, Any]]:
-    """Return each ``cluster``, ``context`` or ``user`` of a kubeconfig by name."""
-    listed = config.get(f"{what}s")
-    return {
-        str(one.get("name")): one[what] if isinstance(one.get(what), dict) else {}
-        for one in (listed if isinstance(listed, list) else ())
-        if isinstance(one, dict)
-    }
 
 
 class Kubeconfig:

@@ -8,15 +8,15 @@ from __future__ import annotations
 
 import base64
 import json
-import os
 import ssl
-import tempfile
 from http.client import HTTPException, HTTPSConnection
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from kchaos.engine.up.kubeconfig import NAME, entries, read, running
+from kchaos.engine.support import kubeconfig_client
+from kchaos.engine.support.kubeconfig import entries, listed_files, read
+from kchaos.engine.up.kubeconfig import NAME, running
 from kchaos.errors import HarnessError, InvalidScenario, Location
 
 PATH = "/kchaos/faults"
@@ -72,21 +72,17 @@ class Remote:
 
 def tls_context(cluster: dict[str, Any], user: dict[str, Any]) -> ssl.SSLContext:
     """Return the TLS settings for the entries of a kubeconfig. Raises KeyError, ValueError or SSLError."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.load_verify_locations(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())
-    with tempfile.TemporaryDirectory() as folder:  # ``ssl`` reads keys only from files
-        path = Path(folder, "client.pem")
-        path.write_bytes(base64.b64decode(user["client-certificate-data"]) + base64.b64decode(user["client-key-data"]))
-        context.load_cert_chain(path)
-    return context
+    certificate, key = (base64.b64decode(user[f"client-{part}-data"]) for part in ("certificate", "key"))
+    authority = base64.b64decode(cluster["certificate-authority-data"])
+    return kubeconfig_client.tls_context(authority, kubeconfig_client.Credentials(certificate, key))
 
 
 def connect(given: Path | None) -> Remote:
     """Return the cluster of the given file, else of $KUBECONFIG, else the one that runs. Raises InvalidScenario."""
     if given is not None:
         return Remote(given, _read(given))
-    for file in map(Path, filter(None, os.environ.get("KUBECONFIG", "").split(os.pathsep))):
-        if file.is_file() and NAME in entries(config := _read(file), "cluster"):
+    for file in listed_files():
+        if NAME in entries(config := _read(file), "cluster"):
             return Remote(file, config)
     found = running()
     if not found:
