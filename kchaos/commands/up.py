@@ -60,6 +60,8 @@ def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
         options["port"],
         options["kubeconfig"],
         read_tokens(options["token_file"]) if options["token_file"] else {},
+        audit_log=options["audit_log_path"],
+        audit_policy=options["audit_policy_file"],
     )
     logging.basicConfig(format="%(message)s", stream=sys.stderr)
     serving.up(chosen, Listener(partial(_print_json if options["as_json"] else _print, options), _warn))
@@ -82,6 +84,10 @@ def _check(paths: Sequence[str], options: Mapping[str, Any]) -> None:
         raise InvalidScenario(text, hint="leave one out")
     if not paths and "namespace" in given_options(options):
         raise InvalidScenario("--namespace is for the objects of files", hint="add a file, or leave it out")
+    if options["audit_policy_file"] and not options["audit_log_path"]:
+        raise InvalidScenario("--audit-policy-file needs a log to write to", hint="add --audit-log-path FILE")
+    if options["as_json"] and str(options["audit_log_path"]) == "-":
+        raise InvalidScenario("--json and the audit log would share standard output", hint="give the log a file")
     if options["replay"]:
         from kchaos.commands.up_inputs import check_replayable
 

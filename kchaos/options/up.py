@@ -35,6 +35,8 @@ from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_
 @click.option("--address", default="127.0.0.1", show_default=True, metavar="IP", help="Where to listen.")
 @click.option("--kubeconfig", type=PATH, metavar="FILE", help="Where to write it. Default: in a temporary folder.")
 @click.option("--token-file", type=PATH, metavar="FILE", help='More users, a line each: token,user,uid,"group,group".')
+@click.option("--audit-log-path", type=PATH, metavar="FILE|-", help="Append an audit log of all requests to this file.")
+@click.option("--audit-policy-file", type=PATH, metavar="FILE", help="What to log. Default: all, at level Metadata.")
 @click.option("--api-only", is_flag=True, help="An API server alone: no nodes, no scheduler, no controllers.")
 @click.option("--json", "as_json", is_flag=True, help='When ready, print one line: {"url", "kubeconfig"}.')
 def up(paths: tuple[str, ...], **options: Any) -> int:

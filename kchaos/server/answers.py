@@ -82,7 +82,7 @@ def send_status(exchange: Exchange, status: Obj) -> None:
     form = negotiate(exchange.headers.get("accept", ""), OF_OBJECTS) or Form()
     if retry_after_s := (status.get("details") or {}).get("retryAfterSeconds"):
         exchange.add_header("Retry-After", str(retry_after_s))
-    code = status.get("code") or 500
+    code, exchange.answer = status.get("code") or 500, status
     body = encode(status, form.media_type, wants_pretty(exchange, form))
     exchange.respond(code if 200 <= code <= 599 else 500, form.media_type, body)
 
@@ -112,6 +112,7 @@ async def send_bytes(exchange: Exchange, code: int, content_type: str, data: byt
 
 async def send_object(exchange: Exchange, code: int, form: Form, obj: Obj) -> None:
     """Answer with one object."""
+    exchange.answer = obj
     data = encode(obj, form.media_type, wants_pretty(exchange, form))
     if len(data) <= _GZIP_FROM_BYTES:
         exchange.respond(code, form.media_type, data)
@@ -126,6 +127,9 @@ async def send_list(exchange: Exchange, form: Form, shell: Obj, key: str, slices
         await send_object(exchange, 200, form, shell)
         return
     slices = chain((first,), slices)
+    if exchange.trail is not None:
+        exchange.answer = {**shell, key: []}
+        slices = _kept(slices, exchange.answer[key])
     if form.media_type == JSON:
         await _send_pieces(exchange, 200, JSON, _json_pieces(shell, key, slices, wants_pretty(exchange, form)))
         return
@@ -136,6 +140,12 @@ async def send_list(exchange: Exchange, form: Form, shell: Obj, key: str, slices
     else:
         data = await asyncio.to_thread(encode, whole, form.media_type)
     await send_bytes(exchange, 200, form.media_type, data)
+
+
+def _kept(slices: Iterator[list[Obj]], sent: list[Obj]) -> Iterator[list[Obj]]:
+    for items in slices:
+        sent.extend(items)
+        yield items
 
 
 def _json_pieces(shell: Obj, key: str, slices: Iterator[list[Obj]], pretty: bool) -> Iterator[bytes]:

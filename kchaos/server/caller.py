@@ -40,6 +40,8 @@ class Caller:
         self, verb: str, resource: str, namespace: str, name: str, subresource: str, body: Any, options: Obj
     ) -> Request:
         """Return a request in the caller's name."""
+        if self.exchange.trail is not None:
+            options["trail"] = self.exchange.trail
         return Request(
             verb, resource, namespace, name, subresource, body, options, _UNPROVEN, self.credential, self.impersonation
         )

@@ -9,6 +9,8 @@ from http import HTTPStatus
 from typing import Protocol
 from urllib.parse import unquote, unquote_plus
 
+from kchaos.models.api.trail import Trail
+from kchaos.models.api.tree import Obj
 from kchaos.models.security.authentication import Certificate
 
 TEXT = "text/plain; charset=utf-8"
@@ -67,19 +69,23 @@ class Exchange:
     __slots__ = (
         "_chunked",
         "_extra",
+        "answer",
         "body",
+        "code",
         "finished",
         "headers",
         "impersonation",
         "keep_alive",
         "link",
         "method",
+        "on_start",
         "on_writable",
         "path",
         "query",
         "started",
         "target",
         "too_large",
+        "trail",
         "upgrade",
     )
 
@@ -100,6 +106,12 @@ class Exchange:
         self.started = False
         self.finished = False
         self.on_writable: Callable[[], None] | None = None
+        self.trail: Trail | None = None
+        """Set while an audit log is written."""
+        self.on_start: Callable[[int], None] | None = None
+        self.code = 0
+        self.answer: Obj | None = None
+        """The object that was sent, if any."""
         self._chunked = chunked
         self._extra = ""
 
@@ -142,11 +154,17 @@ class Exchange:
         for name, value in headers:
             self.add_header(name, value)
         self.link.write(f"HTTP/1.1 101 Switching Protocols\r\n{self._extra}\r\n".encode())
-        self.started = self.finished = True
+        self._start(101)
+        self.finished = True
         return Pipe(self.link)
 
+    def _start(self, code: int) -> None:
+        self.started, self.code = True, code
+        if self.on_start is not None:
+            self.on_start(code)
+
     def _head(self, code: int, content_type: str, length: str) -> bytes:
-        self.started = True
+        self._start(code)
         if content_type:
             length = f"Content-Type: {content_type}\r\n{length}"
         if not self.keep_alive:

@@ -9,8 +9,10 @@ from collections.abc import Awaitable, Callable
 from kchaos.models.api.errors import ApiError, bad_request
 from kchaos.models.api.gotext import quote
 from kchaos.models.api.tree import Obj
+from kchaos.models.audit.events import Log
 from kchaos.models.security.authentication import Credential
 from kchaos.server.answers import send_error, send_object
+from kchaos.server.auditing import trail_of
 from kchaos.server.backend import Backend
 from kchaos.server.caller import Caller
 from kchaos.server.eager import become_task
@@ -25,6 +27,7 @@ from kchaos.server.watches import Watches
 OwnRoutes = Callable[[str, str, Credential, bytes], Awaitable[Obj]]
 """Answers a method, path, credential and body below /kchaos/. It authenticates the caller itself."""
 
+_OWN = "/kchaos/"
 _DURATION_PART = re.compile(r"([0-9]{1,18}\.?[0-9]*|\.[0-9]+)([^0-9.]*)")
 _UNITS_S = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
 
@@ -33,8 +36,15 @@ class Handler:
     """Answers all requests to one server. Without ``anonymous``, one that has no credential gets 401."""
 
     def __init__(
-        self, backend: Backend, address: str, anonymous: bool, routes: OwnRoutes | None, limits: Limits
+        self,
+        backend: Backend,
+        address: str,
+        anonymous: bool,
+        routes: OwnRoutes | None,
+        limits: Limits,
+        audit: Log | None = None,
     ) -> None:
+        self._audit = audit
         self._backend = backend
         self._anonymous = anonymous
         self._routes = routes
@@ -46,9 +56,12 @@ class Handler:
         """Answer a request. Raises only what is a bug."""
         caller = Caller(self._backend, exchange)
         try:
+            route = parse_route(exchange.method, exchange.path, exchange.query)
+            if self._audit is not None and not exchange.path.startswith(_OWN):
+                exchange.trail = trail_of(self._audit, exchange, route)
+                exchange.on_start = exchange.trail.started if _runs_long(route) else None
             if caller.credential is None and not self._anonymous:
                 raise ApiError("Unauthorized", "Unauthorized")
-            route = parse_route(exchange.method, exchange.path, exchange.query)
             if "timeout" in exchange.query and not _runs_long(route):
                 await self._in_time(caller, route, _duration_s(exchange.parameter("timeout")))
             else:
@@ -56,11 +69,14 @@ class Handler:
         except ApiError as error:
             if not exchange.started:  # or else the connection is closed in the middle of the answer
                 send_error(exchange, caller.worded(error))
+        finally:
+            if exchange.trail is not None:  # without a code, the client has gone before the answer
+                exchange.trail.finished(exchange.code or 504, exchange.answer)
 
     def _answer(self, caller: Caller, route: Route | None) -> Awaitable[None]:
         if route is not None:
             return self._resources.answer(caller, route)
-        if self._routes is not None and caller.exchange.path.startswith("/kchaos/"):
+        if self._routes is not None and caller.exchange.path.startswith(_OWN):
             return self._own(caller, self._routes)
         return self._paths.answer(caller)
 

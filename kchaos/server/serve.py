@@ -8,6 +8,7 @@ import socket
 import sys
 from dataclasses import replace
 
+from kchaos.models.audit.events import Log
 from kchaos.server.backend import Backend
 from kchaos.server.connection import TOLD_TO_WAIT, Connection, Site
 from kchaos.server.handler import Handler, OwnRoutes
@@ -60,6 +61,7 @@ async def start(
     pki: Pki | None,
     routes: OwnRoutes | None = None,
     limits: Limits | None = None,
+    audit: Log | None = None,
 ) -> Server:
     """Serve on a bound socket. ``routes`` answers the paths below /kchaos/.
 
@@ -72,7 +74,7 @@ async def start(
         raise ValueError(f"{host} is not a loopback address, so it cannot be served without TLS")
     limits = _within_open_files(limits or Limits())
     address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-    site = Site(Handler(backend, address, loopback, routes, limits).handle, limits)
+    site = Site(Handler(backend, address, loopback, routes, limits, audit).handle, limits)
     listener = await asyncio.get_running_loop().create_server(
         lambda: Connection(site),
         sock=sock,

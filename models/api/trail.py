@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Protocol
 
+from kchaos.models.api.tree import Obj
+
 if TYPE_CHECKING:
-    from kchaos.models.api.request import Identity
+    from kchaos.models.api.request import Identity, Request
 
 
 class Trail(Protocol):
@@ -17,11 +19,14 @@ class Trail(Protocol):
     def impersonates(self, user: Identity) -> None:
         """Note in whose name."""
 
+    def decided(self, request: Request, allowed: bool, reason: str) -> None:
+        """Note what the authorisers say."""
+
     def annotate(self, key: str, value: str, level: str) -> None:
         """Add an annotation, if the request is logged at least at this level. The first value of a key stays."""
 
-    def received(self, body: Any, named: bool = False) -> None:
-        """Note the decoded body. With ``named``, it is the object that the request is about."""
+    def received(self, obj: Obj) -> None:
+        """Note the object of a create or update, decoded and with its defaults."""
 
     def started(self, code: int) -> None:
         """Note that the answer to a long-running request has begun."""

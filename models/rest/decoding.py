@@ -154,7 +154,7 @@ def decoded_body(call: Call) -> Obj:
         body = _typed(call, body, expected)
     body = with_defaults(call, body)
     if "trail" in call.request.options:
-        call.request.options["trail"].received(body, named=True)
+        call.request.options["trail"].received(body)
     return in_namespace(call, body)
 
 

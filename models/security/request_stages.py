@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import AS_CONNECTED, Identity, Request, annotate
+from kchaos.models.api.request import AS_CONNECTED, Identity, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.security.attributes import Attributes, attributes_of, refusal, target_of
 from kchaos.models.security.authentication import Authenticator
@@ -115,9 +115,7 @@ class Security:
     def authorise(self, identity: Identity, request: Request, verb: str = "") -> None:
         """Raise 403 unless the request is allowed."""
         if "trail" in request.options:  # the shortcuts below give no reason
-            allowed, reason = self.decide(attributes_of(identity, request, self.custom, verb))
-            annotate(request, "authorization.k8s.io/decision", "allow" if allowed else "forbid")
-            annotate(request, "authorization.k8s.io/reason", reason)
+            request.options["trail"].decided(request, *self.decide(attributes_of(identity, request, self.custom, verb)))
         if not self.enforced or MASTERS in identity.groups:
             return
         if request.resource and "api_version" not in request.options and not identity.user.startswith(PREFIX):

@@ -28,6 +28,7 @@ from typing import Any
 
 import msgspec
 
+from kchaos.engine.inputs.document import read_document
 from kchaos.engine.inputs.property_rules import IDENT
 from kchaos.engine.inputs.settings_calls import call_error, call_schema, operation_error, operation_schema
 from kchaos.engine.inputs.settings_docs import add_descriptions
@@ -40,8 +41,7 @@ from kchaos.models.api.validation.names import check_labels
 from kchaos.models.api.versions import SUPPORTED
 from kchaos.models.cluster import AssumptionTable
 from kchaos.models.manifests.notes import BY_ID
-from kchaos.models.manifests.text import decode
-from kchaos.models.manifests.yamltree import Document, Problem, line_of, parse
+from kchaos.models.manifests.yamltree import line_of
 from kchaos.models.node.assumptions import DEFAULTS, Assumptions, assume
 from kchaos.models.security.webhooks import WebhookTable
 from kchaos.properties.catalog import CATALOG
@@ -153,32 +153,10 @@ class SettingsFile(Settings, frozen=True, kw_only=True):
 
 def load_settings(path: Path) -> Settings:
     """Read a kchaos.yaml. Raises InvalidScenario with line and hint."""
-    where = str(path)
-    try:
-        data = path.read_bytes()
-    except OSError as error:
-        hint = "check the path" if isinstance(error, FileNotFoundError) else ""
-        why = "there is no such file" if isinstance(error, FileNotFoundError) else error.strerror
-        raise InvalidScenario(f"can't read it: {why}", location=Location(where), hint=hint) from error
-    text, remark = decode(data)
-    if remark is not None:
-        raise InvalidScenario(
-            f"can't read it: {remark.message.partition('; ')[0]}",
-            location=Location(where, remark.line),
-            hint=remark.hint,
-        )
-    documents: list[Document] = []
-    for item in parse(text):
-        if isinstance(item, Problem):
-            raise InvalidScenario(item.message, location=Location(where, item.line), hint=item.hint)
-        documents.append(item)
-    if len(documents) > 1:
-        raise InvalidScenario(
-            "more than one document", location=Location(where, documents[1].line), hint="remove the `---`"
-        )
-    if not documents:
+    data, document = read_document(path)
+    if document is None:
         return Settings()
-    found = _settings(documents[0].value, where, documents[0].node)
+    found = _settings(document.value, str(path), document.node)
     return msgspec.structs.replace(found, sha256=hashlib.sha256(data).hexdigest())
 
 

@@ -19,8 +19,18 @@ QUANTITY = r"[+]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+|[numkMGTPE]|[KMGTPE]
 T = TypeVar("T")
 
 
-def convert(value: Any, type_: type[T], where: str, node: Any, prefix: str) -> T:
-    """Convert the value to the type, or raise InvalidScenario with the line of the invalid field."""
+def convert(
+    value: Any,
+    type_: type[T],
+    where: str,
+    node: Any,
+    prefix: str,
+    otherwise: str = "`kchaos schema` prints what is allowed",
+) -> T:
+    """Convert the value to the type, or raise InvalidScenario with the line of the invalid field.
+
+    ``otherwise`` is the hint for an error that has no better one.
+    """
     check_keys(value, type_, where, node, f"{prefix}." if prefix else "")
     try:
         return msgspec.convert(value, type_)
@@ -35,7 +45,7 @@ def convert(value: Any, type_: type[T], where: str, node: Any, prefix: str) -> T
             key = next((k for k, v in value.get(below, {}).items() if not isinstance(v, fits)), "")
             path = f"{group}.{key}"
             at = at_field(where, node, f'{group}["{key}"]')
-        hint = _choices(detail, path) or _hint(detail)
+        hint = _choices(detail, path) or _hint(detail) or otherwise
         raise InvalidScenario(
             f"{path.removeprefix('.')}: {_reword(detail)}" if path else _reword(detail), location=at, hint=hint
         ) from error
@@ -87,7 +97,7 @@ def _hint(detail: str) -> str:
     if detail.startswith(("Expected `str`", "Expected `str | null`")):
         return "put it in quotes"
     missing = re.search(r"missing required field `(\w+)`", detail)
-    return f"write {missing[1]}:" if missing else "`kchaos schema` prints what is allowed"
+    return f"write {missing[1]}:" if missing else ""
 
 
 def at_field(where: str, node: Any, path: str) -> Location:
@@ -97,13 +107,13 @@ def at_field(where: str, node: Any, path: str) -> Location:
 
 def check_keys(value: Any, type_: Any, where: str, node: Any, prefix: str) -> None:
     """Raise InvalidScenario for a key that the type does not have, also in the items of its lists."""
-    known = [field.name for field in msgspec.structs.fields(type_)]
+    known = [field.encode_name for field in msgspec.structs.fields(type_)]
     for key in value:
         if key not in known:
             hint = did_you_mean(str(key), known, f"known: {', '.join(known)}")
             raise InvalidScenario(f"unknown setting {key}", location=at_field(where, node, f"{prefix}{key}"), hint=hint)
     for field in msgspec.structs.fields(type_):
-        name, below = field.name, next(iter(get_args(field.type)), None)
+        name, below = field.encode_name, next(iter(get_args(field.type)), None)
         if not hasattr(below, "__struct_fields__"):
             continue
         for index, one in enumerate(value[name] if isinstance(value.get(name), list) else ()):

@@ -29,6 +29,8 @@ class UpOptions(NamedTuple):
     port: int | None = None
     kubeconfig: Path | None = None
     tokens: Mapping[str, Identity] = {}
+    audit_log: Path | None = None
+    audit_policy: Path | None = None
 
 
 class Ready(NamedTuple):

@@ -21,6 +21,7 @@ from kchaos.engine.up.options import Listener, Ready, UpOptions
 from kchaos.engine.up.saver import Saver
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
+from kchaos.models.audit.events import Log
 from kchaos.models.image import Image
 from kchaos.models.served.cluster import ServedCluster
 from kchaos.server import pki
@@ -48,6 +49,7 @@ class _Run:
 
     def __init__(self, options: UpOptions, listener: Listener, stack: ExitStack) -> None:
         self._options, self._listener, self._stack = options, listener, stack
+        self._audit = self._open_audit_log()
         self._folder = stack.enter_context(state.opened(options.state)) if options.state is not None else None
         self._saved = self._folder.saved if self._folder is not None else None
         self._application, self._image = self._restored()
@@ -62,9 +64,21 @@ class _Run:
         self.live = Live(
             booted.control, booted.cluster, booted.clock, loop, Trust(options.tokens, self._key, self._pki.ca_cert)
         )
+        if self._audit is not None:
+            from kchaos.engine.up.audit import audit_components
+
+            audit_components(self.live, self._audit)
         self._served = self._extend()
         booted.attach(self.live)
         self._faults: Faults | None = None
+
+    def _open_audit_log(self) -> Log | None:
+        options = self._options
+        if options.audit_log is None:
+            return None
+        from kchaos.engine.up.audit import opened  # YAML is slow to import
+
+        return self._stack.enter_context(opened(options.audit_log, options.audit_policy, self._listener.warn))
 
     def _restored(self) -> tuple[Application | None, Image | None]:
         given, saved, folder = self._options.application, self._saved, self._folder
@@ -133,7 +147,7 @@ class _Run:
             await self._until_ready()
             applied = await self._apply()
             saver = self._saver()
-            server = await start(self.live.backend, self._socket, self._pki, self._route)
+            server = await start(self.live.backend, self._socket, self._pki, self._route, audit=self._audit)
             try:
                 self._announce(applied)
                 self._tidy_up()

@@ -1,0 +1,37 @@
+"""Reads a configuration file that holds one YAML or JSON document."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from kchaos.errors import InvalidScenario, Location
+from kchaos.models.manifests.text import decode
+from kchaos.models.manifests.yamltree import Document, Problem, parse
+
+
+def read_document(path: Path) -> tuple[bytes, Document | None]:
+    """Return a file's bytes and its document, which is None if it is empty. Raises InvalidScenario."""
+    where = str(path)
+    try:
+        data = path.read_bytes()
+    except OSError as error:
+        hint = "check the path" if isinstance(error, FileNotFoundError) else ""
+        why = "there is no such file" if isinstance(error, FileNotFoundError) else error.strerror
+        raise InvalidScenario(f"can't read it: {why}", location=Location(where), hint=hint) from error
+    text, remark = decode(data)
+    if remark is not None:
+        raise InvalidScenario(
+            f"can't read it: {remark.message.partition('; ')[0]}",
+            location=Location(where, remark.line),
+            hint=remark.hint,
+        )
+    documents: list[Document] = []
+    for item in parse(text):
+        if isinstance(item, Problem):
+            raise InvalidScenario(item.message, location=Location(where, item.line), hint=item.hint)
+        documents.append(item)
+    if len(documents) > 1:
+        raise InvalidScenario(
+            "more than one document", location=Location(where, documents[1].line), hint="remove the `---`"
+        )
+    return data, documents[0] if documents else None
