@@ -108,7 +108,7 @@ class Exchange:
         self.on_writable: Callable[[], None] | None = None
         self.trail: Trail | None = None
         """Set while an audit log is written."""
-        self.on_start: Callable[[int], None] | None = None
+        self.on_start: Callable[[int, Obj | None], None] | None = None
         self.code = 0
         self.answer: Obj | None = None
         """The object that was sent, if any."""
@@ -161,7 +161,7 @@ class Exchange:
     def _start(self, code: int) -> None:
         self.started, self.code = True, code
         if self.on_start is not None:
-            self.on_start(code)
+            self.on_start(code, self.answer)
 
     def _head(self, code: int, content_type: str, length: str) -> bytes:
         self._start(code)

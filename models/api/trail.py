@@ -28,7 +28,7 @@ class Trail(Protocol):
     def received(self, obj: Obj) -> None:
         """Note the object of a create or update, decoded and with its defaults."""
 
-    def started(self, code: int) -> None:
+    def started(self, code: int, answer: Any = None) -> None:
         """Note that the answer to a long-running request has begun."""
 
     def finished(self, code: int, answer: Any) -> None:

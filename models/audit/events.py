@@ -32,6 +32,7 @@ CONFIDENTIAL = frozenset({"secrets", "serviceaccounts/token", "tokenreviews"})
 """Their bodies are never logged, whatever the policy says."""
 _WITHOUT_QUOTES = (401, 403, 404)
 """The errors whose messages quote nothing of the body."""
+_DELETE_OPTIONS = {"kind": "DeleteOptions", "apiVersion": "meta.k8s.io/__internal"}
 _MAX_AGENT = 1024
 
 
@@ -66,6 +67,8 @@ class Events:
         self._fields: Obj = {}
         self._annotations: dict[str, str] = {}
         self._finished = False
+        self.reply: Obj = {}
+        """The option ``reply`` of a request from inside, whose client learns only whether it has succeeded."""
 
     def authenticated(self, user: Identity) -> None:
         """Note who is asking."""
@@ -81,8 +84,10 @@ class Events:
         """Note what the authorisers say. Patches and the options of a deletion are logged as they were sent."""
         self.annotate("authorization.k8s.io/decision", "allow" if allowed else "forbid", METADATA)
         self.annotate("authorization.k8s.io/reason", reason, METADATA)
-        if allowed and request.verb not in ("create", "update") and isinstance(request.body, dict | list):
+        if allowed and request.verb == "patch" and isinstance(request.body, dict | list):
             self._keep("requestObject", request.body, REQUEST)
+        elif allowed and request.verb.startswith("delete") and isinstance(request.body, dict):
+            self._keep("requestObject", request.body | _DELETE_OPTIONS, REQUEST)
 
     def annotate(self, key: str, value: str, level: str) -> None:
         """Add an annotation, if the request is logged at least at this level. The first value of a key stays."""
@@ -96,9 +101,9 @@ class Events:
         self._fields["objectRef"] = stated | self._fields["objectRef"]
         self._keep("requestObject", obj, REQUEST)
 
-    def started(self, code: int) -> None:
+    def started(self, code: int, answer: Any = None) -> None:
         """Note that the answer to a long-running request has begun."""
-        self._fields["responseStatus"] = {"metadata": {}, "code": code}
+        self._fields["responseStatus"] = self._status(code, answer)
         self._write(STARTED)
 
     def finished(self, code: int, answer: Any) -> None:
@@ -106,6 +111,7 @@ class Events:
         if self._finished:
             return
         self._finished = True
+        code = self.reply.get("code", code) if code == 200 else code
         refused = self._rule is None
         if refused:
             self._begin(NOBODY)

@@ -101,6 +101,7 @@ def audit_components(live: Live, log: Log) -> None:
         version = kind.resource.version if kind is not None else "v1"
         origin = origin_of(request, str(uuid.uuid4()), live.control.security.custom, version)
         trail = Events(log._replace(write=lambda event: write(request.resource, event)), origin)
-        return replace(request, options={"reply": {}, **request.options, "trail": trail, "own_trail": True})
+        trail.reply = request.options.get("reply", {})
+        return replace(request, options={**request.options, "reply": trail.reply, "trail": trail, "own_trail": True})
 
     live.control.hooks.with_trail = with_trail
