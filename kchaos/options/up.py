@@ -37,6 +37,9 @@ from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_
 @click.option("--token-file", type=PATH, metavar="FILE", help='More users, a line each: token,user,uid,"group,group".')
 @click.option("--audit-log-path", type=PATH, metavar="FILE|-", help="Append an audit log of all requests to this file.")
 @click.option("--audit-policy-file", type=PATH, metavar="FILE", help="What to log. Default: all, at level Metadata.")
+@click.option(
+    "--encryption-provider-config", type=PATH, metavar="FILE", help="Keys for stored Secrets. Default: a new key."
+)
 @click.option("--api-only", is_flag=True, help="An API server alone: no nodes, no scheduler, no controllers.")
 @click.option("--json", "as_json", is_flag=True, help='When ready, print one line: {"url", "kubeconfig"}.')
 def up(paths: tuple[str, ...], **options: Any) -> int:

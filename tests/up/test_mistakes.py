@@ -79,7 +79,7 @@ def test_wrong_usage(capsys: pytest.CaptureFixture[str], line: str, words: str) 
         ("s/notes.txt", "", "up --state s", "holds other things, such as notes.txt"),
         ("s/cluster.json", '{"format": "kchaos-st', "up --state s", "is damaged"),
         ("s/cluster.json", '{"name": "theirs"}', "up --state s", "kchaos did not write this file"),
-        ("s/cluster.json", {**SAVED, "version": 2}, "up --state s", "version 2 of the format"),
+        ("s/cluster.json", {**SAVED, "version": 3}, "up --state s", "version 3 of the format"),
         ("s/cluster.json", {**SAVED, "topology": None}, "up --state s", "add --api-only"),
         ("s/cluster.json", {**SAVED, **NODE}, "up --state s --nodes 5", "was made without --nodes"),
         ("s/cluster.json", {**SAVED, **NODE, "tables": {"pods": {"a/b": {}}}}, "up --state s", "lacks its metadata"),

@@ -29,6 +29,7 @@ class UpOptions(NamedTuple):
     port: int | None = None
     kubeconfig: Path | None = None
     tokens: Mapping[str, Identity] = {}
+    encryption: Path | None = None
     audit_log: Path | None = None
     audit_policy: Path | None = None
 

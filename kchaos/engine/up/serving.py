@@ -14,6 +14,7 @@ from kchaos.engine.support.signals import cancel_on_signal, handling_signals
 from kchaos.engine.up import kubeconfig, state
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.boot import Booted, boot_api_only, boot_in_memory
+from kchaos.engine.up.keys import Keys
 from kchaos.engine.up.leftovers import remove_leftovers
 from kchaos.engine.up.listener import listen, names_of
 from kchaos.engine.up.live import Live, Trust
@@ -51,7 +52,8 @@ class _Run:
         self._options, self._listener, self._stack = options, listener, stack
         self._audit = self._open_audit_log()
         self._folder = stack.enter_context(state.opened(options.state)) if options.state is not None else None
-        self._saved = self._folder.saved if self._folder is not None else None
+        self._keys = Keys(options.encryption, self._folder, listener.warn)
+        self._saved = self._keys.saved
         self._application, self._image = self._restored()
         self._socket = stack.enter_context(self._listen())
         self._port: int = self._socket.getsockname()[1]
@@ -68,6 +70,7 @@ class _Run:
             from kchaos.engine.up.audit import audit_components
 
             audit_components(self.live, self._audit)
+        self._keys.attach(self.live)
         self._served = self._extend()
         booted.attach(self.live)
         self._faults: Faults | None = None
@@ -127,7 +130,7 @@ class _Run:
             return boot_in_memory(application, self._port, self._image, options.speed, self._stack)
         from kchaos.engine.up.etcd import boot_on_etcd
 
-        return boot_on_etcd(application, self._port, self._image, options.etcd, self._stack)
+        return boot_on_etcd(application, self._port, self._image, options.etcd, self._stack, self._keys.encryption)
 
     def _extend(self) -> ServedCluster | None:
         if self.live.cluster is None:
@@ -185,7 +188,7 @@ class _Run:
             topology=None,
             inputs=dict(system.inputs) if system is not None else None,
         )
-        saver = self._stack.enter_context(closing(Saver(self._folder, self.live, base)))
+        saver = self._stack.enter_context(closing(Saver(self._folder, self.live, base, self._keys)))
         saver.save(final=False)
         return saver
 
