@@ -13,10 +13,10 @@ from kchaos import __version__
 from kchaos.engine.support.output import discard_stdout
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
-from kchaos.options.application import application_options
+from kchaos.options.application import application_options, store_options
 from kchaos.options.conform import conform
 from kchaos.options.etcd import etcd
-from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
+from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option
 from kchaos.options.up import inject, up
 from kchaos.reports.formats import FORMATS
 
@@ -81,17 +81,7 @@ cli.add_command(up)
 @click.option(
     "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: its findings do not fail this run."
 )
-@click.option(
-    "--store",
-    type=click.Choice(["memory", "etcd"]),
-    default="memory",
-    show_default=True,
-    help="etcd: three API servers on a real etcd under faults, in real time, for --budget (default: 60s).",
-)
-@click.option("--backend", type=BACKENDS, help="With --store etcd: how to run the members. Default: process.")
-@click.option("--members", type=MEMBERS, help="With --store etcd: members of the cluster. Default: 3.")
-@binary_option
-@image_option
+@store_options("etcd: three API servers on a real etcd under faults, in real time, for --budget (default: 60s).")
 @click.option("--speed", type=float, metavar="1..60", help="With --store etcd: shorten waits by this. Default: 10.")
 @click.option("--shard", metavar="1/4", help="Run this part only; `kchaos report` merges the results of all parts.")
 @click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for all random choices.")

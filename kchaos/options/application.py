@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from kchaos.options.shared import PATH
+from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
 
 NODES = click.option(
     "--nodes", type=click.IntRange(1, 5000), help="Number of worker nodes. Default: enough for the requests."
@@ -66,6 +66,18 @@ def together(*options: Decorator) -> Decorator:
         return command
 
     return declare
+
+
+def store_options(meaning: str) -> Decorator:
+    """Return a decorator that declares --store, with this help, and the options of its etcd."""
+    stores = click.Choice(["memory", "etcd"])
+    return together(
+        click.option("--store", type=stores, default="memory", show_default=True, help=meaning),
+        click.option("--backend", type=BACKENDS, help="With --store etcd: how to run the members. Default: process."),
+        click.option("--members", type=MEMBERS, help="With --store etcd: members of the cluster. Default: 3."),
+        binary_option,
+        image_option,
+    )
 
 
 application_options = together(NODES, *LAYOUT, CONTEXT, CONFIG, PROPERTIES, KUBERNETES, NAMESPACE, *CHART)

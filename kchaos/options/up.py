@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
-from kchaos.options.application import CHART, LAYOUT, NAMESPACE, together
-from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
+from kchaos.options.application import CHART, LAYOUT, NAMESPACE, store_options, together
+from kchaos.options.shared import PATH
 
 
 @click.command()
@@ -20,17 +20,7 @@ from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_
 @click.option("--speed", type=float, default=1.0, metavar="1..60", help="Shorten all waits by this. Default: 1.")
 @click.option("--state", type=PATH, metavar="DIR", help="Keep the cluster in this folder, and go on from there.")
 @click.option("--replay", type=PATH, metavar="FILE", help="Start in the moment of a saved scenario's finding.")
-@click.option(
-    "--store",
-    type=click.Choice(["memory", "etcd"]),
-    default="memory",
-    show_default=True,
-    help="etcd: three API servers on a real etcd.",
-)
-@click.option("--backend", type=BACKENDS, help="With --store etcd: how to run the members. Default: process.")
-@click.option("--members", type=MEMBERS, help="With --store etcd: members of the cluster. Default: 3.")
-@binary_option
-@image_option
+@store_options("etcd: three API servers on a real etcd.")
 @click.option("--port", type=click.IntRange(0, 65535), help="Default: a free one, or the one that --state has kept.")
 @click.option("--address", default="127.0.0.1", show_default=True, metavar="IP", help="Where to listen.")
 @click.option("--kubeconfig", type=PATH, metavar="FILE", help="Where to write it. Default: in a temporary folder.")
