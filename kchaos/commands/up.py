@@ -60,6 +60,8 @@ def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
         options["port"],
         options["kubeconfig"],
         read_tokens(options["token_file"]) if options["token_file"] else {},
+        pki=options["pki"],
+        anonymous=options["anonymous_auth"],
         encryption=options["encryption_provider_config"],
         audit_log=options["audit_log_path"],
         audit_policy=options["audit_policy_file"],

@@ -25,6 +25,10 @@ from kchaos.options.shared import PATH
 @click.option("--address", default="127.0.0.1", show_default=True, metavar="IP", help="Where to listen.")
 @click.option("--kubeconfig", type=PATH, metavar="FILE", help="Where to write it. Default: in a temporary folder.")
 @click.option("--token-file", type=PATH, metavar="FILE", help='More users, a line each: token,user,uid,"group,group".')
+@click.option("--pki", type=PATH, metavar="DIR", help="Use the authorities and token key in this folder of kubeadm.")
+@click.option(
+    "--anonymous-auth", type=bool, metavar="true|false", help="Take requests without credentials. Default: on loopback."
+)
 @click.option("--audit-log-path", type=PATH, metavar="FILE|-", help="Append an audit log of all requests to this file.")
 @click.option("--audit-policy-file", type=PATH, metavar="FILE", help="What to log. Default: all, at level Metadata.")
 @click.option(

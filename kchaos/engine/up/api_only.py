@@ -20,6 +20,7 @@ from kchaos.engine.up.boot import boot_api_only
 from kchaos.engine.up.live import Live, Trust
 from kchaos.errors import HarnessError
 from kchaos.models.api.request import Identity
+from kchaos.pki.token_key import TokenKey
 from kchaos.server.serve import new_loop, start
 
 END_S = 10.0
@@ -59,7 +60,8 @@ async def _serve(live: Live, sock: socket.socket) -> None:
 
 def _main() -> None:
     ignore_signals()  # the parent decides when it ends
-    trust = Trust(msgspec.json.decode(sys.stdin.buffer.readline(), type=dict[str, Identity]), secrets.token_bytes(32))
+    tokens = msgspec.json.decode(sys.stdin.buffer.readline(), type=dict[str, Identity])
+    trust = Trust(tokens, secrets.token_bytes(32), token_key=TokenKey())
     with ExitStack() as stack, closing(new_loop()) as loop, socket.create_server(("127.0.0.1", 0)) as sock:
         booted = boot_api_only(sock.getsockname()[1], None, 1.0, stack)
         loop.run_until_complete(_serve(Live(booted.control, None, booted.clock, loop, trust), sock))

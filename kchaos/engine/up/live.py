@@ -16,7 +16,7 @@ from kchaos.models.cluster import Cluster
 from kchaos.models.containers.access import Containers
 from kchaos.models.controlplane import APISERVER, MANAGER, RESTART_S, SCHEDULER, ControlPlane
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.security.jwt import Signer
+from kchaos.models.security.jwt import KeyPair, Signer
 from kchaos.models.served import api_controllers
 from kchaos.models.served.clock import Clock
 from kchaos.sim.loop import Owner
@@ -34,6 +34,7 @@ class Trust(NamedTuple):
     tokens: Mapping[str, Identity]
     signing_key: bytes
     ca_pem: str = ""
+    token_key: KeyPair | None = None
 
 
 class Live:
@@ -54,7 +55,8 @@ class Live:
         self.pump = Pump(control.world, clock, loop, self._failed)
         self.chores: list[Callable[[], None]] = []
         """Called every second, to release memory."""
-        self.signer = Signer(trust.signing_key, clock.real_s)
+        real_time = clock.seen_by_hosts(lambda: control.world.epoch_s + control.world.loop.time())
+        self.signer = Signer(trust.signing_key, real_time, trust.token_key)
         security = control.security
         security.authenticator.signer = self.signer
         security.authenticator.static.update(trust.tokens)

@@ -29,6 +29,9 @@ class UpOptions(NamedTuple):
     port: int | None = None
     kubeconfig: Path | None = None
     tokens: Mapping[str, Identity] = {}
+    pki: Path | None = None
+    anonymous: bool | None = None
+    """None for on loopback alone."""
     encryption: Path | None = None
     audit_log: Path | None = None
     audit_policy: Path | None = None

@@ -24,8 +24,9 @@ from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.audit.events import Log
 from kchaos.models.image import Image
+from kchaos.models.served import joining
 from kchaos.models.served.cluster import ServedCluster
-from kchaos.server import pki
+from kchaos.pki.served import Pki, given_pki, make_pki, stored_pki
 from kchaos.server.serve import new_loop, start
 
 if TYPE_CHECKING:
@@ -64,7 +65,11 @@ class _Run:
         self._booted = booted = self._boot()
         loop = booted.loop or stack.enter_context(closing(new_loop()))
         self.live = Live(
-            booted.control, booted.cluster, booted.clock, loop, Trust(options.tokens, self._key, self._pki.ca_cert)
+            booted.control,
+            booted.cluster,
+            booted.clock,
+            loop,
+            Trust(options.tokens, self._key, self._pki.ca_cert, self._pki.token_key),
         )
         if self._audit is not None:
             from kchaos.engine.up.audit import audit_components
@@ -107,16 +112,10 @@ class _Run:
             return listen(self._options.address, self._saved.port, kept=True)
         return listen(self._options.address, self._options.port or 0, kept=False)
 
-    def _certificates(self, names: list[str]) -> pki.Pki:
-        if self._folder is None:
-            return pki.make_pki(names)
-        try:
-            return pki.stored_pki(self._folder.path, names)
-        except ValueError as error:
-            raise InvalidScenario(str(error)) from error
-        except OSError as error:
-            why, where = f"can't keep a cluster here: {error.strerror}", Location(str(self._folder.path))
-            raise InvalidScenario(why, location=where, hint="give --state a folder that you can write to") from error
+    def _certificates(self, names: list[str]) -> Pki:
+        if self._options.pki is not None:
+            return given_pki(self._options.pki, names)
+        return make_pki(names) if self._folder is None else stored_pki(self._folder.path, names, self._url)
 
     def _boot(self) -> Booted:
         options, application = self._options, self._application
@@ -133,11 +132,14 @@ class _Run:
         return boot_on_etcd(application, self._port, self._image, options.etcd, self._stack, self._keys.encryption)
 
     def _extend(self) -> ServedCluster | None:
+        pki = self._pki
+        if self.live.cluster is not None or self._options.pki or self._folder:  # a bare API server has none of it
+            joining.install(self.live.control, self._url, pki.ca_cert, pki.proxy_ca_cert, pki.is_new)
         if self.live.cluster is None:
             return None
         # Where there are files, the classes that they need are among the objects to apply.
         default_class = self._saved is None and (self._application is None or self._application.system is None)
-        return ServedCluster(self.live.cluster, self.live.signer, self._pki.ca_cert, self._port, default_class)
+        return ServedCluster(self.live.cluster, self.live.signer, pki.ca_cert, self._port, default_class, pki.authority)
 
     async def serve(self, early: list[KeyboardInterrupt]) -> KeyboardInterrupt:
         """Serve until a signal comes, and return it. ``early`` has one that came before the loop listened."""
@@ -150,7 +152,14 @@ class _Run:
             await self._until_ready()
             applied = await self._apply()
             saver = self._saver()
-            server = await start(self.live.backend, self._socket, self._pki, self._route, audit=self._audit)
+            server = await start(
+                self.live.backend,
+                self._socket,
+                self._pki,
+                self._route,
+                audit=self._audit,
+                anonymous=self._options.anonymous,
+            )
             try:
                 self._announce(applied)
                 self._tidy_up()
@@ -194,7 +203,7 @@ class _Run:
 
     def _announce(self, applied: int) -> None:
         found = self._kubeconfig
-        found.write(pki.kubeconfig(self._pki, self._url, kubeconfig.NAME))
+        found.write(self._pki.kubeconfig(self._url, kubeconfig.NAME))
         found.keep = self._folder is not None and self._options.kubeconfig is not None
         nodes = tuple(self.live.cluster.node_names()) if self.live.cluster is not None else ()
         self._listener.ready(Ready(self._url, found.path, nodes, self._saved is not None, applied, self._booted.moment))
