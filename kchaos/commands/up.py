@@ -33,6 +33,7 @@ def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
     with gc_paused():  # imports create many objects, and no garbage
         from kchaos.engine.up import serving
         from kchaos.engine.up.application import NODES, Application
+        from kchaos.engine.up.gates import parse_gates
         from kchaos.engine.up.options import Listener, UpOptions
         from kchaos.engine.up.tokens import read_tokens
         from kchaos.models.topology import spread_over_zones
@@ -60,6 +61,7 @@ def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
         options["port"],
         options["kubeconfig"],
         read_tokens(options["token_file"]) if options["token_file"] else {},
+        gates=parse_gates(options["feature_gates"]),
         pki=options["pki"],
         anonymous=options["anonymous_auth"],
         encryption=options["encryption_provider_config"],

@@ -34,6 +34,9 @@ from kchaos.options.shared import PATH
 @click.option(
     "--encryption-provider-config", type=PATH, metavar="FILE", help="Keys for stored Secrets. Default: a new key."
 )
+@click.option(
+    "--feature-gates", multiple=True, metavar="NAME=true", help="Switch on MutatingAdmissionPolicy, the only gate."
+)
 @click.option("--api-only", is_flag=True, help="An API server alone: no nodes, no scheduler, no controllers.")
 @click.option("--json", "as_json", is_flag=True, help='When ready, print one line: {"url", "kubeconfig"}.')
 def up(paths: tuple[str, ...], **options: Any) -> int:

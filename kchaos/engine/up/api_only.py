@@ -49,6 +49,7 @@ def api_only(tokens: Mapping[str, Identity]) -> Iterator[str]:
 
 
 async def _serve(live: Live, sock: socket.socket) -> None:
+    live.backend.catalog.hide_gated()
     live.start()
     server = await start(live.backend, sock, None)
     sys.stdout.write(f"http://127.0.0.1:{sock.getsockname()[1]}\n")

@@ -29,6 +29,7 @@ class UpOptions(NamedTuple):
     port: int | None = None
     kubeconfig: Path | None = None
     tokens: Mapping[str, Identity] = {}
+    gates: Mapping[str, bool] = {}
     pki: Path | None = None
     anonymous: bool | None = None
     """None for on loopback alone."""

@@ -14,6 +14,7 @@ from kchaos.engine.support.signals import cancel_on_signal, handling_signals
 from kchaos.engine.up import kubeconfig, state
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.boot import Booted, boot_api_only, boot_in_memory
+from kchaos.engine.up.gates import set_gates
 from kchaos.engine.up.keys import Keys
 from kchaos.engine.up.leftovers import remove_leftovers
 from kchaos.engine.up.listener import listen, names_of
@@ -150,6 +151,7 @@ class _Run:
                 return early[0]
             self.live.start()
             await self._until_ready()
+            await set_gates(self.live, self._options.gates, self._application, self._listener.warn)
             applied = await self._apply()
             saver = self._saver()
             server = await start(
