@@ -47,7 +47,7 @@ def _filled(text: str, what: str) -> str:
 
 
 def _check(meter: Meter, question: Authorizer, verb: str) -> Decision:
-    meter.charge(_CHECK_COST)
+    meter.charge(_CHECK_COST, 2_000)
     return Decision(*question.decide(question.about(verb=verb).asked))
 
 

@@ -34,16 +34,22 @@ class Messages:
 
     def __init__(self) -> None:
         self._names: dict[Shape, str] = {}
+        self._known = {ADDRESS}
         self._messages = [_field(4, _field(1, ADDRESS))]
 
     def name_of(self, shape: Shape) -> str:
         """Return the name of the message for an object type. Add all types before the pool is used."""
         if shape not in self._names:
-            name = self._names[shape] = f"selfType{len(self._names)}"
-            members = enumerate(zip(shape.fields, shape.parts, strict=True), 1)
-            body = b"".join(self._member(number, field, part) for number, (field, part) in members)
-            self._messages.append(_field(4, _field(1, name) + body))
+            self._names[shape] = f"selfType{len(self._names)}"
+            self.add(self._names[shape], shape)
         return self._names[shape]
+
+    def add(self, name: str, shape: Shape) -> None:
+        """Add a message that expressions can name."""
+        self._known.add(name)
+        members = enumerate(zip(shape.fields, shape.parts, strict=True), 1)
+        body = b"".join(self._member(number, field, part) for number, (field, part) in members)
+        self._messages.append(_field(4, _field(1, name) + body))
 
     def _member(self, number: int, name: str, shape: Shape) -> bytes:
         if shape.name == "list":
@@ -64,7 +70,7 @@ class Messages:
 
     def FindFileContainingSymbol(self, name: str) -> SimpleNamespace:  # noqa: N802  # the library calls it
         """Return the one file that has all messages. Raises KeyError for other names."""
-        if name != ADDRESS and name not in self._names.values():
+        if name not in self._known:
             raise KeyError(name)
         imports = b"".join(_field(3, f"google/protobuf/{one}.proto") for one in _IMPORTS)
         return SimpleNamespace(serialized_pb=_field(1, "self.proto") + imports + b"".join(self._messages))

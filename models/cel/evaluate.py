@@ -6,22 +6,33 @@ The library's own evaluator cannot be given timestamps or Kubernetes' types, has
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import cache
 from typing import Any
 
 from kchaos.models.cel.authorizer import authorizer
 from kchaos.models.cel.kubernetes import kubernetes
 from kchaos.models.cel.overloads import Overload
+from kchaos.models.cel.prices import CALL_STEPS, Price, price_of, steps_of
 from kchaos.models.cel.standard import index, standard
 from kchaos.models.cel.strings import strings
 from kchaos.models.cel.tree import Node
-from kchaos.models.cel.values import NO_OVERLOAD, CelError, Meter, Optional, Record, Type, type_name
+from kchaos.models.cel.values import (
+    NO_OVERLOAD,
+    CelError,
+    Meter,
+    Opaque,
+    Optional,
+    Record,
+    Struct,
+    TooCostly,
+    Type,
+    type_name,
+)
 
 Scope = dict[str, Any]
 Run = Callable[[Scope, Meter], Any]
-_COMPARISONS = ("_==_", "_!=_", "_<_", "_<=_", "_>_", "_>=_", "startsWith", "endsWith")
-"""They read no further than the shorter string goes."""
+_ERROR_STEPS = 50
 _ACCUMULATORS = ("@result", "__result__")
 
 
@@ -51,11 +62,20 @@ def runner(node: Node, names: frozenset[str]) -> Run:
         return (_test if node.tests else _select)(parts[0], node.text)
     if node.kind == "call":
         return _call(node, parts)
-    return _list(parts, node.optional) if node.kind == "list" else _map(parts, node.optional)
+    if _is_constant_list(node):
+        values = [one.value for one in node.children]
+        return lambda scope, meter: values
+    return _list(parts, node.optional) if node.kind == "list" else _map(node, parts)
+
+
+def _is_constant_list(node: Node) -> bool:
+    """Not an empty one: a macro fills that in place."""
+    return node.kind == "list" and bool(node.children) and all(one.kind == "const" for one in node.children)
 
 
 def _variable(name: str) -> Run:
     def run(scope: Scope, meter: Meter) -> Any:
+        meter.left -= 1
         if name not in scope:
             raise CelError(f"no such attribute(s): {name}")
         value = scope[name]
@@ -70,16 +90,16 @@ def _select(operand: Run, name: str) -> Run:
     def run(scope: Scope, meter: Meter) -> Any:
         meter.left -= 1
         value = operand(scope, meter)
-        if isinstance(value, Record) and value.has(name):
-            return value.get(name, meter)
-        return value[name] if isinstance(value, dict) and name in value else index(meter, value, name)
+        if type(value) is dict and name in value:
+            return value[name]
+        meter.steps -= CALL_STEPS
+        return value.get(name, meter) if isinstance(value, Record) and value.has(name) else index(meter, value, name)
 
     return run
 
 
 def _test(operand: Run, name: str) -> Run:
     def run(scope: Scope, meter: Meter) -> bool:
-        meter.left -= 1
         value = operand(scope, meter)
         owner: object = value.value if isinstance(value, Optional) else value
         return owner.has(name) if isinstance(owner, Record) else isinstance(owner, dict) and name in owner
@@ -95,7 +115,7 @@ def _expect(value: Any, kind: type) -> Any:
 
 def _list(parts: list[Run], optional: tuple[int, ...]) -> Run:
     def run(scope: Scope, meter: Meter) -> list[Any]:
-        meter.charge(1 + len(parts) // 10)
+        meter.left -= 10 if parts else 0
         values = [part(scope, meter) for part in parts]
         for at in reversed(optional):
             values[at : at + 1] = [values[at].value] if _expect(values[at], Optional).present else []
@@ -104,9 +124,12 @@ def _list(parts: list[Run], optional: tuple[int, ...]) -> Run:
     return run
 
 
-def _map(parts: list[Run], optional: tuple[int, ...]) -> Run:
-    def run(scope: Scope, meter: Meter) -> dict[Any, Any]:
-        meter.charge(1 + len(parts) // 10)
+def _map(node: Node, parts: list[Run]) -> Run:
+    optional = frozenset(node.optional)
+    cost = 40 if node.text else 0 if all(one.kind == "const" for one in node.children) else 30
+
+    def run(scope: Scope, meter: Meter) -> Any:
+        meter.left -= cost
         out = {}
         for at in range(len(parts) // 2):
             key, value = _key(parts[2 * at](scope, meter)), parts[2 * at + 1](scope, meter)
@@ -114,7 +137,7 @@ def _map(parts: list[Run], optional: tuple[int, ...]) -> Run:
                 out[key] = value
             elif _expect(value, Optional).present:
                 out[key] = value.value
-        return out
+        return Struct(node.text, out) if node.text else out
 
     return run
 
@@ -129,23 +152,28 @@ def _fold(node: Node, names: frozenset[str]) -> Run:
     first, second, accumulator = node.text, node.second, node.accumulator
     over, start = (runner(one, names) for one in node.children[:2])
     condition, step, result = (runner(one, names | {first, second, accumulator}) for one in node.children[2:])
+    steps = 2 + sum(map(steps_of, node.children[2:4]))
 
     def run(outer: Scope, meter: Meter) -> Any:
         values = over(outer, meter)
         if not isinstance(values, list | dict):
             raise CelError(f"got '{type_name(values)}', expected iterable type")
         scope = {**outer, accumulator: start(outer, meter)}
+        by_key = isinstance(values, dict)
         for key, value in values.items() if isinstance(values, dict) else enumerate(values):
-            meter.charge(1)
+            meter.steps -= steps
+            if meter.left < 0 or meter.steps < 0:
+                raise TooCostly
             if second:
                 scope[first], scope[second] = key, value
             else:
-                scope[first] = key if isinstance(values, dict) else value
+                scope[first] = key if by_key else value
             if condition(scope, meter) is False:
                 break
             try:
                 scope[accumulator] = step(scope, meter)
             except CelError as error:  # a later element may still decide the result
+                meter.steps -= _ERROR_STEPS
                 scope[accumulator] = error
         return result(scope, meter)
 
@@ -153,24 +181,30 @@ def _fold(node: Node, names: frozenset[str]) -> Run:
 
 
 def _logic(left: Run, right: Run, decisive: bool) -> Run:
+    both, neutral = (left, right), not decisive
+
     def run(scope: Scope, meter: Meter) -> bool:
         failure = None
-        for part in (left, right):
+        for part in both:
             try:
-                value: bool = _expect(part(scope, meter), bool)
+                value = part(scope, meter)
                 if value is decisive:
                     return decisive
+                if value is not neutral:
+                    raise CelError(NO_OVERLOAD)
             except CelError as error:
+                meter.steps -= _ERROR_STEPS
                 failure = failure or error
         if failure is not None:
             raise failure
-        return not decisive
+        return neutral
 
     return run
 
 
 def _not_false(operand: Run) -> Run:
     def run(scope: Scope, meter: Meter) -> bool:
+        meter.left -= 1
         try:
             return operand(scope, meter) is not False
         except CelError:
@@ -192,6 +226,7 @@ def _append(accumulator: Run, more: Run) -> Run:
 
     def run(scope: Scope, meter: Meter) -> Any:
         values = accumulator(scope, meter)
+        meter.left -= 1
         values.extend(more(scope, meter))
         return values
 
@@ -202,7 +237,7 @@ def _insert(accumulator: Run, *parts: Run) -> Run:
     def run(scope: Scope, meter: Meter) -> Any:
         values, given = accumulator(scope, meter), [part(scope, meter) for part in parts]
         for key, value in [given] if len(given) == 2 else _expect(given[0], dict).items():
-            meter.charge(1)
+            meter.charge(0, CALL_STEPS)
             if _key(key) in values:
                 raise CelError(f"insert failed: key {key} already exists")
             values[key] = value
@@ -231,15 +266,45 @@ def _call(node: Node, parts: list[Run]) -> Run:
         return _append(*parts)
     if name not in functions():
         raise Unsupported(f"kchaos lacks the function {name}")
-    measure: Callable[[list[int]], int] = min if name in _COMPARISONS else sum
+    if name == "@in" and _is_constant_list(node.children[1]):
+        return _among(parts[0], [one.value for one in node.children[1].children])
+    return _function(name, parts)
+
+
+def _among(operand: Run, values: list[Any]) -> Run:
+    """Look into a list of constants. cel-go makes a set of it, and charges nothing."""
+    members = frozenset((type(one) is bool, one) for one in values)
+
+    def run(scope: Scope, meter: Meter) -> bool:
+        value = operand(scope, meter)
+        return not isinstance(value, list | dict | Record | Opaque) and (type(value) is bool, value) in members
+
+    return run
+
+
+def _function(name: str, parts: list[Run]) -> Run:
+    chosen: dict[tuple[type, ...], tuple[Callable[..., Any], bool, Price | None]] = {}
+    binary = len(parts) == 2
 
     def run(scope: Scope, meter: Meter) -> Any:
-        arguments = [part(scope, meter) for part in parts]
-        found = _overload(name, *map(type_name, arguments))
-        sizes = [len(one) for one in arguments if type(one) is str or type(one) is bytes]
-        meter.charge(1 + measure(sizes) // 20 if sizes and name != "size" else 1)
+        arguments: Sequence[Any]
+        types: tuple[type, ...]
+        if binary:
+            arguments = one, other = parts[0](scope, meter), parts[1](scope, meter)
+            types = type(one), type(other)
+        else:
+            arguments = [part(scope, meter) for part in parts]
+            types = tuple(map(type, arguments))
+        if types not in chosen:
+            found = _overload(name, *map(type_name, arguments))
+            chosen[types] = found.run, found.metered, price_of(name, types)
+        function, metered, price = chosen[types]
+        if price is None:
+            meter.left -= 1
+        else:
+            meter.charge(*price(arguments))
         try:
-            return found.run(meter, *arguments) if found.metered else found.run(*arguments)
+            return function(meter, *arguments) if metered else function(*arguments)
         except (ValueError, OverflowError) as error:  # a bad pattern or time zone, or a number out of range
             raise CelError(str(error)) from error
 

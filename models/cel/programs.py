@@ -14,12 +14,15 @@ from typing import Any, NamedTuple
 from kchaos.models.cel import regex, times
 from kchaos.models.cel.descriptors import ADDRESS, Messages
 from kchaos.models.cel.evaluate import Run, Scope, Unsupported, functions, runner
+from kchaos.models.cel.initialisers import Flattened, flattened
+from kchaos.models.cel.prices import steps_of
 from kchaos.models.cel.schemas import DYN, Shape, parse_shape
 from kchaos.models.cel.tree import Node, Tree, read
 from kchaos.models.cel.values import CelError, Duration, Meter, Timestamp, TooCostly, type_name
 
 NOT_INSTALLED = "the CEL library is not installed; install kchaos with the extra [cel], or: pip install cel-expr-python"
 _LONGEST_MESSAGE = 5 * 1024
+_CALL_STEPS = 20
 _EXTENSIONS = """
 extensions:
 - {name: optional}
@@ -59,15 +62,20 @@ class Program(NamedTuple):
     root: Node | None = None
     error: str = ""
     unchecked: str = ""
+    steps: int = 0
+    """What it takes outside of its loops."""
 
     def run(self, scope: Scope, meter: Meter) -> Any:
         """Return the expression's value. Raises CelError and TooCostly."""
         if self.function is None:
             raise CelError(f"compilation error: {self.error or self.unchecked}")
+        meter.charge(0, self.steps)
         try:
-            return self.function(scope, meter)
+            value = self.function(scope, meter)
         except RecursionError as error:
             raise CelError("the value is nested too deeply") from error
+        meter.charge(0, 0)  # small costs are subtracted without a look at what is left
+        return value
 
 
 def as_message(program: Program | None, scope: Scope, meter: Meter) -> str:
@@ -131,8 +139,10 @@ def _declarations() -> tuple[list[Any], Any]:
 
 
 @lru_cache(maxsize=32)
-def _environment(variables: Declared) -> Any:
+def _environment(variables: Declared, named: Declared) -> Any:
     cel, messages = _library(), Messages()
+    for name, shape in named:
+        messages.add(name, shape)
     types = {name: _type(shape, messages) for name, shape in variables}
     config = cel.NewEnvConfigFromYaml(_EXTENSIONS)
     own, added = _declarations()
@@ -140,11 +150,12 @@ def _environment(variables: Declared) -> Any:
 
 
 @lru_cache(maxsize=4096)
-def compiled(source: str, variables: Declared) -> Program:
-    """Compile an expression over variables of these types."""
+def compiled(source: str, variables: Declared, patches: bool = False) -> Program:
+    """Compile an expression over variables of these types. With ``patches`` it may have initialisers."""
+    flat = flattened(source) if patches else Flattened(source, (), {})
     names = frozenset(name for name, _ in variables)
     try:
-        checked = _environment(variables).compile(source.encode("utf-8", "replace").decode())
+        checked = _environment(variables, flat.types).compile(flat.source.encode("utf-8", "replace").decode())
         tree = read(checked.serialize())
         nodes = list(_nodes(tree.root))
         if problems := _bad_literals(source, tree, nodes):
@@ -152,17 +163,20 @@ def compiled(source: str, variables: Declared) -> Program:
         reads = names.intersection(one.text for one in nodes if one.kind == "name")
         vague = any(one.kind == "call" and one.text in _VAGUE for one in nodes)
         gives = checked.return_type().name()
-        result = _result(gives)
-        return Program(runner(tree.root, names), result, reads, vague or (result == DYN and gives != "DYN"), tree.root)
+        result, root = _result(gives, flat), flat.renamed(tree.root) if patches else tree.root
+        vague = vague or (result == DYN and gives != "DYN")
+        return Program(runner(root, names), result, reads, vague, root, steps=_CALL_STEPS + steps_of(root))
     except Unsupported as error:
         return Program(unchecked=str(error))
     except RuntimeError as error:  # also RecursionError
         if "ERROR: <input>:" not in str(error):
             return Program(unchecked=f"the CEL library cannot compile it: {str(error).splitlines()[0]}")
-        return Program(error=_as_in_go(source, str(error)))
+        return Program(error=_as_in_go(source, flat.restored(str(error))))
 
 
-def _result(name: str) -> Shape:
+def _result(name: str, flat: Flattened) -> Shape:
+    if name.removeprefix("LIST<").removesuffix(">") in flat.written:
+        return parse_shape(flat.restored(name).replace("LIST<", "list<"))
     plain = {shown: known for known, shown in _PLAIN.items()} | {"LIST": "list", "MAP": "map"}
     if not re.fullmatch(r"[A-Z<>, ]+", name):
         return Shape(name) if re.fullmatch(r"kubernetes[.\w]+", name) else DYN
@@ -188,11 +202,9 @@ def _bad_literals(source: str, tree: Tree, nodes: list[Node]) -> str:
     found = []
     formatted = {one.id for call in nodes if call.kind == "call" and call.text == "format" for one in _nodes(call)}
     for node in nodes:
-        if node.kind == "list" and node.id not in formatted and all(one.type for one in node.children):
-            names = [type_name(one.value) for one in node.children]
-            odd = next((at for at, name in enumerate(names) if name != names[0]), None)
-            if odd is not None:
-                found.append((node.children[odd], f"expected type '{names[0]}' but found '{names[odd]}'"))
+        if node.kind in ("list", "map") and not node.text and node.id not in formatted:
+            groups = [node.children] if node.kind == "list" else [node.children[::2], node.children[1::2]]
+            found += [odd for group in groups for odd in _odd_constants(group)]
         elif node.kind == "call" and node.children and (literal := node.children[-1]).type == "text":
             parse = {"duration": times.go_duration, "timestamp": times.instant}.get(node.text)
             problem = _pattern_problem(literal.text) if node.text in ("matches", "find", "findAll") else ""
@@ -202,6 +214,12 @@ def _bad_literals(source: str, tree: Tree, nodes: list[Node]) -> str:
                 found.append((literal, f"invalid {node.text} argument"))
     errors = [_located(source, tree.positions.get(node.id, 0), problem) for node, problem in found]
     return _FAILED + "\n".join(errors) if errors else ""
+
+
+def _odd_constants(group: tuple[Node, ...]) -> list[tuple[Node, str]]:
+    names = [type_name(one.value) for one in group] if all(one.type for one in group) else []
+    odd = next((at for at, name in enumerate(names) if name != names[0]), None)
+    return [] if odd is None else [(group[odd], f"expected type '{names[0]}' but found '{names[odd]}'")]
 
 
 def _pattern_problem(text: str) -> str:

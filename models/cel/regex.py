@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
 
@@ -45,15 +46,16 @@ def matches(pattern: str, text: str) -> bool:
     return compiled(pattern).search(_utf8(text)) is not None
 
 
-def find_all(pattern: str, text: str, limit: int) -> list[str]:
-    """Return up to ``limit`` successive matches."""
-    found: list[str] = []
+def size(pattern: str) -> int:
+    """Return the number of instructions of a pattern. Raises ValueError for a bad one."""
+    return int(compiled(pattern).programsize)
+
+
+def find_all(pattern: str, text: str) -> Iterator[str]:
+    """Yield successive matches."""
     data, end = _utf8(text), -1
     for match in compiled(pattern).finditer(data):
-        if len(found) == limit:
-            break
         inside = b"\x80" <= data[match.end() : match.end() + 1] < b"\xc0"
         if match.end() != end and not inside:  # Go has no empty match right after another, or within a character
-            found.append(match.group().decode("utf-8", "replace"))
+            yield match.group().decode("utf-8", "replace")
         end = match.end()
-    return found

@@ -124,19 +124,23 @@ def index(meter: Meter, container: Any, key: Any) -> Any:
     if isinstance(container, Optional):
         return found
     if not found.present:
+        meter.steps -= len(key) >> 7 if isinstance(key, str) else 0
         what = "index out of bounds" if isinstance(container, list) else "no such key"
         raise CelError(f"{what}: {key if isinstance(key, str | int | float) else type_name(key)}")
     return found.value
 
 
 def _contains(meter: Meter, value: Any, values: list[Any]) -> bool:
-    meter.charge(len(values) // 10)
-    return value in values if isinstance(value, str) else any(equal(value, one, meter) for one in values)
+    if isinstance(value, str):
+        meter.charge(max(len(values) - 1, 0), len(values) * (1 + len(value) // 256) // 4)
+        return value in values
+    meter.charge(max(len(values) - 1, 0), 6 * len(values))
+    return any(equal(value, one, meter) for one in values)
 
 
 def _joined(meter: Meter, left: list[Any], right: list[Any]) -> list[Any]:
     """Concatenate lists; add to a set what it lacks; merge into a list of type map by its keys."""
-    meter.charge((len(left) + len(right)) // 10)
+    meter.charge(0, (len(left) + len(right)) * (10 if isinstance(left, Unordered) else 1))
     if not isinstance(left, Unordered):
         return [*left, *right]
     by_key = {
@@ -158,7 +162,8 @@ def _non_zero(value: Any) -> Optional:
     return Optional(value) if (value.ns if isinstance(value, Duration) else value) else NONE
 
 
-def _unwrapped(values: list[Any]) -> list[Any]:
+def _unwrapped(meter: Meter, values: list[Any]) -> list[Any]:
+    meter.charge(0, 2 * len(values))
     if not all(isinstance(one, Optional) for one in values):
         raise CelError(NO_OVERLOAD)
     return [one.value for one in values if one.present]
@@ -240,8 +245,6 @@ def standard() -> list[Overload]:
         "optional.of(dyn)": Optional,
         "optional.ofNonZeroValue(dyn)": _non_zero,
         "optional.none()": lambda: NONE,
-        "optional.unwrap(list<dyn>) list<dyn>": _unwrapped,
-        "list<dyn>:unwrapOpt() list<dyn>": _unwrapped,
         "optional_type:hasValue()": lambda optional: optional.present,
         "optional_type:value()": _value,
         "list:first()": lambda values: Optional(values[0]) if values else NONE,
@@ -250,6 +253,8 @@ def standard() -> list[Overload]:
     metered: dict[str, Callable[..., Any]] = {
         "_==_(dyn, dyn)": lambda meter, left, right: equal(left, right, meter),
         "_!=_(dyn, dyn)": lambda meter, left, right: not equal(left, right, meter),
+        "optional.unwrap(list<dyn>) list<dyn>": _unwrapped,
+        "list<dyn>:unwrapOpt() list<dyn>": _unwrapped,
         "_+_(list, list)": _joined,
         "@in(dyn, list)": _contains,
         "_[_](dyn, dyn)": index,

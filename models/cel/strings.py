@@ -5,9 +5,11 @@ Sources: github.com/google/cel-go/ext/{strings,formatting,sets}.go, k8s.io/apise
 
 from __future__ import annotations
 
+import operator
 import re
 import string
 from collections.abc import Callable, Hashable, Iterable
+from itertools import islice
 from typing import Any
 
 from kchaos.models.api.gotext import quote
@@ -56,35 +58,54 @@ def _split(text: str, separator: str, limit: int = -1) -> list[str]:
 
 def _replace(meter: Meter, text: str, old: str, new: str, limit: int = -1) -> str:
     count = text.count(old)
-    meter.charge((count if limit < 0 else min(count, limit)) * len(new) // 10)
+    meter.charge(0, (count if limit < 0 else min(count, limit)) * (1 + len(new)) // 2)
     return text.replace(old, new, limit)
 
 
 def _join(meter: Meter, parts: list[Any], separator: str = "") -> str:
+    meter.charge(0, 2 * len(parts))
     if not all(isinstance(one, str) for one in parts):
         raise CelError(NO_OVERLOAD)
-    meter.charge(sum(len(one) + len(separator) + 1 for one in parts) // 10)
+    size = sum(map(len, parts)) + len(separator) * max(len(parts) - 1, 0)
+    meter.charge(size // 5, size // 10)
     return separator.join(parts)
 
 
+def _search_steps(meter: Meter, text: str, pattern: str) -> int:
+    """Charge for a pattern and for one search, and return the steps of that search. Raises ValueError.
+
+    At worst RE2 follows every instruction of its program at every byte, and ``a{1000}`` has a thousand.
+    """
+    meter.charge(max((len(text) + 10) // 10 * ((len(pattern) + 3) // 4) - 1, 0), 0)
+    if pattern not in meter.patterns:
+        meter.charge(0, 1_000 + 20 * len(pattern))
+        meter.charge(0, 5 * regex.size(pattern))
+        meter.patterns.add(pattern)
+    steps = (len(text) if text.isascii() else 3 * len(text)) * regex.size(pattern) // 10
+    meter.charge(0, steps)
+    return steps
+
+
 def _matches(meter: Meter, text: str, pattern: str) -> bool:
-    meter.charge(len(text) // 10 * (len(pattern) // 4))
+    _search_steps(meter, text, pattern)
     return regex.matches(pattern, text)
 
 
 def _find_all(meter: Meter, text: str, pattern: str, limit: int = -1) -> list[str]:
-    meter.charge(len(text) // 10 * (len(pattern) // 4))
     try:
-        found = regex.find_all(pattern, text, meter.left + 1 if limit < 0 else min(limit, meter.left + 1))
+        steps = _search_steps(meter, text, pattern)
     except ValueError as error:
         raise CelError(f"Illegal regex: {error}") from error
-    meter.charge(len(found))
+    found = []
+    for one in islice(regex.find_all(pattern, text), None if limit < 0 else limit):
+        meter.charge(0, 100 + steps // 10)  # each search may read on to the end
+        found.append(one)
     return found
 
 
 def _shown(meter: Meter, value: Any, inner: bool = False) -> str:
     """Return a value as ``%s`` prints it. Within a list or a map, it looks like a literal."""
-    meter.charge(1 + (len(value) // 10 if isinstance(value, str | bytes) else 0))
+    meter.charge(0, 40 + (len(value) * (4 if inner else 1) if isinstance(value, str | bytes) else 0))
     if isinstance(value, list):
         return "[" + ", ".join(_shown(meter, one, True) for one in value) + "]"
     if isinstance(value, dict):
@@ -115,7 +136,7 @@ def _clause(meter: Meter, value: Any, letter: str, precision: int) -> str:
     if letter in "fe" and isinstance(value, float):
         return format(value, f".{precision}{letter}")
     if letter in "xX" and isinstance(value, str | bytes):
-        meter.charge(len(value) // 5)
+        meter.charge(0, len(value))
         digits = (value if isinstance(value, bytes) else value.encode("utf-8", "replace")).hex()
         return digits.upper() if letter == "X" else digits
     raise CelError(f"error during formatting: the clause %{letter} cannot be used on this value")
@@ -133,13 +154,14 @@ def _format(meter: Meter, template: str, values: list[Any]) -> str:
         if used == len(values):
             raise CelError(f"index {used} out of range")
         used += 1
+        meter.charge(0, 100)
         return _clause(meter, values[used - 1], clause[2], int(clause[1] or 6))
 
     return re.sub(_CLAUSE, filled, template)
 
 
 def _comparable(meter: Meter, values: list[Any]) -> list[Any]:
-    meter.charge(len(values))
+    meter.charge(len(values), sum(6 + (len(one) >> 8 if type(one) is str else 0) for one in values))
     kinds = {int if type(one) in (Uint, float) else type(one) for one in values}
     if len(kinds) > 1 or not kinds <= {bool, int, str, bytes, Timestamp, Duration}:
         raise CelError(NO_OVERLOAD)
@@ -153,7 +175,7 @@ def _extreme(meter: Meter, values: list[Any], choose: Callable[[list[Any]], Any]
 
 
 def _sum(meter: Meter, values: list[Any]) -> Any:
-    meter.charge(len(values))
+    meter.charge(len(values), 5 * len(values))
     kinds = set(map(type, values)) or {int}
     if kinds == {Duration}:
         return Duration(checked_int(sum(one.ns for one in values)))
@@ -163,13 +185,16 @@ def _sum(meter: Meter, values: list[Any]) -> Any:
 
 
 def _position(meter: Meter, values: list[Any], wanted: Any, order: Iterable[int]) -> int:
-    meter.charge(len(values))
+    meter.charge(len(values), 5 * len(values))
     return next((at for at in order if equal(values[at], wanted, meter)), -1)
 
 
-def _set(meter: Meter, values: list[Any]) -> set[Hashable]:
-    meter.charge(len(values))
-    return {frozen(one, meter) for one in values}
+def _sets(compare: Callable[[set[Hashable], set[Hashable]], object], passes: int = 1) -> Callable[..., bool]:
+    def run(meter: Meter, left: list[Any], right: list[Any]) -> bool:
+        meter.charge(passes * len(left) * len(right), 4 * (len(left) + len(right)))
+        return bool(compare({frozen(one, meter) for one in left}, {frozen(one, meter) for one in right}))
+
+    return run
 
 
 def strings() -> list[Overload]:
@@ -191,6 +216,7 @@ def strings() -> list[Overload]:
         "string:substring(int)": _substring,
         "string:substring(int, int)": _substring,
         "string:trim()": str.strip,
+        "jsonpatch.escapeKey(string) string": lambda key: key.replace("~", "~0").replace("/", "~1"),
         "strings.quote(string)": lambda text: f'"{text.translate(_ESCAPES)}"',
     }
     metered: dict[str, Callable[..., Any]] = {
@@ -211,8 +237,8 @@ def strings() -> list[Overload]:
         "list<dyn>:lastIndexOf(dyn) int": lambda meter, values, one: _position(
             meter, values, one, reversed(range(len(values)))
         ),
-        "sets.contains(list, list)": lambda meter, left, right: _set(meter, left) >= _set(meter, right),
-        "sets.equivalent(list, list)": lambda meter, left, right: _set(meter, left) == _set(meter, right),
-        "sets.intersects(list, list)": lambda meter, left, right: bool(_set(meter, left) & _set(meter, right)),
+        "sets.contains(list, list)": _sets(operator.ge),
+        "sets.equivalent(list, list)": _sets(operator.eq, 2),
+        "sets.intersects(list, list)": _sets(operator.and_),
     }
     return overloads(plain) + overloads(metered, metered=True)

@@ -34,7 +34,7 @@ class Node(NamedTuple):
 
     ``text`` is a name, field, function or string constant. ``children`` are the operands, a call's target first. A
     ``fold`` (what macros such as ``exists`` expand to) has five children: range, start, condition, step and result; its
-    ``text`` is the loop variable.
+    ``text`` is the loop variable. A ``map`` with a ``text`` initialises an object of that type.
     """
 
     kind: str
@@ -141,9 +141,14 @@ def _node(data: bytes) -> Node:
         first, accumulator, second = (_text(known.get(number, b"")) for number in (1, 3, 8))
         return Node(kind, first, parts, ident, accumulator=accumulator, second=second)
     entries = [value for found, value in fields if found == 2 and isinstance(value, bytes)]
-    pairs = tuple(_node(_bytes_field(entry, number)) for entry in entries for number in (3, 4))
+    pairs = tuple(one for entry in entries for one in (_key(entry), _node(_bytes_field(entry, 4))))
     optional = tuple(index for index, entry in enumerate(entries) if dict(_fields(entry)).get(5))
-    return Node(kind, "", pairs, ident, optional=optional)
+    return Node(kind, _text(known.get(1, b"")), pairs, ident, optional=optional)
+
+
+def _key(entry: bytes) -> Node:
+    name = _text(_bytes_field(entry, 2))
+    return Node("const", name, type="text", value=name) if name else _node(_bytes_field(entry, 3))
 
 
 def _packed(data: bytes) -> Iterator[int]:

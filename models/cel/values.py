@@ -17,6 +17,9 @@ CALL_LIMIT = 1_000_000
 """What one expression may cost."""
 REQUEST_LIMIT = 10_000_000
 """What the rules of one object, or the expressions of one policy, may cost together."""
+STEPS = 7_000_000
+"""The work of one request. It is enough for a plain expression at its limit of cost."""
+RESERVE, _RATION = 2_000_000, 10_000
 OUT_OF_BUDGET = "validation failed due to running out of cost budget, no further validation rules will be run"
 NO_OVERLOAD = "no such overload"
 
@@ -33,17 +36,42 @@ class TooCostly(Exception):
 
 
 class Meter:
-    """Counts the cost of one expression: about one per step, or per ten characters or elements."""
+    """Bounds the expressions of one request.
 
-    __slots__ = ("left",)
+    ``left`` counts one expression's cost as cel-go does. That says little about our time, so ``steps`` counts the work
+    of all of them, in about a tenth of a microsecond each. When that is used up, a reserve still lets cheap expressions
+    run: an endless policy whose failures are ignored must not take the others with it.
+    """
 
-    def __init__(self) -> None:
+    __slots__ = ("left", "patterns", "reserve", "steps")
+
+    def __init__(self, steps: int = STEPS) -> None:
         self.left = CALL_LIMIT
+        self.steps = steps
+        self.reserve = RESERVE
+        self.patterns: set[str] = set()
+        """The regular expressions whose compilation has been paid for."""
 
-    def charge(self, cost: int) -> None:
+    def begin(self) -> Meter:
+        """Start another expression."""
+        self.left = CALL_LIMIT
+        if self.steps < _RATION:
+            self.steps = max(self.steps, 0)
+            more = min(_RATION - self.steps, self.reserve)
+            self.steps += more
+            self.reserve -= more
+        return self
+
+    @property
+    def spent(self) -> bool:
+        """Whether no further expression can run."""
+        return self.steps <= 0 and not self.reserve
+
+    def charge(self, cost: int, steps: int) -> None:
         """Raise TooCostly if that is more than is left."""
         self.left -= cost
-        if self.left < 0:
+        self.steps -= steps
+        if self.left < 0 or self.steps < 0:
             raise TooCostly
 
 
@@ -115,6 +143,26 @@ class Record:
         raise NotImplementedError
 
 
+@dataclass(frozen=True, slots=True)
+class Struct(Record):
+    """What an initialiser such as ``Object.spec{replicas: 1}`` gives."""
+
+    name: str
+    fields: dict[str, Any]
+
+    def has(self, name: str) -> bool:
+        """Return whether the field is set."""
+        return name in self.fields
+
+    def get(self, name: str, meter: Meter) -> Any:
+        """Return a field that is set."""
+        return self.fields[name]
+
+    def content(self, meter: Meter) -> dict[str, Any]:
+        """Return all that equality compares."""
+        return {**self.fields, "@type": self.name}
+
+
 NAMES: dict[type, str] = {
     type(None): "null_type",
     bool: "bool",
@@ -138,6 +186,8 @@ def type_name(value: Any) -> str:
 def equal(one: Any, other: Any, meter: Meter) -> bool:
     """Return CEL's ``==``. Numbers of different types may be equal; other values of different types are not."""
     if type(one) in _SCALARS and type(other) in _SCALARS:
+        if type(one) is str:
+            meter.steps -= len(one) >> 10
         return bool(one == other)
     if type_name(one) != type_name(other):
         return False
@@ -148,7 +198,7 @@ def equal(one: Any, other: Any, meter: Meter) -> bool:
     if isinstance(one, Unordered):
         return _bag(one, meter) == _bag(other, meter)
     if isinstance(one, list):
-        meter.charge(len(one) // 10 + 1)
+        meter.charge(len(one) // 10, 10 + 5 * len(one))
         return all(equal(left, right, meter) for left, right in zip(one, other, strict=True))
     return frozen(one, meter) == frozen(other, meter)
 
@@ -161,6 +211,8 @@ def frozen(value: Any, meter: Meter) -> Hashable:
     """Return something hashable that is equal for equal values."""
     if type(value) in _SCALARS:
         scalar: Hashable = value
+        if type(value) is str:
+            meter.steps -= len(value) >> 10
         return scalar
     if isinstance(value, Record):
         value = value.content(meter)
@@ -168,7 +220,7 @@ def frozen(value: Any, meter: Meter) -> Hashable:
         return "optional", value.present, frozen(value.value, meter)
     if not isinstance(value, list | dict):
         return type_name(value), value
-    meter.charge(len(value) // 10 + 1)
+    meter.charge(0, 20 + 8 * len(value))
     if isinstance(value, dict):
         return "map", frozenset((key, frozen(one, meter)) for key, one in value.items())
     return "list", _bag(value, meter) if isinstance(value, Unordered) else tuple(frozen(one, meter) for one in value)
