@@ -1,10 +1,11 @@
 """Generates the data files of models/openapi from a real API server's OpenAPI and discovery documents.
 
-    python tools/openapi.py RECORDED KUBERNETES
+    python tools/openapi.py RECORDED KUBERNETES GATED
 
 RECORDED holds v2.json.gz, v3-index.json, v3/ and aggregated-discovery-{api,apis}.json.gz, all without descriptions.
 KUBERNETES is the source of the same release, which has them: the "Dir" of `go mod download -json
-k8s.io/kubernetes@v1.34.4`. The same input gives the same bytes.
+k8s.io/kubernetes@v1.34.4`. GATED is the file /openapi/v3/apis/admissionregistration.k8s.io/v1beta1 of a server with the
+feature gate MutatingAdmissionPolicy. The same input gives the same bytes.
 """
 
 from __future__ import annotations
@@ -103,6 +104,13 @@ def _plain(schema: Any) -> Any:
     return out | {key: _plain(out[key]) for key in ("items", "additionalProperties") if key in out}
 
 
+def _bare(schema: Any) -> Any:
+    out = {key: one for key, one in schema.items() if key != "description"}
+    return out | (
+        {"properties": {k: _bare(one) for k, one in out["properties"].items()}} if "properties" in out else {}
+    )
+
+
 def descriptions(names: list[str], swagger: Any, source: Path) -> dict[str, Any]:
     """Return, by schema, the description of each property, and the schema's own under ""."""
     out = {}
@@ -157,10 +165,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("recorded", type=Path)
     parser.add_argument("kubernetes", type=Path)
+    parser.add_argument("gated", type=Path)
     arguments = parser.parse_args()
     recorded, source = arguments.recorded, arguments.kubernetes
     index = load(recorded / "v3-index.json")["paths"]
     schemas = definitions({path: load(recorded / entry["file"]) for path, entry in index.items()})
+    schemas = {name: _bare(one) for name, one in definitions({"": load(arguments.gated)}).items()} | schemas
     swagger = load(source / "api/openapi-spec/swagger.json")
     write("kinds.json.gz", kinds(recorded))
     write("definitions.json.gz", schemas)

@@ -2,7 +2,8 @@
 
     python tools/table_columns.py KUBECONFIG
 
-It needs kubectl on the PATH, and creates and deletes a ReplicationController without replicas in ``default``.
+The server needs the feature gate MutatingAdmissionPolicy.
+This needs kubectl on the PATH, and creates and deletes a ReplicationController without replicas in ``default``.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
-from kchaos.models.openapi.builtin import builtin_kinds
+from kchaos.models.openapi.builtin import builtin_kinds, gated_kinds
 
 OUT = Path(__file__).resolve().parent.parent / "models" / "tables" / "columns.json"
 CONTROLLERS = "/api/v1/namespaces/default/replicationcontrollers"
@@ -38,7 +39,7 @@ def ask(url: str, method: str = "GET", body: Any = None) -> Any:
 
 def columns(server: str) -> dict[str, Any]:
     out = {}
-    for kind in builtin_kinds():
+    for kind in (*builtin_kinds(), *gated_kinds()):
         if "list" in kind.verbs:
             prefix = "apis" if kind.resource.group else "api"
             table = ask(f"{server}/{prefix}/{kind.api_version}/{kind.resource.plural}?limit=1")

@@ -17,7 +17,12 @@ from kchaos.models.strategies.base import Strategy
 if TYPE_CHECKING:
     from kchaos.models.admission.policy_scope import Expression
 
-_KINDS = ("validatingadmissionpolicies", "validatingwebhookconfigurations", "mutatingwebhookconfigurations")
+_KINDS = (
+    "validatingadmissionpolicies",
+    "mutatingadmissionpolicies",
+    "validatingwebhookconfigurations",
+    "mutatingwebhookconfigurations",
+)
 
 
 def with_expression_checks(kind: Kind, strategy: Strategy) -> Strategy:
@@ -39,9 +44,9 @@ def with_expression_checks(kind: Kind, strategy: Strategy) -> Strategy:
 def _expressions(obj: Obj) -> Iterator[tuple[str, Expression]]:
     holders = [(f"webhooks[{at}]", one) for at, one in enumerate(obj.get("webhooks") or ()) if "matchConditions" in one]
     for path, holder in [("spec", obj["spec"])] if "spec" in obj else holders:
-        from kchaos.models.admission.policy_scope import Expressions  # CEL is slow to import
+        from kchaos.models.admission.policy_scope import expressions_of  # CEL is slow to import
 
-        for where, one in Expressions(holder).all():
+        for where, one in expressions_of(holder).all():
             if one.source.strip():
                 yield f"{path}.{where}", one
 

@@ -5,17 +5,21 @@ Source: k8s.io/apiserver/pkg/admission/plugin/cel/{compile,composition,activatio
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import lru_cache
 from typing import Any, NamedTuple
+
+import msgspec
 
 from kchaos.models.api.gotext import quote
 from kchaos.models.api.request import Request
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, get
 from kchaos.models.cel.authorizer import Authorizer
 from kchaos.models.cel.evaluate import Scope
-from kchaos.models.cel.programs import Declared, Program, compiled
+from kchaos.models.cel.initialisers import OBJECT, PATCH
+from kchaos.models.cel.programs import Declared, Program, compiled, words_of
 from kchaos.models.cel.schemas import DYN, Shape, parse_shape
-from kchaos.models.cel.values import CelError, Meter, Record
+from kchaos.models.cel.values import CALL_LIMIT, CelError, Meter, Record, TooCostly
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.security.attributes import Attributes
 from kchaos.models.security.request_stages import Security
@@ -41,6 +45,9 @@ _REQUEST = _object(
 _COMMON = (("object", DYN), ("oldObject", DYN), ("namespaceObject", DYN), ("request", _REQUEST))
 _AUTHORIZER = tuple((name, Shape(Authorizer.cel_name)) for name in ("authorizer", "authorizer.requestResource"))
 
+_MUTATIONS = {"ApplyConfiguration": ("applyConfiguration", OBJECT), "JSONPatch": ("jsonPatch", f"list({PATCH})")}
+"""For each patchType, where its expression is and what that must give."""
+
 
 class Expression(NamedTuple):
     """An expression, and the names of the types that it may give; none for any."""
@@ -52,21 +59,15 @@ class Expression(NamedTuple):
     @property
     def problem(self) -> str:
         """Return why it is invalid, or an empty string. A field of an object has no known type, and so a wrong one."""
-        program, gives = self.program, self.program.result.name
+        program, gives = self.program, _shown(self.program.result)
         if program.error:
             return program.error
         if program.unchecked or not self.wanted or gives in self.wanted:
             return ""
-        if gives == "dyn" and program.vague:
+        if "dyn" in gives and program.vague:
             return ""  # Kubernetes' compiler may know more about the type than ours
         wanted = self.wanted[0] if len(self.wanted) == 1 else f"one of [{' '.join(self.wanted)}]"
-        return f"must evaluate to {wanted} but got {_shown(program.result)}"
-
-
-def _expression(source: str, declared: Declared, wanted: tuple[str, ...], vague: set[str]) -> Expression:
-    """Compile an expression. ``vague`` are the variables whose types we know less exactly than Kubernetes does."""
-    program = compiled(source, declared) if source.strip() else Program()
-    return Expression(source, program._replace(vague=True) if program.reads & vague else program, wanted)
+        return f"must evaluate to {wanted} but got {gives}"
 
 
 def _shown(shape: Shape) -> str:
@@ -74,30 +75,51 @@ def _shown(shape: Shape) -> str:
 
 
 class Expressions:
-    """The compiled expressions of a policy's spec or of a webhook."""
+    """The compiled expressions of a policy's spec or of a webhook. ``types`` replace those of ``object`` and others."""
 
-    def __init__(self, spec: Obj) -> None:
-        common = (*_COMMON, ("params", DYN)) if "paramKind" in spec else _COMMON
-        vague = {"namespaceObject"}
+    def __init__(self, spec: Obj, types: Callable[[str], dict[str, Shape]] | None = None) -> None:
+        self._common = (*_COMMON, ("params", DYN)) if "paramKind" in spec else _COMMON
+        self._given = types
+        self._types: dict[str, Shape] | None = None
+        self._vague = {"namespaceObject"}
+        """The variables whose types we know less exactly than Kubernetes does."""
 
         def each(member: str, key: str, declared: Declared, *wanted: str) -> list[Expression]:
-            return [_expression(one.get(key, ""), common + declared, wanted, vague) for one in spec.get(member) or ()]
+            return [self._compiled(one.get(key, ""), declared, wanted) for one in spec.get(member) or ()]
 
         self.conditions = each("matchConditions", "expression", _AUTHORIZER, "bool")
         self.variables: list[tuple[str, Expression]] = []
-        types: dict[str, Shape] = {}
+        self._types = {} if spec.get("variables") else None
         for one in spec.get("variables") or ():
-            declared = (*common, *_AUTHORIZER, ("variables", _object(**types)))
-            name, expression = one.get("name", ""), _expression(one.get("expression", ""), declared, (), vague)
+            name, expression = one.get("name", ""), self._compiled(one.get("expression", ""), _AUTHORIZER, ())
             self.variables.append((name, expression))
             if expression.program.vague or any(part.parts for part in expression.program.result.parts):
-                vague.add("variables")
-            if name.isidentifier() and name.isascii():
-                types[name] = expression.program.result
-        own = (("variables", _object(**types)),) if self.variables else ()
-        self.validations = each("validations", "expression", _AUTHORIZER + own, "bool")
-        self.messages = each("validations", "messageExpression", own, "string")
-        self.annotations = each("auditAnnotations", "valueExpression", _AUTHORIZER + own, "string", "null_type")
+                self._vague.add("variables")
+            if self._types is not None:
+                self._types[name] = expression.program.result
+        self.shared = [*self.conditions, *(one for _, one in self.variables)]
+        """Those without which no other can run."""
+        self.programs = {name: one.program for name, one in self.variables}
+        self.validations = each("validations", "expression", _AUTHORIZER, "bool")
+        self.messages = each("validations", "messageExpression", (), "string")
+        self.annotations = each("auditAnnotations", "valueExpression", _AUTHORIZER, "string", "null_type")
+        self.mutations: list[Expression] = []
+        self._members: list[str] = []
+        for one in spec.get("mutations") or ():
+            member, wanted = _MUTATIONS.get(one.get("patchType"), ("", ""))
+            source = get(one, member, "expression", default="")
+            self.mutations.append(self._compiled(source, _AUTHORIZER, (wanted,), patches=True))
+            self._members.append(member)
+
+    def _compiled(self, source: str, more: Declared, wanted: tuple[str, ...], patches: bool = False) -> Expression:
+        if not source.strip():
+            return Expression(source, Program(), wanted)
+        declared = dict((*self._common, *more)) | (self._given(source) if self._given else {})
+        if self._types is not None:  # only those that it names, so that most expressions share an environment
+            named = [word for word in words_of(source) if word in self._types]
+            declared["variables"] = Shape("object", tuple(self._types[word] for word in named), tuple(named))
+        program = compiled(source, tuple(declared.items()), patches)
+        return Expression(source, program._replace(vague=True) if program.reads & self._vague else program, wanted)
 
     def all(self) -> Iterator[tuple[str, Expression]]:
         """Yield each expression with its path, blank ones too."""
@@ -107,13 +129,26 @@ class Expressions:
             yield f"validations[{at}].expression", one
             yield f"validations[{at}].messageExpression", self.messages[at]
         yield from ((f"auditAnnotations[{at}].valueExpression", one) for at, one in enumerate(self.annotations))
+        for at, (member, one) in enumerate(zip(self._members, self.mutations, strict=True)):
+            yield f"mutations[{at}].{member}.expression", one
+
+
+def expressions_of(spec: Obj) -> Expressions:
+    """Return the expressions of a policy's spec or of a webhook, compiled only once."""
+    return _expressions_of(msgspec.json.encode(spec))
+
+
+@lru_cache(maxsize=8192)
+def _expressions_of(text: bytes) -> Expressions:
+    return Expressions(msgspec.json.decode(text))
 
 
 class Variables(Record):
-    """A policy's variables. Each is evaluated when it is first read."""
+    """A policy's variables. Each is evaluated when it is first read, with a limit of cost of its own."""
 
     def __init__(self, expressions: Expressions, scope: Scope) -> None:
-        self._programs = {name: one.program for name, one in expressions.variables}
+        self.cost = 0
+        self._programs = expressions.programs
         self._scope = {**scope, "variables": self}
         self._values: Obj = {}
 
@@ -124,11 +159,16 @@ class Variables(Record):
     def get(self, name: str, meter: Meter) -> Any:
         """Return a variable's value. Raises CelError."""
         if name not in self._values:
+            left, meter.left = meter.left, CALL_LIMIT
             try:
                 self._values[name] = self._programs[name].run(self._scope, meter)
-            except CelError as error:
-                raise CelError(f"composited variable {quote(name)} fails to evaluate: {error}") from error
-        return self._values[name]
+            except (CelError, TooCostly) as error:
+                self._values[name] = CelError(f"composited variable {quote(name)} fails to evaluate: {error}")
+            self.cost += CALL_LIMIT - meter.left
+            meter.left = left
+        if isinstance(value := self._values[name], CelError):
+            raise value.with_traceback(None)
+        return value
 
     def content(self, meter: Meter) -> Obj:
         """Return all variables."""

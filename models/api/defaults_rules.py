@@ -105,6 +105,8 @@ RULE_DEFAULTS: dict[str, Callable[[Obj], Obj]] = {
     "ValidatingWebhookConfiguration": _webhooks(_HOOK),
     "ValidatingAdmissionPolicy": in_spec(_admission_policy),
     "ValidatingAdmissionPolicyBinding": in_spec(lambda spec: within(spec, "matchResources", _match)),
+    "MutatingAdmissionPolicy": in_spec(_admission_policy),
+    "MutatingAdmissionPolicyBinding": in_spec(lambda spec: within(spec, "matchResources", _match)),
     "CustomResourceDefinition": _crd,
     "APIService": in_spec(_port_443),
     "ResourceClaim": in_spec(_device_claim),

@@ -33,6 +33,7 @@ class Resource:
 
 
 _N, _C = True, False
+_ADMISSION = "admissionregistration.k8s.io"
 _TABLE: tuple[tuple[str, str, str, str, bool, str, str], ...] = (
     # group, version, kind, plural, namespaced, abilities (s status, g generation, c scale), short names
     ("", "v1", "Binding", "bindings", _N, "", ""),
@@ -106,6 +107,8 @@ _TABLE: tuple[tuple[str, str, str, str, bool, str, str], ...] = (
         "g",
         "",
     ),
+    (_ADMISSION, "v1beta1", "MutatingAdmissionPolicy", "mutatingadmissionpolicies", _C, "g", ""),
+    (_ADMISSION, "v1beta1", "MutatingAdmissionPolicyBinding", "mutatingadmissionpolicybindings", _C, "g", ""),
     ("node.k8s.io", "v1", "RuntimeClass", "runtimeclasses", _C, "", ""),
     ("certificates.k8s.io", "v1", "CertificateSigningRequest", "certificatesigningrequests", _C, "s", "csr"),
     ("resource.k8s.io", "v1", "ResourceClaim", "resourceclaims", _N, "s", ""),

@@ -9,6 +9,7 @@ from kchaos.models.api.resources import BY_PLURAL, Resource
 from kchaos.models.openapi.data import read
 from kchaos.models.openapi.kind import Kind, Subresource
 
+GATE = "MutatingAdmissionPolicy"
 _WITH_GENERATION = frozenset({"flowschemas", "prioritylevelconfigurations", "resourceslices"})
 """Among the kinds that simulations do not know, those that count generations. Discovery does not tell."""
 
@@ -49,6 +50,26 @@ def builtin_kinds() -> tuple[Kind, ...]:
             )
         )
     return tuple(out)
+
+
+@cache
+def gated_kinds() -> tuple[Kind, ...]:
+    """Return the kinds that are served only with the feature gate MutatingAdmissionPolicy."""
+    verbs = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
+    hashes = {"mutatingadmissionpolicies": "lP2+lF8aHIY=", "mutatingadmissionpolicybindings": "Q2Qe566oRi8="}
+    return tuple(
+        Kind(BY_PLURAL[table], BY_PLURAL[table].kind.lower(), verbs, table, ("api-extensions",), storage_hash=digest)
+        for table, digest in hashes.items()
+    )
+
+
+def gate_warnings(path: str) -> list[str]:
+    """Return what to tell a client that got 404 for a path, if that is served only with a feature gate."""
+    parts = path.strip("/").split("/")
+    own = parts[:3] == ["apis", *gated_kinds()[0].api_version.split("/")]
+    if own and (len(parts) == 3 or any(parts[3] == one.table for one in gated_kinds())):
+        return [f"{GATE} is off, as in a real Kubernetes 1.34: start `kchaos up` with --feature-gates {GATE}=true"]
+    return []
 
 
 @cache

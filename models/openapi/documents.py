@@ -13,11 +13,12 @@ from typing import Any
 import msgspec
 
 from kchaos.models.api.tree import Obj
+from kchaos.models.openapi.builtin import gated_kinds
 from kchaos.models.openapi.custom import custom_schemas
 from kchaos.models.openapi.discovery import grouped
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.openapi.paths import METHODS, group_path, kind_paths, recorded
-from kchaos.models.openapi.schemas import definition_name, definitions, described
+from kchaos.models.openapi.schemas import GATED, definition_name, definitions, described
 
 _V2, _V3 = "#/definitions/", "#/components/schemas/"
 _TOKEN = {"description": "Bearer Token authentication", "type": "apiKey", "name": "authorization", "in": "header"}
@@ -95,11 +96,14 @@ def _rewritten(schema: Obj, rule: Callable[[Obj], Obj]) -> Obj:
 def _v2(kinds: tuple[Kind, ...]) -> Obj:
     paths = {path: item for section in _sections(kinds).items() for path, item in _v2_paths(*section).items()}
     custom = {name: _rewritten(one, _v2_schema) for name, one in _custom(kinds, v2=True).items()}
+    builtin = _v2_builtin()
+    if gated_kinds()[0] not in kinds:
+        builtin = {name: one for name, one in builtin.items() if not name.startswith(GATED)}
     return {
         "swagger": "2.0",
         "info": recorded()["info"],
         "paths": paths,
-        "definitions": dict(sorted({**custom, **_v2_builtin()}.items())),
+        "definitions": dict(sorted({**custom, **builtin}.items())),
         "parameters": recorded()["shared"],
         "securityDefinitions": {"BearerToken": _TOKEN},
         "security": [{"BearerToken": []}],

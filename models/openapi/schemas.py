@@ -17,6 +17,8 @@ from kchaos.models.openapi.data import read
 
 META = "io.k8s.apimachinery.pkg.apis.meta.v1."
 """What the names of ObjectMeta, Status and their like begin with."""
+GATED = "io.k8s.api.admissionregistration.v1beta1."
+"""And the names of the schemas that are published only with the feature gate MutatingAdmissionPolicy."""
 
 
 @cache

@@ -10,7 +10,7 @@ from kchaos.models.admission.policy_expressions import with_expression_checks
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
 from kchaos.models.crd.kinds import kind_of, kinds_of
-from kchaos.models.openapi.builtin import builtin_kinds
+from kchaos.models.openapi.builtin import builtin_kinds, gated_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.strategies.base import Strategy
 from kchaos.models.strategies.builtin import builtin_strategy
@@ -44,16 +44,24 @@ def _is_stored(kind: Kind) -> bool:
 
 
 class Catalog:
-    """Follows the definitions in ``tables``. Looking up a built-in kind never looks at them."""
+    """Follows the definitions in ``tables``. Looking up a built-in kind never looks at them.
+
+    It has the kinds behind feature gates too, unless it is the one that clients see, and their gate is off.
+    """
 
     def __init__(self, tables: Callable[[str], Mapping[str, Obj]]) -> None:
         self._tables = tables
-        self._builtin = _Index(builtin_kinds())
+        self._builtin = _Index(builtin_kinds() + gated_kinds())
         self._custom = _Index(())
         self._all = self._builtin.kinds
         self._definitions: list[Obj] = []
         self._defined: dict[str, tuple[Obj, tuple[Kind, ...]]] = {}
         self._strategies: dict[Kind, Strategy] = {}
+
+    def hide_gated(self) -> None:
+        """Leave out the kinds behind feature gates from now on."""
+        self._builtin = _Index(builtin_kinds())
+        self._all = self._builtin.kinds + self._custom.kinds
 
     def find(self, group: str, version: str, plural: str) -> Kind | None:
         """Return the kind that a URL names, or None."""

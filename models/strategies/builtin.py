@@ -197,6 +197,8 @@ _FACTS: dict[str, Facts] = {
         needs_version=True,
     ),
     "ValidatingAdmissionPolicyBinding": Facts(counted=_SPEC, needs_version=True),
+    "MutatingAdmissionPolicy": Facts(counted=_SPEC, needs_version=True),
+    "MutatingAdmissionPolicyBinding": Facts(counted=_SPEC, needs_version=True),
     "APIService": Facts(
         Rules(infrastructure.check_api_service),
         _status(infrastructure.check_api_service_status),

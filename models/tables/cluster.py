@@ -109,7 +109,8 @@ def _signing_request(obj: Obj, now_s: float) -> Cells:
 def _policy(obj: Obj, now_s: float) -> Cells:
     kind = get(obj, "spec", "paramKind")
     shown = UNSET if kind is None else f"{text(kind, 'apiVersion')}/{text(kind, 'kind')}"
-    return [name(obj), len(items(obj, "spec", "validations")), shown, age(obj, now_s)]
+    rules = items(obj, "spec", "validations") or items(obj, "spec", "mutations")
+    return [name(obj), len(rules), shown, age(obj, now_s)]
 
 
 def _policy_binding(obj: Obj, now_s: float) -> Cells:
@@ -189,6 +190,8 @@ PRINTERS: dict[str, Printer] = {
     "Event": _event,
     "FlowSchema": _flow_schema,
     "Lease": _showing("spec", "holderIdentity"),
+    "MutatingAdmissionPolicy": _policy,
+    "MutatingAdmissionPolicyBinding": _policy_binding,
     "MutatingWebhookConfiguration": _counting("webhooks"),
     "Namespace": _showing("status", "phase"),
     "Node": _node,

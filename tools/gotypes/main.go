@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	admission "k8s.io/api/admissionregistration/v1"
+	admissionbeta "k8s.io/api/admissionregistration/v1beta1"
 	apps "k8s.io/api/apps/v1"
 	authentication "k8s.io/api/authentication/v1"
 	authorization "k8s.io/api/authorization/v1"
@@ -136,6 +137,8 @@ func main() {
 			panic(err)
 		}
 	}
+	// Of this version, only the kinds behind the feature gate MutatingAdmissionPolicy are served.
+	scheme.AddKnownTypes(admissionbeta.SchemeGroupVersion, &admissionbeta.MutatingAdmissionPolicy{}, &admissionbeta.MutatingAdmissionPolicyBinding{})
 	kinds := map[string]string{}
 	for gvk, t := range scheme.AllKnownTypes() {
 		if gvk.Version == runtime.APIVersionInternal || strings.HasSuffix(gvk.Kind, "List") || strings.HasSuffix(gvk.Kind, "Options") ||

@@ -26,6 +26,8 @@ from kchaos.models.api.validation.names import (
 )
 
 _OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
+_MUTATED = ("*", "CONNECT", "CREATE", "UPDATE")
+_PATCHES = {"ApplyConfiguration": "applyConfiguration", "JSONPatch": "jsonPatch"}
 _POLICIES: tuple[tuple[str, tuple[str, ...]], ...] = (
     ("failurePolicy", ("Fail", "Ignore")),
     ("matchPolicy", ("Equivalent", "Exact")),
@@ -281,15 +283,22 @@ def _audit_annotations(errors: Errors, notes: list[Obj], policy: str) -> None:
         not_repeated(errors, f"{where}.key", key, seen)
 
 
-def check_policy(errors: Errors, obj: Obj) -> None:
-    """Validate a ValidatingAdmissionPolicy; its expressions are not compiled."""
-    spec = obj.get("spec") or {}
+def _can_mutate(errors: Errors, match: Obj, path: str) -> None:
+    for rule in match.get("resourceRules") or ():
+        for one in rule.get("operations") or ():
+            if one not in _MUTATED:
+                errors.append(unsupported(f"{path}.resourceRules.operations", one, _MUTATED))
+
+
+def _any_policy(errors: Errors, spec: Obj, mutating: bool) -> None:
     one_of(errors, "spec.failurePolicy", spec.get("failurePolicy"), ("Fail", "Ignore"))
     if "paramKind" in spec:
         _param_kind(errors, spec["paramKind"])
     if "matchConstraints" in spec:
         _match(errors, spec["matchConstraints"], "spec.matchConstraints")
         required_members(errors, spec["matchConstraints"], "spec.matchConstraints", "resourceRules")
+        if mutating:
+            _can_mutate(errors, spec["matchConstraints"], "spec.matchConstraints")
     else:
         errors.append(required("spec.matchConstraints"))
     _match_conditions(errors, spec.get("matchConditions") or [], "spec.matchConditions")
@@ -300,6 +309,40 @@ def check_policy(errors: Errors, obj: Obj) -> None:
         ):
             errors.append(invalid(f"{where}.name", name, "must be a valid CEL identifier"))
         _specified(errors, one, where, "expression")
+
+
+def _mutation(errors: Errors, one: Obj, path: str) -> None:
+    chosen = one.get("patchType")
+    required_one_of(errors, f"{path}.patchType", chosen or None, tuple(_PATCHES))
+    if chosen not in _PATCHES:
+        return
+    own = _PATCHES[chosen]
+    if own not in one:
+        errors.append(required(f"{path}.{own}", f"must be specified when patchType is {chosen}"))
+    elif not one[own].get("expression", "").strip():
+        errors.append(required(f"{path}.{own}.expression"))
+    for other in _PATCHES.values():
+        if other != own and other in one:
+            errors.append(
+                invalid(f"{path}.{other}", f"{{{other}}}", f"must not be specified when patchType is {chosen}")
+            )
+
+
+def check_mutating_policy(errors: Errors, obj: Obj) -> None:
+    """Validate a MutatingAdmissionPolicy; its expressions are not compiled."""
+    spec = obj.get("spec") or {}
+    _any_policy(errors, spec, mutating=True)
+    if not spec.get("mutations"):
+        errors.append(required("spec.mutations", "mutations must contain at least one item"))
+    for index, one in enumerate(spec.get("mutations") or ()):
+        _mutation(errors, one, f"spec.mutations[{index}]")
+    required_one_of(errors, "spec.reinvocationPolicy", spec.get("reinvocationPolicy"), ("IfNeeded", "Never"))
+
+
+def check_policy(errors: Errors, obj: Obj) -> None:
+    """Validate a ValidatingAdmissionPolicy; its expressions are not compiled."""
+    spec = obj.get("spec") or {}
+    _any_policy(errors, spec, mutating=False)
     if not spec.get("validations") and not spec.get("auditAnnotations"):
         errors.append(required("spec.validations", _ONE_OF))
         errors.append(required("spec.auditAnnotations", _ONE_OF))
@@ -321,13 +364,23 @@ def _param_ref(errors: Errors, ref: Obj) -> None:
     required_one_of(errors, f"{path}.parameterNotFoundAction", ref.get("parameterNotFoundAction"), ("Deny", "Allow"))
 
 
-def check_policy_binding(errors: Errors, obj: Obj) -> None:
-    """Validate a ValidatingAdmissionPolicyBinding."""
-    spec, path = obj.get("spec") or {}, "spec.validationActions"
+def _any_binding(errors: Errors, spec: Obj) -> None:
     required_text(errors, "spec.policyName", spec.get("policyName"), dns_subdomain)
     if "paramRef" in spec:
         _param_ref(errors, spec["paramRef"])
     _match(errors, spec.get("matchResources") or {}, "spec.matchResources")
+
+
+def check_mutating_binding(errors: Errors, obj: Obj) -> None:
+    """Validate a MutatingAdmissionPolicyBinding."""
+    _any_binding(errors, obj.get("spec") or {})
+    _can_mutate(errors, get(obj, "spec", "matchResources", default={}), "spec.matchResources")
+
+
+def check_policy_binding(errors: Errors, obj: Obj) -> None:
+    """Validate a ValidatingAdmissionPolicyBinding."""
+    spec, path = obj.get("spec") or {}, "spec.validationActions"
+    _any_binding(errors, spec)
     actions: set[str] = set()
     for index, one in enumerate(spec.get("validationActions") or ()):
         one_of(errors, f"{path}[{index}]", one, ("Audit", "Deny", "Warn"))

@@ -146,6 +146,8 @@ RULES: dict[str, Rules] = {
     "ValidatingWebhookConfiguration": Rules(admission.check_webhooks, update=AS_NEW),
     "ValidatingAdmissionPolicy": Rules(admission.check_policy, update=AS_NEW),
     "ValidatingAdmissionPolicyBinding": Rules(admission.check_policy_binding, update=AS_NEW),
+    "MutatingAdmissionPolicy": Rules(admission.check_mutating_policy, update=AS_NEW),
+    "MutatingAdmissionPolicyBinding": Rules(admission.check_mutating_binding, update=AS_NEW),
     "Event": Rules(config.check_event, update="check"),
     "Lease": Rules(config.check_lease, update=SPEC_ONLY),
     "PriorityClass": Rules(config.check_priorityclass, config.check_priorityclass_update, "kept change"),

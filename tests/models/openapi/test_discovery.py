@@ -9,7 +9,7 @@ import pytest
 
 from kchaos.models.api.gotypes import members, struct_of
 from kchaos.models.api.resources import ALSO_SERVED, RESOURCES
-from kchaos.models.openapi.builtin import builtin_kinds, metrics_kinds
+from kchaos.models.openapi.builtin import builtin_kinds, gated_kinds, metrics_kinds
 from kchaos.models.openapi.discovery import discovery, version_order
 from kchaos.models.openapi.schemas import definition, definition_name
 from tests.models.openapi.test_documents import WITH_OWLS, digest
@@ -20,7 +20,7 @@ def at(path: str, aggregated: bool = False, services: tuple[Any, ...] = ()) -> A
 
 
 def test_the_kinds_of_simulations_agree_with_the_generated_ones() -> None:
-    generated = {(one.api_version, one.resource.plural): one.resource for one in builtin_kinds()}
+    generated = {(one.api_version, one.resource.plural): one.resource for one in builtin_kinds() + gated_kinds()}
     for resource in RESOURCES:
         real = generated[resource.api_version, resource.plural]
         assert replace(real, short=real.short[:1]) == resource
