@@ -38,6 +38,9 @@ class StoreView(Protocol):
     def get(self, resource: str, key: Key) -> Obj | None:
         """Return the object, or None."""
 
+    def is_stale(self, resource: str, key: Key) -> bool:
+        """Return whether an object lies under an old key, so that even an update without a change must write it."""
+
     def put(self, resource: str, key: Key, obj: Obj, actor: str) -> Obj:
         """Write an object, and return it as written."""
 
@@ -67,6 +70,8 @@ class Store:
         self.log_start = 2
         self.retain = retain
         self._subscribers: list[Callable[[Event], None]] = []
+        self.staleness: Callable[[str, Key], bool] | None = None
+        """Answers :meth:`is_stale`, if the store has bytes."""
 
     def subscribe(self, callback: Callable[[Event], None]) -> None:
         """Call ``callback`` at each commit from now on."""
@@ -86,6 +91,10 @@ class Store:
     def get(self, resource: str, key: Key) -> Obj | None:
         """Return the object, or None."""
         return self.table(resource).get(key)
+
+    def is_stale(self, resource: str, key: Key) -> bool:
+        """Return whether an object lies under an old key, so that even an update without a change must write it."""
+        return self.staleness is not None and self.staleness(resource, key)
 
     def put(self, resource: str, key: Key, obj: Obj, actor: str) -> Obj:
         """Store ``obj`` with a new resourceVersion, and return the stored object."""

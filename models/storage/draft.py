@@ -51,6 +51,10 @@ class Draft:
         self._expect(path)
         return self._replica.get(resource, key)
 
+    def is_stale(self, resource: str, key: Key) -> bool:
+        """Return whether an object lies under an old key."""
+        return self._replica.is_stale(resource, key)
+
     def put(self, resource: str, key: Key, obj: Obj, actor: str) -> Obj:
         """Plan to store an object."""
         if resource == "services" and self.get(resource, key) is None:

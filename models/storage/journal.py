@@ -53,6 +53,8 @@ class Journal:
         """Whether a server has acknowledged a write that the history does not have."""
         self.foreign = False
         """Whether another program has written to etcd."""
+        self.exclusive = True
+        """Whether that ends the run. A served cluster proves nothing, and follows any write."""
         self._proposals: dict[int, list[Proposal]] = {}
         self._seen: dict[int, tuple[int, tuple[str, ...]]] = {}
         """The identity and the keys of each revision."""
@@ -90,7 +92,7 @@ class Journal:
         proposal = max(self._proposals.get(identity, ()), key=self._fits, default=None)
         if proposal is not None:
             self.withdraw(proposal)
-        elif not self._without_proposal(identity, writes):
+        elif self.exclusive and not self._without_proposal(identity, writes):
             self.foreign = True
             raise HarnessError(
                 f"another program wrote {next(iter(writes))!r} to the etcd of this run, so the run proves nothing: "

@@ -22,6 +22,8 @@ COMPACTION = "compact_rev_key"
 """The API servers write this key to agree on who compacts (storage/etcd3/compact.go)."""
 ALLOCATIONS = "/kchaos/service-allocations"
 """Written with every new Service, so that two servers cannot hand out one address or node port."""
+ENCRYPTED = b"k8s:enc:"
+"""What every encrypted value begins with."""
 _FOLDERS = {
     **{plural: plural for plural in (*BY_PLURAL, "flowschemas", "prioritylevelconfigurations", "resourceslices")},
     "replicationcontrollers": "controllers",
@@ -65,6 +67,21 @@ def object_at(path: str) -> tuple[str, Key] | None:
     return (_RESOURCES[folder], key) if key and folder in _RESOURCES else None
 
 
+class Unreadable(ValueError):
+    """A stored value cannot be decrypted, or is no object. The message never quotes it."""
+
+
+def parsed(data: bytes) -> Obj:
+    """Return the object of a value that is not, or no longer, encrypted. Raises Unreadable."""
+    try:
+        obj = msgspec.json.decode(data)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        raise Unreadable("the stored data is not JSON") from None
+    if not isinstance(obj, dict) or "kind" not in obj or not isinstance(obj.get("metadata"), dict):
+        raise Unreadable("the stored data is not an object")
+    return obj
+
+
 class Transformer(Protocol):
     """Changes every value on its way to and from etcd, for example to encrypt it (apiserver/pkg/storage/value)."""
 
@@ -72,7 +89,10 @@ class Transformer(Protocol):
         """Return what etcd stores."""
 
     def from_storage(self, path: str, data: bytes) -> bytes:
-        """Return the JSON of a stored value."""
+        """Return the JSON of a stored value. Raises Unreadable."""
+
+    def is_stale(self, path: str, value: bytes) -> bool:
+        """Return whether a value would now be stored in another way. Any that is not encrypted may be given as b""."""
 
 
 class Codec:
@@ -91,9 +111,13 @@ class Codec:
         data += b"\n"
         return data if self._transformer is None else self._transformer.to_storage(path, data)
 
+    def is_stale(self, path: str, value: bytes) -> bool:
+        """Return whether an update must write a value anew, even if the object stays the same."""
+        return self._transformer is not None and self._transformer.is_stale(path, value)
+
     def _decode(self, path: str, value: bytes, revision: int) -> Obj:
         data = value if self._transformer is None else self._transformer.from_storage(path, value)
-        obj: Obj = msgspec.json.decode(data)
+        obj = parsed(data)
         obj["metadata"]["resourceVersion"] = str(revision)
         return _as_modelled(obj)
 

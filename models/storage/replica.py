@@ -9,10 +9,12 @@ from kchaos.errors import HarnessError
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event, Key, Store, at_version
 from kchaos.models.storage.connection import Change, Snapshot
-from kchaos.models.storage.layout import Codec, object_at
+from kchaos.models.storage.layout import ENCRYPTED, Codec, Unreadable, object_at, path_of
 
 EMPTY = Snapshot(1, ())
 """A new etcd."""
+Sealed = dict[str, dict[Key, bytes]]
+"""The stored values that are not plain objects, by resource and key."""
 
 
 class Replica(Store):
@@ -23,6 +25,7 @@ class Replica(Store):
         self._codec = codec
         self.revisions: dict[str, int] = {}
         """The revision of every etcd key, also of those that hold no object."""
+        self.sealed: Sealed = {}
         for change in snapshot.changes:
             self.apply(change)
         self.log.clear()
@@ -40,13 +43,25 @@ class Replica(Store):
         resource, key = found
         table = self.table(resource)
         prev = table.get(key)
+        if resource in self.sealed:
+            self.sealed[resource].pop(key, None)
         if value is not None:
-            obj = table[key] = self._codec.decode(*change)
+            if value.startswith(ENCRYPTED):
+                self.sealed.setdefault(resource, {})[key] = value
+            try:
+                obj = table[key] = self._codec.decode(*change)
+            except Unreadable:  # somebody has tampered with it, and clients are told so (at_rest.py)
+                self.sealed.setdefault(resource, {})[key] = value
+                return
             self._commit(Event(self.revision, "ADDED" if prev is None else "MODIFIED", resource, key, obj, prev, actor))
         elif prev is not None:
             del table[key]
             gone = at_version(last or prev, str(self.revision))
             self._commit(Event(self.revision, "DELETED", resource, key, gone, prev, actor))
+
+    def is_stale(self, resource: str, key: Key) -> bool:
+        """Return whether an object lies under an old key."""
+        return self._codec.is_stale(path_of(resource, key), self.sealed.get(resource, {}).get(key, b""))
 
     def put(self, resource: str, key: Key, obj: Obj, actor: str) -> Obj:
         """Refuse: writes go through etcd."""

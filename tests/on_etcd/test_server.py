@@ -128,6 +128,9 @@ def test_every_value_passes_the_transformer():
         def from_storage(self, path, data):
             return data.removeprefix(b"k8s:enc:")[::-1]
 
+        def is_stale(self, path, value):
+            return False
+
     with closing(FakeSession(system_of(WEB.text, 3), codec=Codec(Reversed()))) as session:
         values = [one.value for path, one in session.etcd.keys.items() if path.startswith("/registry/")]
         assert session.cluster.control.store.table("pods")

@@ -6,6 +6,7 @@ not give equal runs.
 
 from __future__ import annotations
 
+import os
 import math
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
@@ -30,6 +31,7 @@ from kchaos.models.cluster import Cluster
 from kchaos.models.etcd_controlplane import EtcdControlPlane
 from kchaos.models.faults.etcd import etcd_catalog
 from kchaos.models.faults.jobs import rerunnable_jobs
+from kchaos.models.storage.encryption import Encryption, new_providers
 from kchaos.models.storage.layout import Codec
 from kchaos.nemesis.fault import Catalog
 from kchaos.properties import store
@@ -60,6 +62,7 @@ class EtcdSession(Session):
         look: ClusterCheck | None = None,
     ) -> None:
         self.etcd = etcd
+        self.encryption = Encryption(new_providers(os.urandom), os.urandom)
         self._paced = PacedLoop(etcd.bridge, MAX_SPEED, SLACK_OUTSIDE_CHAOS_S)  # type: ignore[abstract]  # as SimLoop
         self._world = World(scenario.seed, msgspec.convert(scenario.noise, Noise), loop=self._paced)
         etcd.bridge.cluster_time = self._paced.time
@@ -83,7 +86,7 @@ class EtcdSession(Session):
             webhooks=system.webhooks,
             jobs=rerunnable_jobs(list(system.objects)),
             world=self._world,
-            control=partial(EtcdControlPlane, self.etcd, Codec()),
+            control=partial(EtcdControlPlane, self.etcd, Codec(self.encryption)),
         )
         assert isinstance(cluster.control, EtcdControlPlane)
         self.control = cluster.control

@@ -20,6 +20,7 @@ from kchaos.models.controllers.base import EventSink
 from kchaos.models.etcd_controlplane import EtcdControlPlane
 from kchaos.models.image import Image
 from kchaos.models.rest.serving import serve
+from kchaos.models.storage.encryption import Encryption
 from kchaos.models.storage.layout import Codec
 from kchaos.sim.paced import PacedLoop
 from kchaos.sim.world import World
@@ -35,7 +36,12 @@ class _ControlPlane(EtcdControlPlane):
 
 
 def boot_on_etcd(
-    application: Application, port: int, image: Image | None, options: EtcdOptions, stack: ExitStack
+    application: Application,
+    port: int,
+    image: Image | None,
+    options: EtcdOptions,
+    stack: ExitStack,
+    encryption: Encryption,
 ) -> Booted:
     """Start etcd, and return a cluster on it. Raises HarnessError or InvalidScenario if etcd cannot start."""
     etcd = stack.enter_context(closing(RealEtcd(options, judged=False)))
@@ -47,7 +53,8 @@ def boot_on_etcd(
     def control_plane(
         world: World, masters: int, constants: Constants, events: EventSink, mark: Callable[..., None]
     ) -> EtcdControlPlane:
-        control = _ControlPlane(etcd, Codec(), world, masters, constants, events, mark)
+        control = _ControlPlane(etcd, Codec(encryption), world, masters, constants, events, mark)
+        control.journal.exclusive = False
         tables = image.store.tables if image is not None else {}
         control.write({(table, key): obj for table, objects in tables.items() for key, obj in objects.items()})
         serve(control, port=port)

@@ -5,13 +5,20 @@ from __future__ import annotations
 import asyncio
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from typing import Any
 
 import msgspec
 
+from kchaos.engine.up.keys import Keys
 from kchaos.engine.up.live import LOG, Live
-from kchaos.engine.up.state import Saved, StateFolder, encoded, saved_pods
+from kchaos.engine.up.state import Encrypted, Saved, StateFolder, encoded, saved_pods
 from kchaos.errors import HarnessError
-from kchaos.models.apiserver.store import Event
+from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.store import Event, Key
+from kchaos.models.served.timestamps import to_real
+from kchaos.models.storage.encryption import Encryption
+from kchaos.models.storage.layout import Unreadable, parsed, path_of
 
 EVERY_S = 5.0
 SHARE = 0.05
@@ -21,10 +28,11 @@ SHARE = 0.05
 class Saver:
     """``base`` has what does not change while the cluster runs."""
 
-    def __init__(self, folder: StateFolder, live: Live, base: Saved) -> None:
+    def __init__(self, folder: StateFolder, live: Live, base: Saved, keys: Keys) -> None:
         self._folder = folder
         self._live = live
-        self._base = base
+        self._keys = keys
+        self._base = msgspec.structs.replace(base, inputs=_public(base.inputs, keys.encryption))
         self._changed = False
         self._thread = ThreadPoolExecutor(1, "save")
         live.control.store.subscribe(self._committed)
@@ -61,8 +69,14 @@ class Saver:
     def _snapshot(self, final: bool) -> Saved:
         control, cluster = self._live.control, self._live.cluster
         store = control.store.image()
+        tables, encrypted = dict(store.tables), {}
+        for table, values in self._keys.at_rest.sealed.items() if self._keys.at_rest is not None else ():
+            objects = tables.get(table, {})
+            tables[table] = {key: obj for key, obj in objects.items() if key not in values}
+            encrypted[table] = {key: self._entry(table, key, one, objects.get(key)) for key, one in values.items()}
+        now_s = control.world.loop.time()
         found = msgspec.structs.replace(
-            self._base, final=final, at_s=control.world.loop.time(), revision=store.revision, tables=store.tables
+            self._base, final=final, at_s=now_s, revision=store.revision, tables=tables, encrypted=encrypted
         )
         if cluster is None:
             return found
@@ -71,9 +85,32 @@ class Saver:
         numbers = dict(cluster.machines.numbers)
         return msgspec.structs.replace(found, topology=cluster.topology, numbers=numbers, pods=pods)
 
+    def _entry(self, table: str, key: Key, value: bytes, obj: Obj | None) -> Encrypted:
+        """Return a stored value with real times. It keeps its key, so that a rotation goes on after a restart."""
+        clock = self._live.clock
+
+        def with_real_times(data: bytes) -> bytes:
+            return msgspec.json.encode(to_real(clock, table, parsed(data)))
+
+        if not clock.is_real:
+            with suppress(Unreadable):  # what has been tampered with is kept as it is
+                value = self._keys.encryption.edited(path_of(table, key), value, with_real_times)
+        return Encrypted.of(int(obj["metadata"]["resourceVersion"]) if obj is not None else 1, value)
+
     def _write(self, saved: Saved) -> None:
         try:
+            self._keys.keep()
             self._folder.write(encoded(saved, self._live.clock))
         except OSError as error:
             why = error.strerror or error
             raise HarnessError(f"can't save the cluster in {self._folder.path}: {why}; the last save stays") from error
+
+
+def _public(inputs: dict[str, Any] | None, encryption: Encryption) -> dict[str, Any] | None:
+    """Return the inputs without Secrets, and without ConfigMaps if those are encrypted. The store has them."""
+    if inputs is None:
+        return None
+    hidden = ("Secret", "ConfigMap") if any(encryption.keys("configmaps")) else ("Secret",)
+    return inputs | {
+        part: [one for one in inputs[part] if one["kind"] not in hidden] for part in ("objects", "context")
+    }

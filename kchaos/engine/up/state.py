@@ -1,11 +1,14 @@
 """The folder of ``--state``: a cluster's objects, nodes, containers and keys, from one start to the next.
 
-It holds ``cluster.json`` and the certificate authority. Times in it are real, so the next start may have any speed.
+It holds ``cluster.json``, the key of its Secrets and the certificate authority. Times in it are real, so the next start
+may have any speed. Version 1 had no encrypted objects.
 """
 
 from __future__ import annotations
 
+import base64
 import os
+import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import MISSING, fields
@@ -26,13 +29,14 @@ from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.served.clock import Clock
 from kchaos.models.served.timestamps import to_real
 from kchaos.models.topology import Topology
+from kchaos.pki.served import KEPT, OLD_AUTHORITY_FILE, OWN_MARK
 from kchaos.scenario import wrong
-from kchaos.server.pki import AUTHORITY_FILE
 
-FORMAT, VERSION = "kchaos-state", 1
-FILE = "cluster.json"
+FORMAT, VERSION = "kchaos-state", 2
+FILE, KEY_FILE = "cluster.json", "encryption.yaml"
 UNSAVED_REVISIONS = 1_000_000_000
 """After a kill, resourceVersions go on this much later, so that none that a client has seen is used again."""
+_PREFIX_PARTS = 5  # k8s:enc:aesgcm:v1:NAME:
 _ANEW = "delete the folder to start with a new cluster"
 _DEFAULTS = {one.name: one.default for one in fields(Container) if one.default is not MISSING}
 
@@ -44,6 +48,27 @@ class SavedPod(msgspec.Struct, frozen=True):
     ip: str
     started_s: float
     containers: list[Obj]
+
+
+class Encrypted(msgspec.Struct, frozen=True):
+    """An object as etcd would hold it. ``value`` has the prefix with the key's name as text, and the rest in base64."""
+
+    revision: int
+    value: str
+
+    @classmethod
+    def of(cls, revision: int, stored: bytes) -> Encrypted:
+        """Return the entry for a stored value."""
+        *head, rest = stored.split(b":", _PREFIX_PARTS)
+        return cls(revision, b":".join([*head, base64.b64encode(rest)]).decode("latin-1"))
+
+    def stored(self) -> bytes:
+        """Return the stored value. Of a damaged entry it is only the prefix, which cannot be decrypted."""
+        head, colon, rest = self.value.encode("latin-1", "replace").rpartition(b":")
+        try:
+            return head + colon + base64.b64decode(rest, validate=True)
+        except ValueError:
+            return head + colon
 
 
 class Saved(msgspec.Struct, frozen=True, kw_only=True):
@@ -66,6 +91,8 @@ class Saved(msgspec.Struct, frozen=True, kw_only=True):
     numbers: dict[str, int] = {}
     pods: dict[str, list[SavedPod]] = {}
     tables: dict[str, dict[str, Obj]] = {}
+    encrypted: dict[str, dict[str, Encrypted]] = {}
+    """These objects are not in ``tables``."""
 
 
 class _Head(msgspec.Struct):
@@ -79,7 +106,8 @@ class StateFolder:
     def __init__(self, path: Path) -> None:
         self.path = path
         self.saved = _read(path / FILE) if (path / FILE).exists() else None
-        ours = (FILE, f"{FILE}.part", AUTHORITY_FILE, "kubeconfig", "lost+found")
+        ours = [FILE, f"{FILE}.part", KEY_FILE, f"{KEY_FILE}.part", OLD_AUTHORITY_FILE, "kubeconfig", "lost+found"]
+        ours += KEPT if (path / OWN_MARK).exists() else ()  # or else it may be /etc/kubernetes
         if self.saved is None and (others := sorted(one.name for one in path.iterdir() if one.name not in ours)):
             raise InvalidScenario(
                 f"this folder holds other things, such as {others[0]}",
@@ -87,8 +115,8 @@ class StateFolder:
                 hint="give --state a new or empty folder",
             )
 
-    def write(self, data: bytes) -> None:
-        """Replace the saved cluster atomically. Only the owner can read it, because it has Secrets. Raises OSError."""
+    def write(self, data: bytes, name: str = FILE) -> None:
+        """Replace a file atomically. Only the owner can read it, because it has keys. Raises OSError."""
 
         def write(part: Path) -> None:
             with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
@@ -96,7 +124,7 @@ class StateFolder:
                 file.flush()
                 os.fsync(file.fileno())
 
-        write_atomically(self.path / FILE, write)
+        write_atomically(self.path / name, write)
 
     def damaged(self, why: str) -> InvalidScenario:
         """Return the error for content that cannot be used."""
@@ -121,7 +149,10 @@ def opened(path: Path) -> Iterator[StateFolder]:
             yield StateFolder(path)
         finally:
             if new and not (path / FILE).exists():  # the start has failed
-                (path / AUTHORITY_FILE).unlink(missing_ok=True)
+                shutil.rmtree(path / "pki", ignore_errors=True)
+                for name in (KEY_FILE, *KEPT):
+                    with suppress(OSError):
+                        (path / name).unlink()
                 with suppress(OSError):
                     path.rmdir()
     finally:
@@ -135,8 +166,8 @@ def _read(file: Path) -> Saved:
         head = msgspec.json.decode(data, type=_Head)
         if head.format != FORMAT:
             raise InvalidScenario("kchaos did not write this file", location=where, hint="give --state another folder")
-        if head.version != VERSION:
-            why = f"the cluster was saved in version {head.version} of the format, and this kchaos reads {VERSION}"
+        if head.version not in range(1, VERSION + 1):
+            why = f"the cluster was saved in version {head.version} of the format, and this kchaos reads 1 to {VERSION}"
             raise InvalidScenario(why, location=where, hint=f"use the kchaos that wrote it, or {_ANEW}")
         return msgspec.json.decode(data, type=Saved)
     except OSError as error:
