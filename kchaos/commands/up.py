@@ -36,6 +36,7 @@ def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
         from kchaos.engine.up.gates import parse_gates
         from kchaos.engine.up.options import Listener, UpOptions
         from kchaos.engine.up.tokens import read_tokens
+        from kchaos.engine.up.webhook_hosts import read_reach
         from kchaos.models.topology import spread_over_zones
 
     has_inputs = bool(paths or options["config"] or Path(SETTINGS).is_file())
@@ -62,6 +63,7 @@ def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
         options["kubeconfig"],
         read_tokens(options["token_file"]) if options["token_file"] else {},
         gates=parse_gates(options["feature_gates"]),
+        webhooks=read_reach(options["webhook"], options["webhook_host"], not options["no_webhook_calls"]),
         pki=options["pki"],
         anonymous=options["anonymous_auth"],
         encryption=options["encryption_provider_config"],

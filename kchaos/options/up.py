@@ -37,6 +37,13 @@ from kchaos.options.shared import PATH
 @click.option(
     "--feature-gates", multiple=True, metavar="NAME=true", help="Switch on MutatingAdmissionPolicy, the only gate."
 )
+@click.option(
+    "--webhook", multiple=True, metavar="NAMESPACE/NAME=HOST:PORT", help="Call this Service's webhooks there."
+)
+@click.option(
+    "--webhook-host", multiple=True, metavar="HOST", help="Call webhooks on this host too, not only on this machine."
+)
+@click.option("--no-webhook-calls", is_flag=True, help="Call no webhook at all.")
 @click.option("--api-only", is_flag=True, help="An API server alone: no nodes, no scheduler, no controllers.")
 @click.option("--json", "as_json", is_flag=True, help='When ready, print one line: {"url", "kubeconfig"}.')
 def up(paths: tuple[str, ...], **options: Any) -> int:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from kchaos.engine.on_etcd.options import EtcdOptions
 from kchaos.engine.up.application import Application
+from kchaos.engine.up.webhook_hosts import Reach
 from kchaos.models.api.request import Identity
 
 
@@ -30,6 +31,8 @@ class UpOptions(NamedTuple):
     kubeconfig: Path | None = None
     tokens: Mapping[str, Identity] = {}
     gates: Mapping[str, bool] = {}
+    webhooks: Reach | None = Reach()
+    """None if no webhook is to be called."""
     pki: Path | None = None
     anonymous: bool | None = None
     """None for on loopback alone."""

@@ -21,6 +21,7 @@ from kchaos.engine.up.listener import listen, names_of
 from kchaos.engine.up.live import Live, Trust
 from kchaos.engine.up.options import Listener, Ready, UpOptions
 from kchaos.engine.up.saver import Saver
+from kchaos.engine.up.webhooks import HttpsCaller
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.audit.events import Log
@@ -72,6 +73,8 @@ class _Run:
             loop,
             Trust(options.tokens, self._key, self._pki.ca_cert, self._pki.token_key),
         )
+        if options.webhooks is not None:
+            stack.enter_context(closing(HttpsCaller(self.live, options.webhooks)))
         if self._audit is not None:
             from kchaos.engine.up.audit import audit_components
 
