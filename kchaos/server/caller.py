@@ -17,7 +17,6 @@ from kchaos.server.answers import TextError
 from kchaos.server.backend import Backend
 from kchaos.server.exchange import Exchange
 
-_EXTRA = "impersonate-extra-"
 _UNPROVEN: Identity = ANONYMOUS
 """The credential decides who is asking. Should anything look at the request before that, it finds nobody."""
 
@@ -30,11 +29,14 @@ class Caller:
     def __init__(self, backend: Backend, exchange: Exchange) -> None:
         self.backend = backend
         self.exchange = exchange
-        headers = exchange.headers
+        headers, repeatable = exchange.headers, exchange.impersonation
         self.credential: Credential = credential_of(
-            headers.get("authorization", ""), exchange.link.certificate(), headers.get("sec-websocket-protocol", "")
+            headers.get("authorization", ""),
+            exchange.link.certificate(),
+            headers.get("sec-websocket-protocol", ""),
+            _remote(repeatable) if repeatable else None,
         )
-        self.impersonation = _impersonation(exchange.impersonation) if exchange.impersonation else None
+        self.impersonation = _named(repeatable, "impersonate-") if repeatable else None
 
     def request(
         self, verb: str, resource: str, namespace: str, name: str, subresource: str, body: Any, options: Obj
@@ -67,15 +69,21 @@ class Caller:
         return error
 
 
-def _impersonation(headers: list[tuple[str, str]]) -> Impersonation | None:
-    user, uid = (
-        next((value for name, value in headers if name == f"impersonate-{one}"), "") for one in ("user", "uid")
-    )
-    groups = tuple(value for name, value in headers if name == "impersonate-group")
+def _remote(headers: list[tuple[str, str]]) -> Identity | None:
+    """Return whom a front proxy names. kubeadm configures no header for the uid."""
+    named = _named(headers, "x-remote-")
+    if named is None or not named.user:
+        return None
+    return Identity(named.user, tuple(filter(None, named.groups)), named.user, extra=named.extra)
+
+
+def _named(headers: list[tuple[str, str]], prefix: str) -> Impersonation | None:
+    user, uid = (next((value for name, value in headers if name == prefix + one), "") for one in ("user", "uid"))
+    groups = tuple(value for name, value in headers if name == prefix + "group")
     extra: dict[str, list[str]] = {}
     for name, value in headers:
-        if name.startswith(_EXTRA):
-            extra.setdefault(unquote(name.removeprefix(_EXTRA)), []).append(value)
+        if name.startswith(prefix + "extra-"):
+            extra.setdefault(unquote(name.removeprefix(prefix + "extra-")), []).append(value)
     if not (user or uid or groups or extra):
         return None
     return Impersonation(user, groups, uid, tuple((key, tuple(values)) for key, values in extra.items()))

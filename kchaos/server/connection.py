@@ -11,13 +11,11 @@ import gc
 import logging
 import math
 import re
-import ssl
 import time
 import uuid
 from collections import deque
 from collections.abc import Awaitable, Callable
 from email.utils import formatdate
-from typing import Any
 
 import httptools
 from uvicorn.config import Config
@@ -26,10 +24,12 @@ from uvicorn.server import ServerState
 
 from kchaos.models.api.errors import ApiError, too_many_requests
 from kchaos.models.security.authentication import Certificate
+from kchaos.pki.served import Recogniser
 from kchaos.server.answers import send_error
 from kchaos.server.eager import start_eagerly
 from kchaos.server.exchange import BAD_ESCAPE, TEXT, Exchange
 from kchaos.server.limits import BODY_BYTES, Limits
+from kchaos.server.tls import shown
 
 log = logging.getLogger("kchaos.server")
 Handler = Callable[[Exchange], Awaitable[None]]
@@ -53,8 +53,9 @@ _DISCARDED_BYTES = 64 * 1024 * 1024
 class Site:
     """What the connections of one server share."""
 
-    def __init__(self, handler: Handler, limits: Limits) -> None:
+    def __init__(self, handler: Handler, limits: Limits, recognise: Recogniser | None = None) -> None:
         self.handler = handler
+        self.recognise = recognise
         self.limits = limits
         self.config = Config(handler, ws="none", interface="asgi3", log_config=None, proxy_headers=False)
         self.state = ServerState()
@@ -137,7 +138,7 @@ class Connection(HttpToolsProtocol):
         self._raw: asyncio.StreamReader | None = None
         self._deaf = False
         self._held_back: list[bytes] | None = None
-        self._peer: tuple[Certificate, float, float] | None = None
+        self._peer: Certificate | None = None
 
     # -- the transport's calls -----------------------------------------------------------------------------------------
 
@@ -147,8 +148,8 @@ class Connection(HttpToolsProtocol):
         if len(self.connections) > self.site.limits.connections + TOLD_TO_WAIT:
             transport.abort()
         transport.set_write_buffer_limits(_CONGESTED_BYTES)
-        peer = transport.get_extra_info("peercert")
-        self._peer = _read_certificate(peer) if peer else None
+        if self.site.recognise is not None and (chain := shown(transport.get_extra_info("ssl_object"))):
+            self._peer = self.site.recognise(chain)
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Stop working for a client that has gone."""
@@ -219,7 +220,7 @@ class Connection(HttpToolsProtocol):
         key, text = _COMMON_HEADERS.get(name), value.decode("utf-8", "replace").rstrip(" \t")
         if key is None:
             key = name.decode().lower()
-            if key.startswith("impersonate-"):
+            if key.startswith(("impersonate-", "x-remote-")):
                 if self._impersonation is None:
                     self._impersonation = []
                 self._impersonation.append((key, text))
@@ -298,13 +299,8 @@ class Connection(HttpToolsProtocol):
             await self.flow.drain()
 
     def certificate(self) -> Certificate | None:
-        """Return the client's certificate. It is valid for ever or never, as the cluster's clock is not ours."""
-        if self._peer is None:
-            return None
-        certificate, from_s, until_s = self._peer
-        if from_s <= time.time() <= until_s:
-            return certificate
-        return Certificate(certificate.common_name, certificate.organizations, not_after=-math.inf)
+        """Return what the client's certificate proves. The API server compares its dates with each request's."""
+        return self._peer
 
     def common_headers(self, audit_id: str | None) -> str:
         """Return the header lines that every answer has."""
@@ -407,11 +403,3 @@ class Connection(HttpToolsProtocol):
 def _internal_error(error: Exception) -> ApiError:
     cause = f"{type(error).__name__}: {error}".encode(errors="replace").decode()
     return ApiError("InternalError", f"Internal error occurred: {cause}", {"causes": [{"message": cause}]})
-
-
-def _read_certificate(peer: dict[str, Any]) -> tuple[Certificate, float, float]:
-    subject = [pair for part in peer["subject"] for pair in part]
-    user = dict(subject).get("commonName", "")
-    groups = tuple(value for name, value in subject if name == "organizationName")
-    from_s, until_s = (ssl.cert_time_to_seconds(peer[end]) for end in ("notBefore", "notAfter"))
-    return Certificate(user, groups, not_before=-math.inf), from_s, until_s

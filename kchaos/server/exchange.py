@@ -98,7 +98,7 @@ class Exchange:
         self.query = parse_query(query) if query else {}
         self.headers = headers
         self.impersonation: list[tuple[str, str]] | None = None
-        """The Impersonate-* headers one by one, because their values may hold commas."""
+        """The Impersonate-* and X-Remote-* headers one by one, because their values may hold commas."""
         self.body = b""
         self.too_large = False
         self.upgrade = ""

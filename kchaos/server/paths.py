@@ -64,8 +64,10 @@ class Paths:
         elif bare == "/version":
             _check_route(exchange, (JSON,))
             await send_object(exchange, 200, Form(pretty=True), version())
-        elif bare in _OPENID and (document := openid_document(bare, self._address)) is not None:
+        elif bare in _OPENID:
             _check_route(exchange, (_OPENID[bare],))
+            signer = self._backend.containers.signer
+            document = openid_document(bare, self._address, signer.public if signer is not None else [])
             exchange.respond(200, _OPENID[bare], encode(document, JSON))
         elif path in ("/", "/index.html"):
             await send_object(exchange, 200, Form(pretty=True), {"paths": self._index()})

@@ -9,11 +9,12 @@ import sys
 from dataclasses import replace
 
 from kchaos.models.audit.events import Log
+from kchaos.pki.served import Pki
 from kchaos.server.backend import Backend
 from kchaos.server.connection import TOLD_TO_WAIT, Connection, Site
 from kchaos.server.handler import Handler, OwnRoutes
 from kchaos.server.limits import Limits
-from kchaos.server.pki import Pki, server_context
+from kchaos.server.tls import server_context
 
 _HANDSHAKE_S = 10.0
 _SPARE_FILES = TOLD_TO_WAIT + 100
@@ -62,11 +63,12 @@ async def start(
     routes: OwnRoutes | None = None,
     limits: Limits | None = None,
     audit: Log | None = None,
+    anonymous: bool | None = None,
 ) -> Server:
     """Serve on a bound socket. ``routes`` answers the paths below /kchaos/.
 
-    Anonymous requests, and plain HTTP for want of ``pki``, are for loopback alone: elsewhere the first get 401, and
-    the second raises ValueError.
+    Unless ``anonymous`` says otherwise, requests without a credential get 401 on any address but loopback. Plain
+    HTTP, for want of ``pki``, is for loopback alone: elsewhere it raises ValueError.
     """
     host, port = sock.getsockname()[:2]
     loopback = ipaddress.ip_address(host).is_loopback
@@ -74,7 +76,8 @@ async def start(
         raise ValueError(f"{host} is not a loopback address, so it cannot be served without TLS")
     limits = _within_open_files(limits or Limits())
     address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-    site = Site(Handler(backend, address, loopback, routes, limits, audit).handle, limits)
+    handler = Handler(backend, address, loopback if anonymous is None else anonymous, routes, limits, audit)
+    site = Site(handler.handle, limits, pki.recogniser() if pki else None)
     listener = await asyncio.get_running_loop().create_server(
         lambda: Connection(site),
         sock=sock,

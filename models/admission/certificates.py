@@ -6,42 +6,34 @@ plugin/pkg/admission/noderestriction (admitCSR).
 
 from __future__ import annotations
 
-import base64
-
 from kchaos.models.admission.attempt import Attempt
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.security.attributes import Attributes
 from kchaos.models.security.escalation import MASTERS
 from kchaos.models.security.node import node_of
-
-_CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client"
-_NODE_SIGNERS = ("kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet")
+from kchaos.models.security.signing_requests import CLIENT, NODE_CLIENT, NODE_SERVING, Requested, requested
 
 
-def _subject(attempt: Attempt, csr: Obj, part: str) -> list[object]:
-    """Return the values of one part of the requested subject: ``CN`` or ``O``."""
-    from cryptography import x509  # slow to import, and rarely needed
-
+def _requested(attempt: Attempt, csr: Obj) -> Requested:
     try:
-        subject = x509.load_pem_x509_csr(base64.b64decode(csr["spec"].get("request") or "")).subject
-    except (ValueError, x509.InvalidVersion) as error:
+        return requested(csr)
+    except ValueError as error:
         raise attempt.refusal(csr, "unable to parse csr: PEM block type must be CERTIFICATE REQUEST") from error
-    return [one.value for one in subject if one.rfc4514_attribute_name == part]
 
 
 def check_node_subject(attempt: Attempt, csr: Obj) -> Obj:
     """Refuse a node's request for the certificate of another node."""
     identity = attempt.request.identity
-    for_node = node_of(identity) and get(csr, "spec", "signerName") in _NODE_SIGNERS
-    if for_node and _subject(attempt, csr, "CN") != [identity.user]:
+    for_node = node_of(identity) and get(csr, "spec", "signerName") in (NODE_CLIENT, NODE_SERVING)
+    if for_node and _requested(attempt, csr).common_name != identity.user:
         raise attempt.refusal(csr, f"can only create a node CSR with CN={identity.user}")
     return csr
 
 
 def check_subject(attempt: Attempt, csr: Obj) -> None:
     """Refuse a request for a client certificate that no role could restrict."""
-    if csr["spec"].get("signerName") == _CLIENT_SIGNER and MASTERS in _subject(attempt, csr, "O"):
-        raise attempt.refusal(csr, f"use of {_CLIENT_SIGNER} signer with {MASTERS} group is not allowed")
+    if csr["spec"].get("signerName") == CLIENT and MASTERS in _requested(attempt, csr).organizations:
+        raise attempt.refusal(csr, f"use of {CLIENT} signer with {MASTERS} group is not allowed")
 
 
 def _check_signer(attempt: Attempt, csr: Obj, verb: str) -> None:

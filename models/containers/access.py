@@ -88,7 +88,7 @@ class Containers:
         self._kubelet = kubelet
         self._metrics = metrics
         self.wall_s = wall_s
-        self._signer = signer
+        self.signer = signer
         self._ca_pem = ca_pem
         self._real_time = real_time
         self._soon = soon
@@ -185,16 +185,15 @@ class Containers:
             account = self._tables("serviceaccounts").get(
                 f"{meta['namespace']}/{pod['spec'].get('serviceAccountName')}"
             )
-            if self._signer is None or account is None:
+            if self.signer is None or account is None:
                 return ""
             audience = projection.get("audience")
             asked = {
                 "audiences": audience and [audience],
                 "expirationSeconds": projection.get("expirationSeconds", DEFAULT_LIFE_S),
             }
-            return account_token(
-                self._signer, account, bound_claims(self._tables, pod), asked, self.wall_s(), meta["uid"]
-            )
+            bound, real_s = bound_claims(self._tables, pod), self._real_time(self.wall_s())
+            return account_token(self.signer, account, bound, asked, real_s, meta["uid"])
 
         return Surroundings(self._tables, pod, spec, token, self._ca_pem)
 

@@ -1,28 +1,28 @@
-"""Authentication by client certificate or by static, bootstrap or service account token, and anonymous access.
+"""Authentication by client certificate, front proxy or token (static, bootstrap, service account), or as anonymous.
 
-Sources: staging/src/k8s.io/apiserver/pkg/authentication/{request/x509,group,user},
-plugin/pkg/auth/authenticator/token/bootstrap, pkg/serviceaccount/{claims,legacy}.go. Inside a simulation a credential
-simply names its issuer. Tokens from outside are text, and signed.
+Sources: staging/src/k8s.io/apiserver/pkg/authentication/{request,group,user}, pkg/serviceaccount/{claims,legacy}.go.
+Inside a simulation a credential simply names its issuer. Tokens from outside are text, and signed.
 """
 
 from __future__ import annotations
 
-import binascii
+import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import TYPE_CHECKING
+
+import msgspec
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Identity
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation.names import dns_label, dns_subdomain
+from kchaos.models.security.bootstrap_tokens import holder, secret_text
+from kchaos.models.security.jwt import Signer, unverified
 from kchaos.models.security.rbac import SERVICE_ACCOUNT, Tables
 from kchaos.models.security.rules import quoted
-
-if TYPE_CHECKING:
-    from kchaos.models.security.jwt import Signer
 
 AUTHENTICATED, UNAUTHENTICATED = "system:authenticated", "system:unauthenticated"
 ANONYMOUS = Identity("system:anonymous", (UNAUTHENTICATED,), "anonymous")
@@ -31,10 +31,11 @@ LEGACY_ISSUER = "kubernetes/serviceaccount"
 LEGACY_CLAIM = "kubernetes.io/serviceaccount/"
 LEEWAY_S = 60.0
 """How long a token still counts after its expiry, or after the deletion timestamp of what it is bound to."""
-CLUSTER_CA = "kubernetes"
-BOOTSTRAP_GROUP = "system:bootstrappers"
+CLUSTER_CA, FRONT_PROXY_CA = "kubernetes", "front-proxy-ca"
+FRONT_PROXY = "front-proxy-client"
+"""The only name that may speak for others (--requestheader-allowed-names)."""
 _EXTRA_PREFIX = "authentication.kubernetes.io/"
-_CLIENT_USAGES = frozenset({"client auth", "any"})
+_INVALID_SINCE = "kubernetes.io/legacy-token-invalid-since"
 Extra = tuple[tuple[str, tuple[str, ...]], ...]
 
 
@@ -48,13 +49,16 @@ class Certificate:
     not_before: float = 0.0
     not_after: float = float("inf")
     usages: tuple[str, ...] = ("client auth",)
+    uid: str = ""
+    fingerprint: str = ""
+    """Only a real certificate has one. Its validity is in real time, however fast the cluster's clock runs."""
 
 
 @dataclass(frozen=True, slots=True)
 class Bearer:
     """A bearer token as text: static (--token-auth-file), bootstrap (``abcdef.0123456789abcdef``) or signed."""
 
-    token: str
+    token: str = field(repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +78,22 @@ class ServiceAccountToken:
     node: tuple[str, str] | None = None
 
 
-Credential = Certificate | Bearer | ServiceAccountToken | None
+@dataclass(frozen=True, slots=True)
+class Proxied:
+    """The user that the headers X-Remote-* name, and the certificate of who has sent them."""
+
+    identity: Identity
+    proxy: Certificate
+
+
+@dataclass(frozen=True, slots=True)
+class AnyOf:
+    """Several credentials in one request. The first good one counts, and bad ones before it do no harm."""
+
+    credentials: tuple[Proxied | Certificate | Bearer, ...]
+
+
+Credential = Certificate | Bearer | ServiceAccountToken | Proxied | AnyOf | None
 
 UNAUTHORIZED = "Unauthorized"
 
@@ -105,19 +124,22 @@ def service_account_groups(user: str) -> tuple[str, ...]:
 
 
 @lru_cache(maxsize=1024)
-def _of_subject(user: str, groups: tuple[str, ...]) -> Identity:
-    return with_groups(Identity(user, groups, user))
+def _of_subject(user: str, groups: tuple[str, ...], uid: str, fingerprint: str) -> Identity:
+    extra = ((_EXTRA_PREFIX + "credential-id", (f"X509SHA256={fingerprint}",)),) if fingerprint else ()
+    return with_groups(Identity(user, groups, user, uid, extra))
 
 
-def of_certificate(certificate: Certificate, now_s: float, authorities: Sequence[str] = (CLUSTER_CA,)) -> Identity:
+def of_certificate(
+    certificate: Certificate, now_s: float, authorities: Sequence[str] = (CLUSTER_CA,), usage: str = "client auth"
+) -> Identity:
     """Return a certificate's identity: CN is the user and O the groups.
 
     Raises 401 if its validity period, usage or authority is wrong.
     """
     valid = certificate.issuer in authorities and certificate.not_before <= now_s <= certificate.not_after
-    if not valid or _CLIENT_USAGES.isdisjoint(certificate.usages) or not certificate.common_name:
+    if not valid or not (usage in certificate.usages or "any" in certificate.usages) or not certificate.common_name:
         raise Unauthorized
-    return _of_subject(certificate.common_name, certificate.organizations)
+    return _of_subject(certificate.common_name, certificate.organizations, certificate.uid, certificate.fingerprint)
 
 
 def _common_audiences(held: Sequence[str], wanted: Sequence[str]) -> tuple[str, ...]:
@@ -177,38 +199,56 @@ def of_service_account(
     return with_groups(Identity(user, service_account_groups(user), user, token.uid, tuple(extra))), good
 
 
-def secret_text(secret: Obj, key: str) -> str:
-    """Return one value of a Secret as text, or an empty string. A simulation leaves values in ``stringData``."""
-    plain = (secret.get("stringData") or {}).get(key)
-    if plain is not None:
-        return str(plain)
-    try:
-        return binascii.a2b_base64((secret.get("data") or {}).get(key) or "").decode(errors="replace")
-    except ValueError:
-        return ""
+class _Reference(msgspec.Struct):
+    name: str = ""
+    uid: str = ""
 
 
-def _of_claims(claims: Obj, ahead_s: float) -> ServiceAccountToken:
+class _Own(msgspec.Struct):
+    namespace: str
+    serviceaccount: _Reference
+    pod: _Reference | None = None
+    secret: _Reference | None = None
+    node: _Reference | None = None
+
+
+class _Claims(msgspec.Struct):
+    iss: str
+    own: _Own = msgspec.field(name="kubernetes.io")
+    jti: str = ""
+    aud: tuple[str, ...] | str = ()
+    iat: float = -math.inf
+    nbf: float = -math.inf
+    exp: float = math.inf
+
+
+def _of_claims(signed: Obj, ahead_s: float) -> ServiceAccountToken:
     """Return a signed token's claims, with times on the cluster's clock, which is ``ahead_s`` ahead of real time."""
-    own = claims["kubernetes.io"]
-    refs = {key: (own[key]["name"], own[key]["uid"]) for key in ("pod", "secret", "node") if key in own}
+    try:
+        claims = msgspec.convert(signed, _Claims)
+    except msgspec.ValidationError:  # whoever has sa.key can sign anything
+        raise Unauthorized from None
+    own = claims.own
+    pod, secret, node = ((one.name, one.uid) if one else None for one in (own.pod, own.secret, own.node))
     return ServiceAccountToken(
-        own["namespace"],
-        own["serviceaccount"]["name"],
-        own["serviceaccount"]["uid"],
-        claims["jti"],
-        claims["iss"],
-        tuple(claims["aud"]),
-        claims["nbf"] + ahead_s - LEEWAY_S,
-        claims["exp"] + ahead_s + LEEWAY_S,
-        **refs,
+        own.namespace,
+        own.serviceaccount.name,
+        own.serviceaccount.uid,
+        claims.jti,
+        claims.iss,
+        (claims.aud,) if isinstance(claims.aud, str) else claims.aud or (ISSUER,),
+        max(claims.nbf, claims.iat) + ahead_s - LEEWAY_S,
+        claims.exp + ahead_s + LEEWAY_S,
+        pod,
+        secret,
+        node,
     )
 
 
 def _of_legacy_claims(token: str, claims: Obj, tables: Tables) -> ServiceAccountToken:
     """Return what a token from a Secret stands for. It never expires, but counts only while the Secret holds it."""
     space, name, uid, secret_name = (
-        claims[LEGACY_CLAIM + key]
+        str(claims.get(LEGACY_CLAIM + key))
         for key in ("namespace", "service-account.name", "service-account.uid", "secret.name")
     )
     secret = tables("secrets").get(f"{space}/{secret_name}")
@@ -216,35 +256,23 @@ def _of_legacy_claims(token: str, claims: Obj, tables: Tables) -> ServiceAccount
         raise Unauthorized("Token has been invalidated")
     if secret_text(secret, "token") != token:
         raise Unauthorized("Token does not match server's copy")
+    if (secret["metadata"].get("labels") or {}).get(_INVALID_SINCE):
+        raise Unauthorized(
+            f"the token in secret {space}/{secret_name} for service account {space}/{name} has been marked invalid. "
+            "Use tokens from the TokenRequest API or manually created secret-based tokens, or remove the "
+            f"'{_INVALID_SINCE}' label from the secret to temporarily allow use of this token"
+        )
     return ServiceAccountToken(space, name, uid)
 
 
-def _expired(expiration: str, now_s: float) -> bool:
-    try:
-        return bool(expiration) and parse(expiration) <= now_s
-    except ValueError:
-        return True
-
-
-def of_bootstrap(token: str, now_s: float, tables: Tables) -> Identity:
-    """Return a bootstrap token's identity, using the Secret ``kube-system/bootstrap-token-ID``. Raises 401."""
-    ident, _, secret = token.partition(".")
-    found = tables("secrets").get(f"kube-system/bootstrap-token-{ident}")
-    if (
-        found is None
-        or found.get("type") != "bootstrap.kubernetes.io/token"
-        or found["metadata"].get("deletionTimestamp")
-    ):
-        raise Unauthorized
-    fits = bool(secret) and secret_text(found, "token-secret") == secret and secret_text(found, "token-id") == ident
-    usable = secret_text(found, "usage-bootstrap-authentication") == "true"
-    if not fits or not usable or _expired(secret_text(found, "expiration"), now_s):
-        raise Unauthorized
-    groups = [
-        one for one in secret_text(found, "auth-extra-groups").split(",") if one.startswith(BOOTSTRAP_GROUP + ":")
-    ]
-    user = f"system:bootstrap:{ident}"
-    return with_groups(Identity(user, (BOOTSTRAP_GROUP, *sorted(set(groups))), user))
+def _why_unsigned(token: str, signer: Signer) -> str:
+    """Return what a TokenReview says of a token that none of the keys has signed."""
+    parts = unverified(token)
+    if parts is None or parts.claims.get("iss") not in (ISSUER, LEGACY_ISSUER):
+        return ""
+    if (kid := parts.header.get("kid")) and all(key["kid"] != kid for key in signer.public):
+        return "invalid signature, no keys found"
+    return "square/go-jose: error in cryptographic primitive"
 
 
 @dataclass(slots=True)
@@ -288,10 +316,24 @@ class Authenticator:
         if credential is None:
             return ANONYMOUS
         if isinstance(credential, Certificate):
-            return of_certificate(credential, now_s, self.authorities)
+            return of_certificate(credential, self._time_of(credential, now_s), self.authorities)
         if isinstance(credential, ServiceAccountToken):
             return of_service_account(credential, now_s, self.tables)[0]
+        if isinstance(credential, Proxied):
+            proxy = credential.proxy
+            if of_certificate(proxy, self._time_of(proxy, now_s), (FRONT_PROXY_CA,)).user != FRONT_PROXY:
+                raise Unauthorized
+            return with_groups(credential.identity)
+        if isinstance(credential, AnyOf):
+            for one in credential.credentials:
+                with suppress(Unauthorized):
+                    return self.authenticate(one, now_s)
+            raise Unauthorized
         return self.of_bearer(credential.token, now_s)[0]
+
+    def _time_of(self, certificate: Certificate, now_s: float) -> float:
+        signer = self.keys.signer
+        return signer.real_time(now_s) if certificate.fingerprint and signer is not None else now_s
 
     def of_bearer(
         self, token: str, now_s: float, audiences: Sequence[str] = (ISSUER,)
@@ -300,9 +342,10 @@ class Authenticator:
         known, signer = self.keys.static.get(token), self.keys.signer
         real_s = signer.real_time(now_s) if signer is not None else now_s
         if known is None and signer is not None and (claims := signer.claims(token)) is not None:
-            legacy = claims["iss"] == LEGACY_ISSUER
+            legacy = claims.get("iss") == LEGACY_ISSUER
             parsed = _of_legacy_claims(token, claims, self.tables) if legacy else _of_claims(claims, now_s - real_s)
             return of_service_account(parsed, now_s, self.tables, audiences)
-        if ISSUER not in audiences:
-            raise Unauthorized
-        return with_groups(known) if known is not None else of_bootstrap(token, real_s, self.tables), (ISSUER,)
+        known = known or holder(token, real_s, self.tables)
+        if known is None or ISSUER not in audiences:
+            raise Unauthorized(_why_unsigned(token, signer) if signer is not None else "")
+        return with_groups(known), (ISSUER,)

@@ -10,12 +10,22 @@ from __future__ import annotations
 import base64
 
 from kchaos.models.api.errors import ApiError, conflict, not_found
+from kchaos.models.api.request import Identity
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.field import Errors, invalid, status_error
 from kchaos.models.security.attributes import AUTHENTICATION
-from kchaos.models.security.authentication import ISSUER, LEGACY_CLAIM, LEGACY_ISSUER, Bearer, Certificate, Credential
+from kchaos.models.security.authentication import (
+    ISSUER,
+    LEGACY_CLAIM,
+    LEGACY_ISSUER,
+    AnyOf,
+    Bearer,
+    Certificate,
+    Credential,
+    Proxied,
+)
 from kchaos.models.security.jwt import Signer, unpadded_bytes
 from kchaos.models.security.rbac import SERVICE_ACCOUNT, Tables
 
@@ -32,41 +42,48 @@ __all__ = [
 ]
 
 DEFAULT_LIFE_S, MIN_LIFE_S, MAX_LIFE_S = 3600, 600, 2**32
+_PROJECTED_LIFE_S, _EXTENDED_LIFE_S = 3607, 365 * 86_400
+"""A pod's own token asks for this, and gets a year (--service-account-extend-token-expiration)."""
+_JWKS = "/openid/v1/jwks"
 _PROTOCOL = "base64url.bearer.authorization.k8s.io."
 _TOKEN_REQUEST = Resource(AUTHENTICATION, "v1", "TokenRequest", "tokenrequests")
 _BINDABLE = {"Pod": "pods", "Secret": "secrets", "Node": "nodes"}
 
 
 def credential_of(
-    authorization: str, certificate: Certificate | None = None, websocket_protocols: str = ""
+    authorization: str,
+    certificate: Certificate | None = None,
+    websocket_protocols: str = "",
+    remote: Identity | None = None,
 ) -> Credential:
-    """Return what a request presents: a verified certificate, else a bearer token, else None for anonymous.
+    """Return what a request presents, or None for anonymous. ``remote`` is whom a front proxy's headers name.
 
     Browsers cannot set headers on a WebSocket, so the token may also be among its protocols.
     """
-    if certificate is not None:
+    if not authorization and not websocket_protocols and remote is None:
         return certificate
+    found: list[Proxied | Certificate | Bearer] = []
+    if certificate is not None:
+        found += (certificate,) if remote is None else (Proxied(remote, certificate), certificate)
     words = authorization.strip().split(" ", 2)
     if len(words) > 1 and words[0].lower() == "bearer" and words[1]:
-        return Bearer(words[1])
+        found.append(Bearer(words[1]))
     if _PROTOCOL in websocket_protocols:
         encoded = websocket_protocols.partition(_PROTOCOL)[2].partition(",")[0].strip()
-        return Bearer((unpadded_bytes(encoded) or b"").decode(errors="replace"))
-    return None
+        found.append(Bearer((unpadded_bytes(encoded) or b"").decode(errors="replace")))
+    return AnyOf(tuple(found)) if len(found) > 1 else next(iter(found), None)
 
 
-def openid_document(path: str, address: str) -> Obj | None:
-    """Return the issuer's document at ``path``, if there is one. The key is secret, so the set of keys is empty."""
-    if path.rstrip("/") == "/openid/v1/jwks":
-        return {"keys": []}
-    if path.rstrip("/") != "/.well-known/openid-configuration":
-        return None
+def openid_document(path: str, address: str, keys: list[Obj]) -> Obj:
+    """Return the issuer's set of keys if ``path`` is that of it, else the document that points there."""
+    if path == _JWKS:
+        return {"keys": keys}
     return {
         "issuer": ISSUER,
-        "jwks_uri": f"https://{address}/openid/v1/jwks",
+        "jwks_uri": f"https://{address}{_JWKS}",
         "response_types_supported": ["id_token"],
         "subject_types_supported": ["public"],
-        "id_token_signing_alg_values_supported": ["HS256"],
+        "id_token_signing_alg_values_supported": sorted({key["alg"] for key in keys}),
     }
 
 
@@ -104,16 +121,20 @@ def _reference(obj: Obj) -> Obj:
     return {"name": obj["metadata"]["name"], "uid": obj["metadata"].get("uid", "")}
 
 
-def account_token(signer: Signer, account: Obj, bound: Obj, spec: Obj, now_s: float, jti: str) -> str:
+def account_token(signer: Signer, account: Obj, bound: Obj, spec: Obj, real_s: float, jti: str) -> str:
     """Return a token for a ServiceAccount. ``bound`` has references by claim name, ``spec`` is a TokenRequest's."""
-    meta, issued = account["metadata"], int(signer.real_time(now_s))
+    meta, issued, audiences = account["metadata"], int(real_s), spec.get("audiences") or [ISSUER]
+    own = {"namespace": meta["namespace"], **bound, "serviceaccount": _reference(account)}
+    life_s = spec["expirationSeconds"]
+    if "pod" in bound and life_s == _PROJECTED_LIFE_S and set(audiences) == {ISSUER}:
+        own["warnafter"], life_s = issued + life_s, _EXTENDED_LIFE_S
     claims = {
-        "aud": spec.get("audiences") or [ISSUER],
-        "exp": issued + spec["expirationSeconds"],
+        "aud": audiences,
+        "exp": issued + life_s,
         "iat": issued,
         "iss": ISSUER,
         "jti": jti,
-        "kubernetes.io": {"namespace": meta["namespace"], **bound, "serviceaccount": _reference(account)},
+        "kubernetes.io": own,
         "nbf": issued,
         "sub": f"{SERVICE_ACCOUNT}{meta['namespace']}:{meta['name']}",
     }
@@ -191,7 +212,7 @@ def token_request(
         "metadata": {**meta, "name": name, "namespace": namespace, "uid": uid, "creationTimestamp": stamp(now_s)},
         "spec": spec,
         "status": {
-            "token": account_token(signer, account, bound, spec, now_s, jti),
+            "token": account_token(signer, account, bound, spec, signer.real_time(now_s), jti),
             "expirationTimestamp": stamp(signer.real_time(now_s) + spec["expirationSeconds"]),
         },
     }

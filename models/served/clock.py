@@ -45,6 +45,12 @@ class Clock:
         since_s = cluster_s - self._cluster_s
         return self._real_s + (since_s / self.speed if since_s > 0 else since_s)
 
+    def seen_by_hosts(self, true_s: Callable[[], float]) -> Callable[[float], float]:
+        """Return ``real_s`` for what a host's clock shows now. Its skew from ``true_s`` is the same at any speed."""
+        if self.is_real:
+            return float
+        return lambda wall_s: self.real_s(now_s := true_s()) + wall_s - now_s
+
     def _cluster_us(self, real_us: int) -> int:
         since = real_us - self._real_s * MICRO
         fast = min(max(since, 0), FAST_FOR_S * MICRO)

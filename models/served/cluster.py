@@ -19,8 +19,10 @@ from kchaos.models.served.accounts import Tokens
 from kchaos.models.served.all_kinds import AllKinds
 from kchaos.models.served.api_controllers import keep_api_controllers
 from kchaos.models.served.events import EventWriter
+from kchaos.models.served.joining import BootstrapSigner, TokenCleaner
 from kchaos.models.served.nodes import ServedKubelet, complete_node
 from kchaos.models.served.services import EndpointsController, LoadBalancers
+from kchaos.models.served.signing import Certificates, Issuer
 from kchaos.models.served.system_objects import HOST, SystemObjects
 from kchaos.models.served.usage import IdleScrapes
 from kchaos.models.storageclasses import DEFAULT_CLASS
@@ -32,10 +34,18 @@ NOT_READY = "node.kubernetes.io/not-ready"
 class ServedCluster:
     """Call it outside the loop, after the API servers have been extended. ``port`` is where clients connect.
 
-    With ``default_class``, a cluster that has no default StorageClass gets one.
+    With ``default_class``, a cluster that has no default StorageClass gets one. ``issuer`` signs certificates.
     """
 
-    def __init__(self, cluster: Cluster, signer: Signer, ca_pem: str, port: int, default_class: bool) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        signer: Signer,
+        ca_pem: str,
+        port: int,
+        default_class: bool,
+        issuer: Issuer | None = None,
+    ) -> None:
         self._cluster = cluster
         self._specs: dict[str, NodeSpec] = {}
         control, world = cluster.control, cluster.world
@@ -45,16 +55,19 @@ class ServedCluster:
         control.security.webhooks.explained = True
         IdleScrapes(world.start(HOST, "metrics-server"), control.store, control.metrics)
         keep_api_controllers(control)
-        self._add_controllers(signer, ca_pem)
+        self._add_controllers(signer, ca_pem, issuer)
         self._extend_nodes()
         SystemObjects(control, port, list(_own_endpoints(len(control.hosts), port)))
         rt = world.start(HOST, "installer")
         self._installer = RetryingClient(rt, control.servers)
         self._installing = rt.spawn(self._install(port, default_class), "install")
 
-    def _add_controllers(self, signer: Signer, ca_pem: str) -> None:
+    def _add_controllers(self, signer: Signer, ca_pem: str, issuer: Issuer | None) -> None:
         control, world = self._cluster.control, self._cluster.world
         control.controllers += [AllKinds, EndpointsController, LoadBalancers, partial(Tokens, signer, ca_pem)]
+        control.controllers += [partial(one, signer.real_time) for one in (TokenCleaner, BootstrapSigner)]
+        if issuer is not None:
+            control.controllers.append(partial(Certificates, issuer, signer.real_time))
         for host, manager in control.managers.items():
             if manager.controllers:  # it leads already
                 world.loop.soon(manager.start_added, (), world.processes[f"{host}/{MANAGER}"].owner)

@@ -19,8 +19,8 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.rest.catalog import Catalog
+from kchaos.pki.served import Pki
 from kchaos.server.limits import Limits
-from kchaos.server.pki import Pki
 from kchaos.server.serve import Server, new_loop, start
 
 MAPS = "/api/v1/namespaces/a/configmaps"
@@ -51,7 +51,7 @@ class Noting:
     requests: list[Request] = field(default_factory=list)
     watches: list[Watch] = field(default_factory=list)
     catalog: Catalog = field(default_factory=lambda: Catalog(lambda _: {}))
-    containers: Any = field(default_factory=lambda: SimpleNamespace(has_metrics=False))
+    containers: Any = field(default_factory=lambda: SimpleNamespace(has_metrics=False, signer=None))
 
     async def request(self, request: Request) -> Obj:
         self.requests.append(request)

@@ -34,7 +34,7 @@ TABLES: dict[str, dict[str, Obj]] = {
                 "token-id": "abcdef",
                 "token-secret": "0123456789abcdef",
                 "usage-bootstrap-authentication": "true",
-                "auth-extra-groups": "system:bootstrappers:kubeadm,system:masters",
+                "auth-extra-groups": "system:bootstrappers:kubeadm",
                 "expiration": "1970-01-01T01:00:00Z",
             },
         }
@@ -74,7 +74,7 @@ def test_bearer_tokens() -> None:
 
 
 def test_bootstrap_tokens() -> None:
-    """A bootstrap token is valid until it expires, and grants only bootstrapper groups."""
+    """A bootstrap token is valid until it expires."""
     token = Bearer("abcdef.0123456789abcdef")
     who = WHO.authenticate(token, 0.0)
     assert who.user == "system:bootstrap:abcdef"

@@ -52,7 +52,9 @@ def test_only_what_this_key_signed_counts() -> None:
     head, claims, signature = issuer.token().split(".")
     assert issuer.who.authenticate(Bearer(issuer.token()), 0.0).user == ROBOT
     longer = issuer.token(expirationSeconds=9999).split(".")[1]
-    for other in (f"{head}.{longer}.{signature}", f"{head}.{claims}.", Issuer(Signer(b"other")).token(), "ä.ö.\udcff"):
+    for other in (f"{head}.{longer}.{signature}", f"{head}.{claims}.", Issuer(Signer(b"other")).token()):
+        assert issuer.why_not(other) == "square/go-jose: error in cryptographic primitive"
+    for other in ("ä.ö.\udcff", "..", f"{head}.W10.{signature}", f"{head}.{'W1tb' * 9999}.", "a.b.c.d"):
         assert issuer.why_not(other) == ""
 
 

@@ -1,0 +1,1 @@
+"""Real keys and certificates: making them as kubeadm does, and verifying those of clients."""
