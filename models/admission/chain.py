@@ -8,13 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from kchaos.models.admission import accounts, ceiling, certificates, classes, quotas, scheduling
+from kchaos.models.admission import accounts, ceiling, certificates, classes, policy_authors, quotas, scheduling
 from kchaos.models.admission.attempt import Attempt, Mutator, Validator
-from kchaos.models.api.errors import ApiError, forbidden, not_found
+from kchaos.models.api.errors import forbidden, not_found
 from kchaos.models.api.request import Request
-from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver import admission
 from kchaos.models.apiserver.quota import charged_resources
@@ -23,16 +22,18 @@ from kchaos.models.openapi.kind import Kind
 from kchaos.models.security import limitranger, noderestriction, podsecurity, rbac
 from kchaos.models.security.attributes import VIRTUAL
 from kchaos.models.security.request_stages import Security
-from kchaos.models.security.webhooks import Conditions
+from kchaos.models.security.webhooks import MUTATING, VALIDATING
 from kchaos.runtime import Runtime
 
-CREATE, UPDATE, DELETE = "CREATE", "UPDATE", "DELETE"
+if TYPE_CHECKING:
+    from kchaos.models.admission.webhooks import Dispatcher
+
+CREATE, UPDATE, DELETE, CONNECT = "CREATE", "UPDATE", "DELETE", "CONNECT"
 WEBHOOK_WARNING = (
-    "kchaos sends no request to webhooks: one whose Service has ready pods allows everything unchanged, any other "
-    "counts as unreachable, so that its failurePolicy decides; `webhooks` in kchaos.yaml can set another answer"
+    "kchaos will not call webhook {}: {}. So it allows everything unchanged while its Service has ready pods, and is "
+    "unreachable otherwise"
 )
 _CSRS, _CLAIMS = "certificatesigningrequests", "persistentvolumeclaims"
-_WEBHOOK_TABLES = ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
 _NOT_CHARGED = frozenset({"bindings", "events", *VIRTUAL})
 _NODE_WRITES = ("pods", "nodes", "leases", "csinodes", _CLAIMS, "serviceaccounts", "resourceslices")
 
@@ -79,8 +80,14 @@ def _check_pod_security(attempt: Attempt, obj: Obj) -> None:
 
 
 def _explain_webhooks(attempt: Attempt, obj: Obj) -> None:
-    if attempt.security.webhooks.explained and obj.get("webhooks") not in (None, [], get(attempt.old, "webhooks")):
-        admission.warn(attempt.request, [WEBHOOK_WARNING])
+    webhooks = attempt.security.webhooks
+    if not webhooks.explained or obj.get("webhooks") == get(attempt.old, "webhooks"):
+        return
+    names: dict[str, list[str]] = {}
+    for spec in obj.get("webhooks") or ():
+        if webhooks.hook(obj["metadata"]["name"], spec).table is None and webhooks.target_of(spec) is None:
+            names.setdefault(webhooks.why_not_called(spec), []).append(spec["name"])
+    admission.warn(attempt.request, [WEBHOOK_WARNING.format(", ".join(some), why) for why, some in names.items()])
 
 
 _NEW_POD, _POD = ("pods", "", CREATE), ("pods", "", UPDATE)
@@ -118,6 +125,7 @@ _MUTATORS: tuple[tuple[Mutator, Callable[[Write], bool]], ...] = (
     (classes.with_ingress_class, _on(("ingresses", "", CREATE))),
 )
 _VALIDATORS: tuple[tuple[Validator, Callable[[Write], bool]], ...] = (
+    (policy_authors.check_reader, _on(*_saved(*policy_authors.TABLES))),
     (ceiling.check_pod_count, _on(_NEW_POD)),
     (_check_limits, _on(_NEW_POD, _RESIZE, _NEW_CLAIM, _CLAIM)),
     (accounts.check_ephemeral_containers, _on(_EPHEMERAL)),
@@ -129,7 +137,7 @@ _VALIDATORS: tuple[tuple[Validator, Callable[[Write], bool]], ...] = (
     (certificates.check_approver, _on((_CSRS, "approval", UPDATE))),
     (certificates.check_signing, _on((_CSRS, "status", UPDATE))),
     (certificates.check_subject, _on((_CSRS, "", CREATE))),
-    (_explain_webhooks, _on(*_saved(*_WEBHOOK_TABLES))),
+    (_explain_webhooks, _on(*_saved(MUTATING, VALIDATING))),
 )
 _GROWING = (_RESIZE, _CLAIM, (_CLAIMS, "status", UPDATE), ("services", "", UPDATE), ("resourceclaims", "", UPDATE))
 """The updates that can take more of a quota."""
@@ -144,7 +152,7 @@ class _Plan(NamedTuple):
 @lru_cache(maxsize=4096)
 def _plan(table: str, subresource: str, operation: str, namespaced: bool) -> _Plan:
     write = (table, subresource, operation)
-    mutators = [plugin for plugin, applies in _MUTATORS if applies(write)]
+    mutators = [plugin for plugin, applies in _MUTATORS if applies(write) and operation != CONNECT]
     if namespaced and table not in VIRTUAL and operation in (CREATE, UPDATE):
         mutators.insert(0, _simulated(admission.namespace_lifecycle) if operation == CREATE else _namespace_exists)
     counted = namespaced and (subresource, operation) == ("", CREATE) and table not in _NOT_CHARGED
@@ -153,33 +161,37 @@ def _plan(table: str, subresource: str, operation: str, namespaced: bool) -> _Pl
     return _Plan(tuple(mutators), validators, quotas.charge_changed_scope if write == _POD else charge)
 
 
-def _conditions(attempt: Attempt) -> Conditions:
-    def hold(hook: Obj, obj: Obj) -> bool:
-        selects = compile_selector(hook.get("objectSelector") or {})
-        if not any(selects(get(one, "metadata", "labels", default={})) for one in (obj, attempt.old or obj)):
-            return False
-        if not hook.get("matchConditions"):
-            return True
-        from kchaos.models.admission.policies import match_conditions_hold  # CEL is slow to import
+def _dispatcher(attempt: Attempt) -> Dispatcher:
+    from kchaos.models.admission.webhooks import Dispatcher  # most clusters have no webhook
 
-        new = obj if attempt.operation in (CREATE, UPDATE) else None
-        store, request, old = attempt.store, attempt.request, attempt.old
-        try:
-            return match_conditions_hold(
-                hook["matchConditions"], store, request, attempt.kind, new, old, attempt.operation, attempt.security
-            )
-        except ApiError:
-            if hook.get("failurePolicy") == "Ignore":
-                return False
-            raise
+    return Dispatcher(attempt)
 
-    return hold
+
+def _mutated(attempt: Attempt, plugins: tuple[Mutator, ...], new: Obj | None) -> Obj:
+    """Run plugins, policies and webhooks; and once more if one of the latter has changed the object."""
+    store, obj, policies = attempt.store, new or {}, None
+    if new is not None and attempt.operation != CONNECT and store.table("mutatingadmissionpolicybindings"):
+        from kchaos.models.admission.mutations import Mutations  # CEL is slow to import
+
+        policies = Mutations(attempt)
+    webhooks = _dispatcher(attempt) if store.table(MUTATING) else None
+    for _ in range(2):
+        for plugin in plugins:
+            obj = plugin(attempt, obj)
+        if policies is not None:
+            obj = policies.apply(obj)
+        if webhooks is not None:
+            obj = webhooks.mutate(None if new is None else obj) or obj
+        if not ((policies is not None and policies.again) or (webhooks is not None and webhooks.again)):
+            break
+    return obj
 
 
 class Admission:
     """Runs the plugins that apply to a request.
 
-    For a subresource, ``kind`` is the parent's and ``new`` is what was sent, such as an Eviction or a Scale.
+    For a subresource, ``kind`` is the parent's and ``new`` is what was sent, such as an Eviction or a Scale. A
+    request with a dialogue may raise Waiting (kchaos.models.security.webhook_calls).
     """
 
     def __init__(self, security: Security, rt: Runtime) -> None:
@@ -187,18 +199,18 @@ class Admission:
         self._rt = rt
         security.webhooks.served = True
 
+    def _attempt(self, store: StoreView, request: Request, kind: Kind, old: Obj | None, operation: str) -> Attempt:
+        rt = request.options["dialogue"].rt if "dialogue" in request.options else self._rt
+        return Attempt(store, request, kind, old, operation, self._security, rt)
+
     def mutate(
         self, store: StoreView, request: Request, kind: Kind, new: Obj | None, old: Obj | None, operation: str
     ) -> Obj:
         """Return the object after the mutating plugins, or an empty one for a deletion. Raises ApiError."""
-        security, obj = self._security, new or {}
-        attempt = Attempt(store, request, kind, old, operation, security, self._rt)
-        for plugin in _plan(kind.table, request.subresource, operation, kind.resource.namespaced).mutators:
-            obj = plugin(attempt, obj)
+        security, plan = self._security, _plan(kind.table, request.subresource, operation, kind.resource.namespaced)
+        obj = _mutated(self._attempt(store, request, kind, old, operation), plan.mutators, new)
         if new is None:
             return obj
-        if store.table(_WEBHOOK_TABLES[0]):
-            obj = security.webhooks.mutate(kind.resource, request, obj, operation, _conditions(attempt))
         if security.pod_mutators and (kind.table, request.subresource, operation) == _NEW_POD:
             for mutate in security.pod_mutators:
                 obj = mutate(obj)
@@ -207,21 +219,28 @@ class Admission:
         return obj
 
     def validate(
-        self, store: StoreView, request: Request, kind: Kind, new: Obj | None, old: Obj | None, operation: str
+        self,
+        store: StoreView,
+        request: Request,
+        kind: Kind,
+        new: Obj | None,
+        old: Obj | None,
+        operation: str,
+        before_charge: Callable[[], object] | None = None,
     ) -> None:
         """Run the validating plugins, and charge quotas unless the request is a dry run. Raises ApiError."""
         security, obj = self._security, new or old or {}
-        attempt = Attempt(store, request, kind, old, operation, security, self._rt)
+        attempt = self._attempt(store, request, kind, old, operation)
         plan = _plan(kind.table, request.subresource, operation, kind.resource.namespaced)
-        if new is None and store.table(_WEBHOOK_TABLES[0]):  # they can only refuse, and select by the stored object
-            security.webhooks.mutate(kind.resource, request, obj, operation, _conditions(attempt))
         for plugin in plan.validators:
             plugin(attempt, obj)
         if store.table("validatingadmissionpolicybindings"):
             from kchaos.models.admission.policies import check_policies  # CEL is slow to import
 
             check_policies(store, request, kind, new, old, operation, security)
-        if store.table(_WEBHOOK_TABLES[1]):
-            security.webhooks.validate(kind.resource, request, obj, operation, _conditions(attempt))
+        if store.table(VALIDATING):
+            _dispatcher(attempt).validate(new)
+        if before_charge is not None:
+            before_charge()
         if plan.charge is not None:
             plan.charge(attempt, obj)

@@ -5,6 +5,7 @@ Network messages are tuples:
 - ``("req", id, Request)`` gets the response ``("resp", id, object, None)`` or ``("resp", id, None, Status)``.
 - ``("watch", id, resource, namespace, label selector, field selector, since rv, bookmarks, identity, credential)`` gets
   ``("events", id, [(type, object)…])`` messages and finally ``("end", id, Status | None)``.
+- ``("held", id)`` tells a client inside a served cluster that its request waits for a real webhook, and is not lost.
 - ``("unwatch", id)`` closes a watch.
 - ``("watch-request", id, Request)``, in a served cluster only, gets ``("opened", id)`` and then the messages of a
   watch, or ``("end", id, Status)`` if it is refused.
@@ -24,6 +25,7 @@ from kchaos.models.apiserver.watchcache import Change, WatchCache, Watcher
 from kchaos.models.security.authentication import ANONYMOUS
 from kchaos.models.security.request_stages import Security, with_identity
 from kchaos.models.security.reviews import KINDS as REVIEWS
+from kchaos.models.security.webhook_calls import Waiting
 from kchaos.runtime import Disconnected, Refused, Runtime
 
 WRITE_S = 0.0023
@@ -37,10 +39,12 @@ CACHE_LAG_S = 0.003
 GATHER_S, MAX_GATHER_S = 0.00005, 0.1
 """A served cluster gathers changes for so long for each busy watch: a message costs more than a change in it."""
 MAX_WEBHOOK_WAIT_S = 9.0
-"""The longest time that webhooks delay a request.
+"""The longest time that simulated webhooks delay a request.
 
 Simulated clients give up after ten seconds. Real ones give up after the server's one-minute timeout.
 """
+HELD_S = 5.0
+"""Half the time after which simulated clients give up."""
 BOOKMARK_S = 60.0
 """Interval of bookmarks (cacher.go: bookmarkFrequency is one minute)."""
 
@@ -65,7 +69,7 @@ class Extension(Protocol):
         """Return how long to hold a request before asking again; 0 if it can be served now."""
 
     def execute(self, store: StoreView, request: Request, table: dict[Key, Obj] | None, list_rv: int) -> Obj:
-        """Execute an authorised request in place of the registry. Raises ApiError."""
+        """Execute an authorised request in place of the registry. Raises ApiError, or Waiting."""
 
     def collection(self, request: Request) -> Obj:
         """Return the list of the objects that a request to delete a collection means. Raises ApiError."""
@@ -163,7 +167,7 @@ class ApiServer:
     # -- requests ----------------------------------------------------------------------------------------------------
 
     def execute(self, request: Request) -> Obj:
-        """Execute one request and return the object or list. Raises ApiError."""
+        """Execute one request and return the object or list. Raises ApiError; in a served cluster, also Waiting."""
         stage, security = "authentication", self._security
         try:
             identity: Identity = security.authenticate(request, self._rt.wall())
@@ -178,14 +182,26 @@ class ApiServer:
         except ApiError as error:
             if stage == "authentication" and request.credential is not AS_CONNECTED:
                 request = with_identity(request, ANONYMOUS)
-            if self._hooks.on_audit and security.ordinary(request.identity):
-                for hook in self._hooks.on_audit:
-                    hook(request, stage, error.code)
+            self._tell_audit(request, stage, error.code)
             raise
-        if self._hooks.on_audit and security.ordinary(identity):
-            for hook in self._hooks.on_audit:
-                hook(request, "complete", 201 if request.verb == "create" else 200)
+        if self._hooks.on_audit:
+            self._tell_audit(request, "complete", 201 if request.verb == "create" else 200)
         return response
+
+    def _go_on(self, request: Request) -> Obj:
+        """Decide a request again that has waited for webhooks."""
+        try:
+            response = self._review(request) if request.resource in REVIEWS else self._decided(request)
+        except ApiError as error:
+            self._tell_audit(request, "admission", error.code)
+            raise
+        self._tell_audit(request, "complete", 201 if request.verb == "create" else 200)
+        return response
+
+    def _tell_audit(self, request: Request, stage: str, code: int) -> None:
+        if self._hooks.on_audit and self._security.ordinary(request.identity):
+            for hook in self._hooks.on_audit:
+                hook(request, stage, code)
 
     def _admitted(self, request: Request) -> Obj:
         if request.options.get("authorise_only"):
@@ -197,6 +213,9 @@ class ApiServer:
         for interceptor in self._hooks.interceptors:
             if (error := interceptor("before", request)) is not None:
                 raise error
+        return self._decided(request)
+
+    def _decided(self, request: Request) -> Obj:
         table = None
         if request.verb in ("get", "list") and request.options.get("resource_version") == "0":
             table = self._cached(request)
@@ -261,10 +280,38 @@ class ApiServer:
         elif kind == "unwatch":
             self.cache.close(sender, payload[1])
 
+    async def _ask_webhooks(self, waiting: Waiting, sender: str, key: int) -> Request:
+        """Wait for the answers of webhooks, and return the request to decide again."""
+        if "api_version" in waiting.request.options:
+            await waiting.dialogue.wait()
+            return waiting.request
+
+        async def hold() -> None:  # on a fast clock, a simulated client's patience is over in a fraction of a second
+            while True:
+                self._rt.send(sender, ("held", key))
+                await self._rt.sleep(HELD_S)
+
+        holding = self._rt.spawn(hold(), "hold a client")
+        await waiting.dialogue.wait()
+        holding.cancel()
+        self._rt.send(sender, ("held", key))
+        return waiting.request
+
+    async def _resume(self, waiting: Waiting, sender: str, payload: tuple[Any, ...]) -> None:
+        self._send_response(sender, payload, self._go_on, await self._ask_webhooks(waiting, sender, payload[1]))
+
     def _respond(self, sender: str, payload: tuple[Any, ...]) -> None:
+        self._send_response(sender, payload, self.execute, payload[2])
+
+    def _send_response(
+        self, sender: str, payload: tuple[Any, ...], decide: Callable[[Request], Obj], request: Request
+    ) -> None:
         try:
-            response: tuple[Any, ...] = ("resp", payload[1], self.execute(payload[2]), None)
+            response: tuple[Any, ...] = ("resp", payload[1], decide(request), None)
             code = 200
+        except Waiting as waiting:
+            self._rt.spawn(self._resume(waiting, sender, payload), "webhooks")
+            return
         except Exception as failure:
             error = self._hooks.as_answer(payload[2], failure)
             code = error.code
@@ -335,9 +382,7 @@ class ApiServer:
             if "own_trail" in request.options:
                 request.options["trail"].started(code)
         finally:
-            if self._hooks.on_audit and security.ordinary(request.identity):
-                for hook in self._hooks.on_audit:
-                    hook(request, stage, code)
+            self._tell_audit(request, stage, code)
 
     def close_watches(self, resource: str = "", status: Obj | None = None) -> int:
         """Close watches and return how many.

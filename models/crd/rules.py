@@ -108,6 +108,7 @@ class Verdict:
     errors: Errors = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     budget: int = REQUEST_LIMIT
+    meter: Meter = field(default_factory=Meter)
 
     def check(self, rules: Rules, value: Any, old: Any, path: str, kept: bool = False) -> None:
         """Check a value and its parts. ``kept``: it is part of a list that has not changed."""
@@ -137,7 +138,7 @@ class Verdict:
 
     def _broken(self, rule: Rule, schema: Obj, scope: Scope, path: str) -> FieldError | None:
         """Return the error of a rule that is false. If it cannot be evaluated, add an error or a warning instead."""
-        optional, meter = rule.spec.get("optionalOldSelf"), Meter()
+        optional, meter = rule.spec.get("optionalOldSelf"), self.meter.begin()
         if self.budget < 0 or (rule.transition and "oldSelf" not in scope and not optional):
             return None
         if rule.test.unchecked:

@@ -6,17 +6,18 @@ pkg/apiserver/customresource_handler.go.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from copy import copy
 from functools import cached_property
 from typing import Any
 
-from kchaos.models.api.errors import plain_error
 from kchaos.models.api.gotext import plain, quote, same_json, type_name
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.api.validation import field
 from kchaos.models.api.validation.field import Errors, invalid
 from kchaos.models.api.validation.metadata import check_metadata_update, check_object_meta, finalizer_domain
 from kchaos.models.api.validation.names import dns_subdomain
+from kchaos.models.crd.conversion import converted
 from kchaos.models.crd.embedded import check_embedded, decoded
 from kchaos.models.crd.kinds import holds, storage_version
 from kchaos.models.crd.pruning import as_written, defaulted, pruned
@@ -26,6 +27,7 @@ from kchaos.models.crd.values import NO_PATH, check_value, list_errors
 from kchaos.models.openapi.discovery import version_order
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.openapi.typed import DecodeError, decode_metadata
+from kchaos.models.security.webhook_calls import Dialogue
 from kchaos.models.strategies.base import Strategy
 
 _BLOCKING = (field.UNSUPPORTED, field.REQUIRED, field.TOO_LONG, field.TOO_MANY, field.TYPE_INVALID)
@@ -60,6 +62,13 @@ class CustomStrategy(Strategy):
         """The warning for every request to this version."""
         self.terminating = holds(crd, "Terminating")
         """Whether the definition is being deleted, so that no object may be created."""
+        self._dialogue: Dialogue | None = None
+
+    def asking(self, dialogue: Dialogue) -> CustomStrategy:
+        """Return this strategy for one request, whose conversions may raise Waiting."""
+        bound = copy(self)
+        bound._dialogue, bound._keywords, bound._rules = dialogue, self._keywords, self._rules
+        return bound
 
     @cached_property
     def _keywords(self) -> frozenset[str]:
@@ -189,7 +198,7 @@ class CustomStrategy(Strategy):
 
     def to_stored(self, obj: Obj) -> Obj:
         """Return the object in the storage version, with that version's defaults. Raises ApiError."""
-        bare = drop(self._converted(obj, self._stored_as), "metadata")
+        bare = drop(self._converted([obj], self._stored_as)[0], "metadata")
         if EMBEDDED in self._keywords:
             bare = decoded(bare, self._schema, "", [], [])
         obj = {**as_written(bare), "metadata": obj["metadata"]}
@@ -199,23 +208,29 @@ class CustomStrategy(Strategy):
 
     def from_stored(self, obj: Obj) -> Obj:
         """Return the object in this version, pruned and defaulted as the schema now demands. Raises ApiError."""
-        root = self._roots.get(obj["apiVersion"])
-        if root is not None and self._crd["metadata"].get("generation") != 1:
-            bare = drop(obj, "metadata")
-            current = defaulted(pruned(bare, root, "", []), root)
-            if current != bare:
-                obj = {**current, "metadata": obj["metadata"]}
-        return self._converted(obj, self.kind.api_version)
+        obj = self._current(obj)
+        return obj if obj["apiVersion"] == self.kind.api_version else self._converted([obj], self.kind.api_version)[0]
 
-    def _converted(self, obj: Obj, api_version: str) -> Obj:
-        if obj["apiVersion"] == api_version:
+    def all_from_stored(self, objects: Sequence[Obj]) -> list[Obj]:
+        """Like :meth:`from_stored`, with one call to a conversion webhook."""
+        return self._converted(list(map(self._current, objects)), self.kind.api_version)
+
+    def _current(self, obj: Obj) -> Obj:
+        root = self._roots.get(obj["apiVersion"])
+        if root is None or self._crd["metadata"].get("generation") == 1:
             return obj
-        if get(self._crd, "spec", "conversion", "strategy") == "Webhook":
-            raise plain_error(
-                f"conversion webhook for {obj['apiVersion']}, Kind={obj['kind']} failed: kchaos does not call "
-                f"conversion webhooks; use {self._stored_as}, or set the definition's spec.conversion.strategy to None"
-            )
-        return {**pruned(obj, self._roots[api_version], "", []), "apiVersion": api_version}
+        bare = drop(obj, "metadata")
+        current = defaulted(pruned(bare, root, "", []), root)
+        return obj if current == bare else {**current, "metadata": obj["metadata"]}
+
+    def _converted(self, objects: list[Obj], api_version: str) -> list[Obj]:
+        if all(obj["apiVersion"] == api_version for obj in objects):
+            return objects
+        root, answers = self._roots[api_version], converted(self._crd, objects, api_version, self._dialogue)
+        return [
+            obj if obj["apiVersion"] == api_version else pruned(answer, root, "", [])
+            for obj, answer in zip(objects, answers, strict=True)
+        ]
 
 
 def _with_status(obj: Obj, source: Obj) -> Obj:

@@ -326,7 +326,7 @@ class FieldManager:
         if self._definition is None:
             converted = self._convert(normalise(obj), version) if self._convert and self._knows(version) else None
         elif self._knows(version):
-            converted = {**obj, "apiVersion": version}
+            converted = self._convert(obj, version) if self._convert else {**obj, "apiVersion": version}
         else:
             raise SchemaError(_NO_SUCH_VERSION + version)
         if converted is not None:

@@ -2,27 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
+from typing import TYPE_CHECKING, TypeVar, cast
 
 from kchaos.models.admission.chain import Admission
-from kchaos.models.api.errors import ApiError, conflict, forbidden, not_found
+from kchaos.models.api.errors import ApiError, conflict, forbidden, internal_error, not_found
 from kchaos.models.api.request import Request
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
-from kchaos.models.apiserver.store import Key, StoreView
+from kchaos.models.apiserver.store import Key, StoreView, at_version
+from kchaos.models.crd.conversion import by_webhook, converted
 from kchaos.models.crd.kinds import holds
 from kchaos.models.fields.manager import FieldManager, after_admission
 from kchaos.models.openapi.kind import Kind
+from kchaos.models.openapi.typed import DecodeError
 from kchaos.models.rest.catalog import Catalog
 from kchaos.models.rest.options import WriteOptions
 from kchaos.models.rest.services import ACTOR, ADDRESSES, follow_service
 from kchaos.models.security.request_stages import Security
+from kchaos.models.security.webhook_calls import Dialogue
+from kchaos.models.security.webhooks import MUTATING
 from kchaos.models.storage.layout import PREFIX, path_of
 from kchaos.models.strategies.services import ServiceAllocator
 from kchaos.runtime import Runtime
 
+if TYPE_CHECKING:
+    from kchaos.models.crd.strategy import CustomStrategy
+
+T = TypeVar("T")
 _NO_OPTIONS = WriteOptions()
 
 
@@ -35,18 +44,19 @@ class Machinery:
         self.security = security
         self.admission = Admission(security, rt)
         self.services = ServiceAllocator(lambda: rt.random("service-allocator"))
-        self.field_manager = lru_cache(maxsize=1024)(self._field_manager)
+        self.field_manager = lru_cache(maxsize=1024)(self.new_field_manager)
 
-    def _field_manager(self, kind: Kind, subresource: str) -> FieldManager:
+    def new_field_manager(self, kind: Kind, subresource: str, dialogue: Dialogue | None = None) -> FieldManager:
+        """Return a field manager. With a dialogue, it serves one request and may raise Waiting."""
         reset = () if subresource == "scale" else self.catalog.strategy(kind).reset_fields(subresource)
-        return FieldManager(kind, subresource, reset, partial(self._convert, kind.table))
+        if (definition := kind.definition) is None:
+            return FieldManager(kind, subresource, reset, partial(self._convert, kind.table))
+        return FieldManager(kind, subresource, reset, lambda obj, to: converted(definition, [obj], to, dialogue)[0])
 
     def _convert(self, table: str, obj: Obj, api_version: str) -> Obj | None:
         source, target = self.catalog.of_table(table, obj["apiVersion"]), self.catalog.of_table(table, api_version)
         if source is None or target is None:
             return None
-        if target.definition is not None:  # the real field manager converts without pruning
-            return {**obj, "apiVersion": api_version}
         return self.catalog.strategy(target).from_stored(self.catalog.strategy(source).to_stored(obj))
 
 
@@ -59,7 +69,10 @@ def new_uid(rt: Runtime) -> str:
 class Call:
     """An authorised request with its kind. ``request`` is what admission sees: it gets the name and the options."""
 
-    __slots__ = ("kind", "machinery", "now", "now_s", "options", "outside", "request", "store", "strategy")
+    __slots__ = (
+        *("converts", "dialogue", "kind", "machinery", "now", "now_s", "options", "outside", "request", "rt"),
+        *("services", "store", "strategy"),
+    )
 
     def __init__(self, machinery: Machinery, store: StoreView, request: Request, kind: Kind) -> None:
         self.machinery = machinery
@@ -69,8 +82,43 @@ class Call:
         self.strategy = machinery.catalog.strategy(kind)
         self.outside = "api_version" in request.options
         self.options = _NO_OPTIONS
-        self.now_s = machinery.rt.wall()
+        self.rt, self.services = machinery.rt, machinery.services
+        self.converts = kind.definition is not None and by_webhook(kind.definition)
+        """Whether a webhook converts its objects."""
+        self.dialogue: Dialogue | None = None
+        webhooks = machinery.security.webhooks
+        if self.converts or (webhooks.caller is not None and webhooks.configured) or "dialogue" in request.options:
+            self._prepare_to_wait()
+        self.now_s = self.rt.wall()
         self.now = stamp(self.now_s)
+
+    def _prepare_to_wait(self) -> None:
+        """Make the request one that can be decided again, when a webhook has answered."""
+        request, machinery = self.request, self.machinery
+        if request.verb == "watch":
+            return
+        if (dialogue := request.options.get("dialogue")) is None:
+            dialogue = Dialogue(machinery.security.webhooks, request, machinery.rt, new_uid)
+            self.request = dialogue.request
+        self.dialogue = dialogue
+        dialogue.rewind()
+        request.options.get("reply", {}).pop("meter", None)  # policies get their whole budget each time
+        if not request.verb.startswith("delete"):  # its grace period begins when the webhooks have answered
+            self.rt = dialogue.rt
+        if self.kind.table == "services":
+            self.services = ServiceAllocator(lambda: dialogue.rt.random("service-allocator"))
+        if self.converts:
+            self.strategy = cast("CustomStrategy", self.strategy).asking(dialogue)
+
+    def once(self, key: str, make: Callable[[], T]) -> T:
+        """Return what ``make`` returned the first time that this request was decided."""
+        return make() if self.dialogue is None else self.dialogue.once(key, make)
+
+    def field_manager(self) -> FieldManager:
+        """Return the field manager of this request."""
+        if self.converts:
+            return self.machinery.new_field_manager(self.kind, self.request.subresource, self.dialogue)
+        return self.machinery.field_manager(self.kind, self.request.subresource)
 
     def use(self, options: WriteOptions) -> None:
         """Go on with these options."""
@@ -108,21 +156,34 @@ class Call:
             raise self.not_found()
         return found
 
+    def all_from_stored(self, objects: Sequence[Obj]) -> list[Obj]:
+        """Return stored objects in the kind's version."""
+        if self.converts:
+            return cast("CustomStrategy", self.strategy).all_from_stored(objects)
+        return list(map(self.strategy.from_stored, objects))
+
     def put(self, stored: Obj) -> Obj:
         """Write an object in the stored version, unless this is a dry run. Return it in the kind's version."""
-        if not self.options.dry_run:
-            if self.kind.table == "services":
-                follow_service(self.store, self.key, stored, self._new_address)
-            stored = self.store.put(self.kind.table, self.key, stored, self.request.identity.actor)
-        return self.strategy.from_stored(stored)
+        if self.options.dry_run:
+            return self.strategy.from_stored(stored)
+        shown = self.strategy.from_stored(stored) if self.converts else None  # after the write, nothing may wait
+        if self.kind.table == "services":
+            follow_service(self.store, self.key, stored, self._new_address)
+        return self._written(self.store.put(self.kind.table, self.key, stored, self.request.identity.actor), shown)
 
     def remove(self, stored: Obj) -> Obj:
         """Remove the object, unless this is a dry run. Return its last state in the kind's version."""
-        if not self.options.dry_run:
-            if self.kind.table == "services":
-                follow_service(self.store, self.key, None, self._new_address)
-            stored = self.store.remove(self.kind.table, self.key, self.request.identity.actor, stored)
-        return self.strategy.from_stored(stored)
+        if self.options.dry_run:
+            return self.strategy.from_stored(stored)
+        shown = self.strategy.from_stored(stored) if self.converts else None
+        if self.kind.table == "services":
+            follow_service(self.store, self.key, None, self._new_address)
+        return self._written(self.store.remove(self.kind.table, self.key, self.request.identity.actor, stored), shown)
+
+    def _written(self, stored: Obj, shown: Obj | None) -> Obj:
+        if shown is None:
+            return self.strategy.from_stored(stored)
+        return at_version(shown, stored["metadata"]["resourceVersion"])
 
     def _new_address(self, address: Obj) -> Obj:
         meta = {**address["metadata"], "uid": new_uid(self.machinery.rt), "creationTimestamp": self.now}
@@ -161,15 +222,32 @@ class Call:
             raise forbidden(kind.resource.group, kind.resource.plural, self.request.name, why)
         operation = "CREATE" if old is None else "UPDATE"
         changed = machinery.admission.mutate(self.store, self.request, kind, new, old, operation)
-        if changed is not new and machinery.security.webhooks.configured and new["kind"] == kind.resource.kind:
+        if changed is not new and new["kind"] == kind.resource.kind and self._has_own_mutators():
+            if kind.definition is not None:  # a webhook's patch may have added unknown fields
+                changed = self._pruned(changed)
             warnings: list[str] = []
             changed = after_admission(new, self.strategy.default(changed), warnings)
             self.warn(warnings)
         return changed
 
+    def _has_own_mutators(self) -> bool:
+        return bool(self.store.table(MUTATING) or self.store.table("mutatingadmissionpolicybindings"))
+
+    def _pruned(self, obj: Obj) -> Obj:
+        try:
+            return cast("CustomStrategy", self.strategy).decode(obj)[0]
+        except DecodeError as error:
+            raise internal_error(str(error)) from None
+
     def validate(self, new: Obj | None, old: Obj | None, operation: str) -> None:
         """Raise what the validating admission has against an operation."""
-        self.machinery.admission.validate(self.store, self.request, self.kind, new, old, operation)
+        convert = None
+        if self.converts and new is not None and old is None:  # waiting for it later would charge a quota twice
+            convert = partial(self._convert_both_ways, new)
+        self.machinery.admission.validate(self.store, self.request, self.kind, new, old, operation, convert)
+
+    def _convert_both_ways(self, new: Obj) -> None:
+        self.strategy.from_stored(self.strategy.to_stored(new))
 
 
 def failed_precondition(obj: Obj | None, uid: str | None, version: str | None) -> str:

@@ -31,7 +31,8 @@ _JOB_WARNING = (
 
 def begin_deletion(call: Call, options: DeleteOptions) -> None:
     """Go on with the options of a deletion, which admission may read too."""
-    known = {"propagation_policy": options.policy, "grace_period_seconds": options.grace_s}
+    known: Obj = {"propagation_policy": options.policy, "grace_period_seconds": options.grace_s}
+    known["delete_options"] = options.on_the_wire()
     call.request = replace(call.request, options={**call.request.options, **known})
     call.use(WriteOptions(dry_run=options.dry_run))
     if call.kind.table == "jobs" and options.policy is None and options.orphan is None:

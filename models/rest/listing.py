@@ -10,16 +10,17 @@ import posixpath
 import re
 from bisect import bisect_left
 from collections.abc import Mapping
+from functools import partial
 from typing import NamedTuple
 
 import msgspec
 
 from kchaos.models.api.errors import ApiError, bad_request
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import Key, Store
+from kchaos.models.rest.call import Call
 from kchaos.models.rest.options import ListOptions, wanted_revision
 from kchaos.models.rest.selection import Selection
-from kchaos.models.strategies.base import Strategy
 
 KEPT_SNAPSHOTS = 8
 """So many lists can be paged through at once without sorting again."""
@@ -85,14 +86,13 @@ class Lists:
         self._store = store
         self._snapshots: dict[tuple[str, str, int], _Snapshot] = {}
 
-    def page(self, strategy: Strategy, selection: Selection, cached: Mapping[Key, Obj] | None, cached_at: int) -> Obj:
+    def page(self, call: Call, selection: Selection, cached: Mapping[Key, Obj] | None, cached_at: int) -> Obj:
         """Return a list. If it may be stale, ``cached`` has the objects at revision ``cached_at``. Raises ApiError."""
-        kind, options = strategy.kind, selection.options
-        revision, start = self._position(options)
-        if cached is None or options.token:
-            snapshot = self._snapshot(kind.table, selection, revision, start)
-        else:
-            revision, snapshot = cached_at, _sorted(cached, selection)
+        kind, options = call.kind, selection.options
+        # Pinned, or a list of objects that keep changing would wait for their conversion for ever.
+        revision, start, snapshot = call.once("list", partial(self._listed, kind.table, selection, cached, cached_at))
+        if call.converts and selection.fields is not None and get(kind.version_spec, "selectableFields"):
+            call.all_from_stored(snapshot.objects)  # in one call, and not one for each object that a selector reads
         first = bisect_left(snapshot.keys, selection.prefix + start) if start else 0
         limit = options.limit if options.limit > 0 and options.version != "0" else len(snapshot.keys)
         items, end = _selected(snapshot.objects, selection, first, limit)
@@ -104,8 +104,16 @@ class Lists:
                 meta["remainingItemCount"] = len(snapshot.keys) - end
         elif kind.definition is not None:
             meta["continue"] = ""
-        items = list(map(strategy.from_stored, items))
+        items = call.all_from_stored(items)
         return {"kind": kind.list_kind, "apiVersion": kind.api_version, "metadata": meta, "items": items}
+
+    def _listed(
+        self, table: str, selection: Selection, cached: Mapping[Key, Obj] | None, cached_at: int
+    ) -> tuple[int, str, _Snapshot]:
+        revision, start = self._position(selection.options)
+        if cached is None or selection.options.token:
+            return revision, start, self._snapshot(table, selection, revision, start)
+        return cached_at, start, _sorted(cached, selection)
 
     def _position(self, options: ListOptions) -> tuple[int, str]:
         """Return the revision to list, and the first key within the namespace."""

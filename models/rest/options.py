@@ -59,6 +59,16 @@ class DeleteOptions(NamedTuple):
     uid: str | None = None
     version: str | None = None
 
+    def on_the_wire(self) -> Obj:
+        """Return the members that are set, but for dryRun."""
+        wanted = {key: one for key, one in (("uid", self.uid), ("resourceVersion", self.version)) if one is not None}
+        members = {
+            "gracePeriodSeconds": self.grace_s,
+            "orphanDependents": self.orphan,
+            "propagationPolicy": self.policy,
+        }
+        return {key: one for key, one in {**members, "preconditions": wanted or None}.items() if one is not None}
+
 
 class ListOptions(NamedTuple):
     """Also of watches. ``version`` is not checked yet: what is wrong with it is said differently for each verb."""
@@ -96,7 +106,8 @@ def _text(query: Query, name: str) -> str:
     return values[0] if values else ""
 
 
-def _flag(query: Query, name: str) -> bool | None:
+def flag(query: Query, name: str) -> bool | None:
+    """Return a boolean of a query, or None if it is missing."""
     return _text(query, name).lower() not in ("0", "false") if name in query else None
 
 
@@ -159,7 +170,7 @@ def write_options(request: Request) -> WriteOptions:
     applies = options.get("patch_type") == "apply"
     if not query and not applies:
         return usual
-    manager, validation, force = _text(query, "fieldManager"), _text(query, "fieldValidation"), _flag(query, "force")
+    manager, validation, force = _text(query, "fieldManager"), _text(query, "fieldValidation"), flag(query, "force")
     errors = []
     if applies and not manager:
         errors.append(required("fieldManager", "is required for apply patch"))
@@ -200,7 +211,7 @@ def delete_options(request: Request) -> DeleteOptions:
 def _in_query(query: Query) -> Obj:
     return {
         "gracePeriodSeconds": _number(query, "gracePeriodSeconds"),
-        "orphanDependents": _flag(query, "orphanDependents"),
+        "orphanDependents": flag(query, "orphanDependents"),
         "propagationPolicy": _text(query, "propagationPolicy") if "propagationPolicy" in query else None,
         "dryRun": query.get("dryRun"),
         "preconditions": {name: _text(query, name) for name in ("uid", "resourceVersion") if name in query},
@@ -253,8 +264,8 @@ def list_options(request: Request) -> ListOptions:
         version=_text(query, "resourceVersion"),
         match=_text(query, "resourceVersionMatch"),
         token=_text(query, "continue"),
-        bookmarks=bool(_flag(query, "allowWatchBookmarks")),
-        initial_events=_flag(query, "sendInitialEvents"),
+        bookmarks=bool(flag(query, "allowWatchBookmarks")),
+        initial_events=flag(query, "sendInitialEvents"),
     )
 
 

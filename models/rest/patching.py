@@ -67,7 +67,7 @@ def _patched(call: Call, how: str, old: Obj | None) -> Obj:
 
 
 def _applied(call: Call, old: Obj | None) -> Obj:
-    manager, options = call.machinery.field_manager(call.kind, call.request.subresource), call.options
+    manager, options = call.field_manager(), call.options
     merged = manager.apply(old, call.request.body, options.manager, options.force, call.now)
     try:
         if is_custom(call):  # it is not pruned, so a null is left for validation to refuse

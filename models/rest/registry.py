@@ -5,6 +5,7 @@ Source: staging/src/k8s.io/apiserver/pkg/endpoints/installer.go.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -75,7 +76,7 @@ class CompleteRegistry:
         if verb == "get":
             return self._get(call, table)
         if verb == "list":
-            return self._lists.page(call.strategy, selection_of(request, call.strategy), table, list_rv)
+            return self._lists.page(call, selection_of(request, call.strategy), table, list_rv)
         if verb == "delete":
             options = delete_options(request)
             begin_deletion(call, options)
@@ -87,7 +88,7 @@ class CompleteRegistry:
     def _get(self, call: Call, table: Mapping[Key, Obj] | None) -> Obj:
         if (wanted := wanted_revision(call.request.options.get("resource_version") or "")) > self._store.revision:
             raise too_large(wanted, self._store.revision)
-        stored = call.stored() if table is None else table.get(call.key)
+        stored = call.once("get", lambda: call.stored() if table is None else table.get(call.key))
         if stored is None:
             raise call.not_found()
         obj = call.strategy.from_stored(stored)
@@ -95,19 +96,25 @@ class CompleteRegistry:
 
     def collection(self, request: Request) -> Obj:
         """Return the list of the objects that a request to delete a collection means. Raises ApiError."""
-        call = self.call(self._store, request)
-        selection = selection_of(request, call.strategy)
-        begin_deletion(call, delete_options(request))
-        return self._lists.page(call.strategy, selection, None, 0)
+        return self._collection(self.call(self._store, request))
+
+    def _collection(self, call: Call) -> Obj:
+        selection = selection_of(call.request, call.strategy)
+        begin_deletion(call, delete_options(call.request))
+        return self._lists.page(call, selection, None, 0)
 
     def _delete_collection(self, call: Call) -> Obj:
-        request = call.request
-        found, options = self.collection(request), delete_options(request)
+        found, options = call.once("collection", lambda: self._collection(call)), delete_options(call.request)
         begin_deletion(call, options)
-        for meta in (item["metadata"] for item in found["items"]):
+        left = call.once("left", lambda: deque(found["items"]))  # after waiting for a webhook, it goes on from there
+        while left:
+            meta = left[0]["metadata"]
             call.request = replace(call.request, namespace=meta.get("namespace", ""), name=meta["name"])
             if call.store.get(call.kind.table, call.key) is not None:  # the list may be of an earlier revision
                 delete(call, options)
+            left.popleft()
+            if call.dialogue is not None:
+                call.dialogue.next_object()
         call.answer_with(200)
         return found
 

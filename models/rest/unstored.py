@@ -15,6 +15,7 @@ from kchaos.models.fields.manager import FieldManager
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.rest.call import Call, new_uid
 from kchaos.models.rest.decoding import decoded_body
+from kchaos.models.rest.options import flag
 from kchaos.models.rest.selection import selection_of
 from kchaos.models.rest.writing import managed, wiped
 from kchaos.models.security.tokens import default_token_request, token_request
@@ -26,6 +27,9 @@ COMPONENTS = ("controller-manager", "scheduler", "etcd-0")
 def review(call: Call) -> Obj:
     """Answer a review of access or of a token."""
     body = managed(call, wiped(decoded_body(call)), None, call.request.body)
+    if call.machinery.security.webhooks.configured:  # no other plugin looks at reviews
+        body = call.mutate(body, None)
+        call.validate(body, None, "CREATE")
     answer = call.machinery.security.review(replace(call.request, body=body), call.now_s)
     call.answer_with(201)
     return answer
@@ -49,11 +53,27 @@ def issue_token(call: Call) -> Obj:
     return answer
 
 
+def _connect_options(call: Call) -> Obj:
+    """Return the PodExecOptions or the like that a query stands for."""
+    subresource, query = call.request.subresource, call.request.options.get("query") or {}
+    options: Obj = {"kind": call.kind.subresources[subresource].kind, "apiVersion": "v1"}
+    if subresource in ("exec", "attach"):
+        options |= {name: True for name in ("stdin", "stdout", "stderr", "tty") if flag(query, name)}
+        if container := query.get("container", [""])[0]:
+            options["container"] = container
+    if subresource == "exec":
+        options["command"] = query.get("command")
+    ports = [int(one) for text in query.get("ports", ()) for one in text.split(",") if one.isdecimal() and len(one) < 6]
+    return {**options, "ports": ports} if subresource == "portforward" and ports else options
+
+
 def connect(call: Call) -> Obj:
     """Return the pod that a client may connect to."""
     if "dryRun" in (call.request.options.get("query") or ()):
         raise bad_request("dryRun is not supported")
-    call.validate(None, call.store.get(call.kind.table, call.key), "CONNECT")
+    options = _connect_options(call)
+    call.machinery.admission.mutate(call.store, call.request, call.kind, options, None, "CONNECT")
+    call.validate(options, None, "CONNECT")
     found = call.stored()
     if call.request.subresource == "proxy":
         why = f"kchaos cannot proxy to {call.kind.resource.plural}: they are simulated, and no program listens in them"

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 from operator import itemgetter
+from typing import TYPE_CHECKING, cast
 
 from kchaos.models.api.defaults import DAEMON_GENERATION
 from kchaos.models.api.errors import ApiError
@@ -15,15 +16,20 @@ from kchaos.models.api.wire import normalise
 from kchaos.models.apiserver.server import BOOKMARK_S, ApiServer
 from kchaos.models.apiserver.store import Event, key_of
 from kchaos.models.apiserver.watchcache import Change, Watcher
-from kchaos.models.rest.call import Call
+from kchaos.models.rest.call import Call, new_uid
 from kchaos.models.rest.catalog import DEFINITIONS
 from kchaos.models.rest.listing import too_large
 from kchaos.models.rest.options import wanted_revision
 from kchaos.models.rest.selection import Selection, selection_of
+from kchaos.models.security.webhook_calls import Dialogue, Waiting
 from kchaos.models.strategies.base import Strategy
+
+if TYPE_CHECKING:
+    from kchaos.models.crd.strategy import CustomStrategy
 
 LAST_BOOKMARK_S = 2.0
 """So long before its timeout, a watch gets a bookmark."""
+_INITIAL_END = "k8s.io/initial-events-end"
 _CONVERTED_ZEROS: dict[str, Obj] = {
     **{table: {"spec": {"replicas": 0}} for table in ("deployments", "replicasets", "statefulsets")},
     "daemonsets": {"metadata": {"annotations": {DAEMON_GENERATION: "0"}}},
@@ -34,7 +40,7 @@ _CONVERTED_ZEROS: dict[str, Obj] = {
 class _OutsideWatcher(Watcher):
     """What goes wrong with its selector or its version ends this watch alone."""
 
-    __slots__ = ("converts", "failure", "fields", "request", "strategy", "told")
+    __slots__ = ("backlog", "converts", "failure", "fields", "request", "strategy", "told")
 
     def __init__(self, address: str, key: int, call: Call, selection: Selection) -> None:
         super().__init__(address, key, call.kind.table, "", "", "", False)
@@ -48,6 +54,8 @@ class _OutsideWatcher(Watcher):
         self.failure: Exception | None = None
         self.told = 0
         """The last revision that its client has heard of."""
+        self.backlog: list[Change] | None = [] if call.converts else None
+        """If a webhook converts its objects, the changes that have not been sent yet."""
 
     def _matches(self, obj: Obj) -> bool:
         assert self.fields is not None
@@ -63,7 +71,7 @@ class Watches:
 
     def __init__(self, server: ApiServer) -> None:
         self._server = server
-        self._rt, self._store, _, self._hooks = server.parts
+        self._rt, self._store, self._security, self._hooks = server.parts
         self._defined_at: dict[str, int] = {}
         """The revision at which each custom kind began. Older ones are too old for its watches."""
         self._definitions_changed = False
@@ -102,7 +110,7 @@ class Watches:
             self._fallible[watcher] = None
         first = self.presented(watcher, first)
         if options.initial_events and options.bookmarks and watcher.failure is None:
-            first.append(self._bookmark(watcher, {"annotations": {"k8s.io/initial-events-end": "true"}}))
+            (watcher.backlog or first).append(self._bookmark(watcher, {"annotations": {_INITIAL_END: "true"}}))
         if first:
             self._rt.send(sender, ("events", key, first), key)
         if options.bookmarks:
@@ -120,11 +128,39 @@ class Watches:
             return []
         if not watcher.converts:
             return batch
+        wanted = watcher.strategy.kind.api_version
+        if watcher.backlog is not None and (watcher.backlog or any(obj["apiVersion"] != wanted for _, obj in batch)):
+            if not watcher.backlog:
+                self._rt.spawn(self._send_backlog(watcher, watcher.backlog), "convert")
+            watcher.backlog += batch
+            return []
         try:
             return [(change, self._convert(watcher.strategy, obj)) for change, obj in batch]
         except Exception as error:
             watcher.failure, self._fallible[watcher] = error, None
             return []
+
+    async def _send_backlog(self, watcher: _OutsideWatcher, backlog: list[Change]) -> None:
+        while backlog and self._server.cache.is_open(watcher):
+            batch = list(backlog)
+            try:
+                objects = iter(await self._ask(watcher, [obj for change, obj in batch if change != "BOOKMARK"]))
+            except Exception as error:
+                watcher.failure = error
+                if self._server.cache.is_open(watcher):
+                    self._end_if_failed(watcher)
+                return
+            del backlog[: len(batch)]
+            changes = [(change, obj if change == "BOOKMARK" else next(objects)) for change, obj in batch]
+            self._rt.send(watcher.address, ("events", watcher.key, changes), watcher.key)
+
+    async def _ask(self, watcher: _OutsideWatcher, objects: list[Obj]) -> list[Obj]:
+        dialogue = Dialogue(self._security.webhooks, watcher.request, self._rt, new_uid)
+        while True:
+            try:
+                return cast("CustomStrategy", watcher.strategy).asking(dialogue).all_from_stored(objects)
+            except Waiting:
+                await dialogue.wait()
 
     def _convert(self, strategy: Strategy, obj: Obj) -> Obj:
         known = self._converted.get((strategy, id(obj)))
@@ -168,6 +204,6 @@ class Watches:
 
     def _send_bookmark(self, watcher: _OutsideWatcher, last_s: float) -> None:
         if self._server.cache.is_open(watcher):
-            if self._server.cache.applied > watcher.told:
+            if self._server.cache.applied > watcher.told and not watcher.backlog:
                 self._rt.send(watcher.address, ("events", watcher.key, [self._bookmark(watcher, {})]), watcher.key)
             self._plan_bookmark(watcher, last_s)

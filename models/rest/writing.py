@@ -18,7 +18,7 @@ from kchaos.models.api.validation.field import Errors, invalid
 from kchaos.models.apiserver.deletion import can_be_removed
 from kchaos.models.fields.manager import keep_times
 from kchaos.models.rest.call import Call, new_uid
-from kchaos.models.rest.decoding import check_name, decoded_body
+from kchaos.models.rest.decoding import check_name, decoded_body, in_namespace
 from kchaos.models.rest.options import invalid_object, revision_of
 
 NAME_ATTEMPTS = 8
@@ -62,13 +62,15 @@ def _unique_owners(call: Call, obj: Obj, when: str = "") -> Obj:
 
 def admitted(call: Call, new: Obj, old: Obj | None) -> Obj:
     """Return an object after mutating admission."""
-    return _unique_owners(call, call.mutate(new, old), " after mutating admission happens")
+    changed = call.mutate(new, old)
+    if changed["metadata"] is not new["metadata"]:
+        changed = in_namespace(call, changed)
+    return _unique_owners(call, changed, " after mutating admission happens")
 
 
 def managed(call: Call, new: Obj, old: Obj | None, sent: object) -> Obj:
     """Return an object whose managedFields have the requester's changes. ``sent`` is what ``new`` was decoded from."""
-    manager = call.machinery.field_manager(call.kind, call.request.subresource)
-    return manager.update(old, new, call.options.manager, call.now, sent=sent)
+    return call.field_manager().update(old, new, call.options.manager, call.now, sent=sent)
 
 
 def _check(call: Call, obj: Obj, errors: Errors) -> None:
@@ -125,7 +127,7 @@ def create(call: Call) -> Obj:
 def _free_name(call: Call, prefix: str) -> str:
     start = prefix.encode(errors="replace")[:MAX_PREFIX].decode(errors="replace")
     for _ in range(NAME_ATTEMPTS):
-        call.name(start + rand_suffix(call.machinery.rt.random("generate-name")))
+        call.name(start + rand_suffix(call.rt.random("generate-name")))
         if call.store.get(call.kind.table, call.key) is None:
             break
     return call.request.name
@@ -145,12 +147,12 @@ def _exists(call: Call, obj: Obj, existing: Obj) -> ApiError:
 def _prepared(call: Call, obj: Obj) -> Obj:
     """Return a new object, complete and valid."""
     strategy, request = call.strategy, call.request
-    meta = {**obj["metadata"], "uid": new_uid(call.machinery.rt), "creationTimestamp": call.now}
+    meta = {**obj["metadata"], "uid": new_uid(call.rt), "creationTimestamp": call.now}
     if request.name:
         meta["name"] = request.name
     obj = {**obj, "metadata": meta}
     if call.kind.table == "services":
-        obj = call.machinery.services.allocate(obj, None, call.store, call.options.dry_run)
+        obj = call.services.allocate(obj, None, call.store, call.options.dry_run)
     obj = strategy.prepare_create(strategy.requested_by(obj, request.identity), call.now_s)
     _check(call, obj, strategy.validate_access(obj, None, "", call.store) + strategy.validate_create(obj))
     if call.outside and (warnings := strategy.warnings(obj, None)):
@@ -196,7 +198,7 @@ def update(
     if call.request.subresource == "status" and call.kind.table == "horizontalpodautoscalers":
         changed = {**changed, "spec": stored["spec"]}  # on its way through autoscaling/v1, the metrics change places
     same = changed == stored and (call.kind.definition is None or same_json(changed, stored))
-    return old if same else call.put(changed)
+    return old if same and not call.store.is_stale(call.kind.table, call.key) else call.put(changed)
 
 
 def _create_on_update(call: Call, obj: Obj) -> Obj:
@@ -233,7 +235,7 @@ def _prepared_update(call: Call, new: Obj, old: Obj) -> Obj:
             meta[name] = before[name]
     new = {**new, "metadata": meta}
     if call.kind.table == "services" and not subresource:
-        new = call.machinery.services.allocate(new, old, call.store, call.options.dry_run)
+        new = call.services.allocate(new, old, call.store, call.options.dry_run)
     new = strategy.prepare_update(new, old, subresource, call.now_s)
     errors = strategy.validate_access(new, old, subresource, call.store)
     _check(call, new, errors + strategy.validate_update(new, old, subresource))

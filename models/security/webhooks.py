@@ -1,15 +1,16 @@
-"""Admission webhooks as simulated services.
+"""Which admission webhooks a request is for, and what they answer as simulated services.
 
 Webhook configurations select the requests, and kchaos.yaml can specify the responses. A webhook backed by pods in the
 cluster allows requests by default while those pods serve, and its calls fail while they do not. An unknown webhook
-allows everything and changes nothing, but in a served cluster it cannot be reached. Only there do CEL conditions count.
+allows everything and changes nothing, but in a served cluster it cannot be reached. Only there do CEL conditions count,
+and are webhooks really called (kchaos.models.admission.webhooks).
 
 Source: staging/src/k8s.io/apiserver/pkg/admission/plugin/webhook/{generic,mutating,validating,predicates}.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any, Literal, NamedTuple, get_args
 
@@ -22,6 +23,9 @@ from kchaos.models.api.resources import BY_PLURAL, Resource
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.security.rbac import Tables
+from kchaos.models.security.webhook_calls import Caller, Target, host_of, target_of
+
+MUTATING, VALIDATING = "mutatingwebhookconfigurations", "validatingwebhookconfigurations"
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +60,8 @@ class Service:
     """The number of active faults that make it time out."""
     refusing: int = 0
     """The number of active faults that make it refuse connections."""
+    only_faults: bool = False
+    """Whether it is here only to count faults, and so does not show that there is a server."""
 
     @property
     def listens(self) -> bool:
@@ -116,6 +122,7 @@ class Hook(NamedTuple):
 
     spec: Obj
     table: WebhookTable | None
+    configuration: str
 
 
 def matches_rules(hook: Obj, resource: Resource, request: Request, operation: str) -> bool:
@@ -139,8 +146,6 @@ def matches_rules(hook: Obj, resource: Resource, request: Request, operation: st
     return False
 
 
-Conditions = Callable[[Obj, Obj], bool]
-"""Returns whether a webhook's objectSelector and matchConditions hold for an object. Raises ApiError."""
 _OPERATIONS = {"create": "CREATE", "update": "UPDATE", "patch": "UPDATE", "delete": "DELETE"}
 
 
@@ -158,40 +163,69 @@ class Webhooks:
         self.served = False
         """Whether the cluster is all there is, so that a webhook without simulated pods cannot be reached."""
         self.explained = False
-        """Whether clients are warned that no webhook is really called."""
+        """Whether clients are warned of a webhook that is not really called."""
+        self.caller: Caller | None = None
+        """Set in a served cluster that really calls webhooks."""
         self._call_counts: dict[str, int] = {}
 
     @property
     def configured(self) -> bool:
         """Return whether there is any webhook."""
-        return bool(self._tables("mutatingwebhookconfigurations") or self._tables("validatingwebhookconfigurations"))
+        return bool(self._tables(MUTATING) or self._tables(VALIDATING))
 
-    def _hooks(
-        self, kind: str, resource: Resource, request: Request, obj: Obj, operation: str, holds: Conditions | None = None
-    ) -> Iterator[Hook]:
-        if resource.group == "admissionregistration.k8s.io":
-            return
-        for key, configuration in sorted(self._tables(kind).items()):
-            for hook in configuration.get("webhooks") or ():
-                if not matches_rules(hook, resource, request, operation):
-                    continue
-                labels: Mapping[str, str] = get(obj, "metadata", "labels", default={})
-                if (
-                    holds is None
-                    and hook.get("objectSelector")
-                    and not compile_selector(hook["objectSelector"])(labels)
-                ):
-                    continue
-                if hook.get("namespaceSelector") and (resource.namespaced or resource.plural == "namespaces"):
-                    space = (
-                        obj if resource.plural == "namespaces" else self._tables("namespaces").get(request.namespace)
-                    )
-                    names = get(space, "metadata", "labels", default={})
-                    if not compile_selector(hook["namespaceSelector"])(names):
-                        continue
-                if holds is not None and not holds(hook, obj):
-                    continue
-                yield Hook(hook, self.said.get(hook["name"]) or self.said.get(key))
+    def hooks(self, table: str, resource: Resource) -> Iterator[Hook]:
+        """Yield the mutating or the validating webhooks in their order; none for their own configurations."""
+        if resource.group != "admissionregistration.k8s.io":
+            for key, configuration in sorted(self._tables(table).items()):
+                for spec in configuration.get("webhooks") or ():
+                    yield self.hook(key, spec)
+
+    def hook(self, configuration: str, spec: Obj) -> Hook:
+        """Return a webhook with the user's settings."""
+        return Hook(spec, self.said.get(spec["name"]) or self.said.get(configuration), configuration)
+
+    def selects(self, spec: Obj, resource: Resource, request: Request, new: Obj | None, old: Obj | None) -> bool:
+        """Return whether a webhook's objectSelector and namespaceSelector hold."""
+        if spec.get("objectSelector"):
+            labelled = (one["metadata"] or {} for one in (new, old) if one is not None and "metadata" in one)
+            if not any(compile_selector(spec["objectSelector"])(meta.get("labels") or {}) for meta in labelled):
+                return False
+        if not spec.get("namespaceSelector") or not (resource.namespaced or resource.plural == "namespaces"):
+            return True
+        if resource.namespaced:
+            space = self._tables("namespaces").get(request.namespace)
+        else:
+            space = old or new if request.subresource else new or old
+        return compile_selector(spec["namespaceSelector"])(get(space, "metadata", "labels", default={}))
+
+    def _hooks(self, table: str, resource: Resource, request: Request, obj: Obj, operation: str) -> Iterator[Hook]:
+        for hook in self.hooks(table, resource):
+            spec = hook.spec
+            if matches_rules(spec, resource, request, operation) and self.selects(spec, resource, request, obj, None):
+                yield hook
+
+    # -- real ones -----------------------------------------------------------------------------------------------------
+
+    def target(self, hook: Hook) -> Target | None:
+        """Return where an admission webhook is really called, or None if it is simulated."""
+        return self.target_of(hook.spec) if hook.table is None else None
+
+    def target_of(self, spec: Obj) -> Target | None:
+        """Return where something with a clientConfig is really called, or None."""
+        if self.caller is None:
+            return None
+        return target_of(spec["clientConfig"], webhook_address(spec), self._tables("services"), self.caller)
+
+    def why_not_called(self, spec: Obj) -> str:
+        """Return what a user must do to have something with a clientConfig called."""
+        place = webhook_address(spec)
+        if self.caller is None:
+            return "this server calls no webhooks"
+        if host := host_of(spec["clientConfig"], place, self._tables("services")):
+            return f"kchaos calls only this machine; to allow {host}, start `kchaos up` with --webhook-host {host}"
+        return f"pods are simulated; run its program yourself, and start `kchaos up` with --webhook {place}=HOST:PORT"
+
+    # -- simulated ones ------------------------------------------------------------------------------------------------
 
     def _service(self, hook: Hook) -> Service | None:
         """Return the server behind a webhook with active faults applied, or None if it is unknown."""
@@ -213,7 +247,9 @@ class Webhooks:
         else:
             outcome = self.backends.reach(place, self._call_counts.get(place, 0))
         if table is None and outcome is None:
-            return Service(up=False) if self.served and place not in self.services else None
+            known = self.services.get(place)
+            absent = known is None or (known.only_faults and not known.hung)
+            return Service(up=False) if self.served and absent else None
         table = table or WebhookTable()
         late = outcome == "timeout" or table.answers == "timeout"
         answers = (WebhookResponse(deny=DENIAL),) if table.answers == "deny" else (WebhookResponse(patch=table.patch),)
@@ -241,16 +277,20 @@ class Webhooks:
             )
         else:
             url = place
-        why = "context deadline exceeded" if known.listens else self._refusal(service, url)
+        why = "context deadline exceeded" if known.listens else self._refusal(spec, url)
         text = (
             f'failed calling webhook "{spec["name"]}": failed to call webhook: Post "{url}?timeout={seconds}s": {why}'
         )
         raise ApiError("InternalError", f"Internal error occurred: {text}", {"causes": [{"message": text}]})
 
-    def _refusal(self, service: Obj | None, url: str) -> str:
+    def _refusal(self, spec: Obj, url: str) -> str:
         if not self.served:
             return "dial tcp: connect: connection refused"
-        host = url.partition("//")[2].partition("/")[0]
+        config = spec["clientConfig"]
+        named = self.caller is not None and host_of(config, webhook_address(spec), self._tables("services"))
+        if named and self.target_of(spec) is None:
+            return self.why_not_called(spec)
+        service, host = config.get("service"), url.partition("//")[2].partition("/")[0]
         if service:
             found = self._tables("services").get(f"{service['namespace']}/{service['name']}")
             if found is None:
@@ -260,12 +300,12 @@ class Webhooks:
 
     def places(self) -> list[str]:
         """Return the services behind all webhooks of the store."""
-        tables = (self._tables("mutatingwebhookconfigurations"), self._tables("validatingwebhookconfigurations"))
+        tables = (self._tables(MUTATING), self._tables(VALIDATING))
         hooks = (hook for table in tables for _, one in sorted(table.items()) for hook in one.get("webhooks") or ())
         return list(dict.fromkeys(webhook_address(hook) for hook in hooks))
 
     def wait_s(self, request: Request) -> float:
-        """Return how long webhooks delay a request. Mutating ones run in sequence, validating ones in parallel.
+        """Return how long simulated webhooks delay a request: mutating ones in sequence, validating ones in parallel.
 
         Selectors are matched against the request body, which is not the full object for a patch or a deletion.
         """
@@ -280,26 +320,27 @@ class Webhooks:
         )
 
         def waits(kind: str) -> list[float]:
-            hooks = self._hooks(kind, resource, request, body, operation)
+            hooks = (one for one in self._hooks(kind, resource, request, body, operation) if self.target(one) is None)
             return [found.waits_s(timeout_s(hook.spec)) for hook in hooks if (found := self._service(hook)) is not None]
 
-        return sum(waits("mutatingwebhookconfigurations")) + max(waits("validatingwebhookconfigurations"), default=0.0)
+        return sum(waits(MUTATING)) + max(waits(VALIDATING), default=0.0)
 
-    @staticmethod
-    def _denied(hook: Hook, response: WebhookResponse) -> ApiError:
-        return ApiError("Forbidden", f'admission webhook "{hook.spec["name"]}" denied the request: {response.deny}')
+    def answer(self, hook: Hook, obj: Obj) -> tuple[Obj, ...]:
+        """Return the patch of a simulated webhook that allows an object. Raises 403 or 500."""
+        response = self._ask(hook, obj) or WebhookResponse()
+        if response.deny:
+            raise ApiError("Forbidden", f'admission webhook "{hook.spec["name"]}" denied the request: {response.deny}')
+        return response.patch
 
-    def mutate(
-        self, resource: Resource, request: Request, obj: Obj, operation: str, holds: Conditions | None = None
-    ) -> Obj:
-        """Return the object after calling each mutating webhook in turn.
+    def mutate(self, resource: Resource, request: Request, obj: Obj, operation: str) -> Obj:
+        """Return the object after calling each mutating webhook of a simulation in turn.
 
         A webhook with reinvocationPolicy IfNeeded is called again if others changed the object.
         """
-        if not self._tables("mutatingwebhookconfigurations"):
+        if not self._tables(MUTATING):
             return obj
         called: list[tuple[Hook, Obj]] = []
-        for hook in self._hooks("mutatingwebhookconfigurations", resource, request, obj, operation, holds):
+        for hook in self._hooks(MUTATING, resource, request, obj, operation):
             obj = self._apply(hook, obj)
             called.append((hook, obj))
         for hook, after in called:
@@ -308,21 +349,12 @@ class Webhooks:
         return obj
 
     def _apply(self, hook: Hook, obj: Obj) -> Obj:
-        response = self._ask(hook, obj)
-        if response is None:
-            return obj
-        if response.deny:
-            raise self._denied(hook, response)
-        changed: Obj = json_patch(obj, list(response.patch)) if response.patch else obj
+        patch = self.answer(hook, obj)
+        changed: Obj = json_patch(obj, list(patch)) if patch else obj
         return changed
 
-    def validate(
-        self, resource: Resource, request: Request, obj: Obj, operation: str, holds: Conditions | None = None
-    ) -> None:
-        """Call all validating webhooks. Raises 403 or 500."""
-        if not self._tables("validatingwebhookconfigurations"):
-            return
-        for hook in self._hooks("validatingwebhookconfigurations", resource, request, obj, operation, holds):
-            response = self._ask(hook, obj)
-            if response is not None and response.deny:
-                raise self._denied(hook, response)
+    def validate(self, resource: Resource, request: Request, obj: Obj, operation: str) -> None:
+        """Call all validating webhooks of a simulation. Raises 403 or 500."""
+        if self._tables(VALIDATING):
+            for hook in self._hooks(VALIDATING, resource, request, obj, operation):
+                self.answer(hook, obj)

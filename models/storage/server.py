@@ -25,6 +25,7 @@ from kchaos.models.client.client import TIMEOUT_S
 from kchaos.models.security.authentication import ANONYMOUS
 from kchaos.models.security.request_stages import Security, with_identity
 from kchaos.models.security.reviews import KINDS as REVIEWS
+from kchaos.models.security.webhook_calls import Waiting
 from kchaos.models.storage.committer import Committer
 from kchaos.models.storage.connection import Change, Compacted, Connection, TooLarge, Unavailable
 from kchaos.models.storage.draft import Draft, committed_at
@@ -45,6 +46,8 @@ class _Exchange:
 
     request: Request
     received_s: float
+    client: tuple[str, int]
+    """Who waits for the answer, and under which id."""
     synced: bool = False
     """Whether the replica has everything that was committed when the request arrived."""
     stage: str = "authentication"
@@ -132,7 +135,7 @@ class EtcdApiServer(ApiServer):
     async def _answer(self, sender: str, key: int, request: Request) -> None:
         at_least = 0 if accepts_stale(request) else self._journal.store.revision
         try:
-            response, status, code = await self.serve(request), None, 200
+            response, status, code = await self.serve(request, (sender, key)), None, 200
         except Exception as failure:
             error = self._hooks.as_answer(request, failure)
             response, status, code = None, error.status(), error.code
@@ -143,9 +146,9 @@ class EtcdApiServer(ApiServer):
         if code:  # a fault may drop the response
             self._rt.send(sender, ("resp", key, response, status))
 
-    async def serve(self, request: Request) -> Obj:
+    async def serve(self, request: Request, client: tuple[str, int]) -> Obj:
         """Execute one request. Raises ApiError; after a Timeout, a write may still take effect."""
-        exchange = _Exchange(request, self._rt.now())
+        exchange = _Exchange(request, self._rt.now(), client)
         try:
             await self._authorise(exchange)
             response = await self._execute(exchange)
@@ -196,18 +199,29 @@ class EtcdApiServer(ApiServer):
             return {}
         if request.resource in REVIEWS:
             await self._sync(exchange)
-            return self._review(request)
+            return await self._with_answers(exchange, request, self._review)
         for hook in self._hooks.on_request:
             hook(request)
         self._intercept("before", request)
         if accepts_stale(request):
-            response = self._decide(self.replica, request, self._cached(request))
+            response = await self._with_answers(exchange, request, self._decide_stale)
         elif request.verb == "deletecollection":
             response = await self._delete_each(exchange)
         else:
             response = await self._decide_and_commit(exchange, request)
         self._intercept("after", request)
         return response
+
+    async def _with_answers(self, exchange: _Exchange, request: Request, read: Callable[[Request], Obj]) -> Obj:
+        """Decide a request that writes nothing."""
+        while True:
+            try:
+                return read(request)
+            except Waiting as waiting:
+                request = await self._ask_webhooks(waiting, *exchange.client)
+
+    def _decide_stale(self, request: Request) -> Obj:
+        return self._decide(self.replica, request, self._cached(request))
 
     def _decide(self, store: StoreView, request: Request, table: dict[Key, Obj] | None) -> Obj:
         if self.extension is None:
@@ -227,6 +241,13 @@ class EtcdApiServer(ApiServer):
             draft = Draft(self.replica)
             try:
                 response = self._decide(draft, request, None)
+            except Waiting as waiting:
+                if exchange.synced:
+                    request = await self._ask_webhooks(waiting, *exchange.client)
+                    exchange.received_s = self._rt.now()  # the client has been told to wait
+                else:  # a webhook is not asked about an object that is known to be outdated
+                    await self._sync(exchange)
+                continue
             except ApiError:
                 if exchange.synced:
                     raise
@@ -261,12 +282,13 @@ class EtcdApiServer(ApiServer):
             found = await self._decide_and_commit(exchange, replace(request, verb="list"))
         else:
             await self._sync(exchange)
-            found = self.extension.collection(request)
+            found = await self._with_answers(exchange, request, self.extension.collection)
         deleted = []
         for item in found["items"]:
             one = replace(request, verb="delete", name=item["metadata"]["name"])
             if self.extension is not None:  # the collection may be large, and span namespaces
                 one.namespace, exchange.received_s = item["metadata"].get("namespace", ""), self._rt.now()
+                one.options = {**request.options, "of_collection": True}
             try:
                 deleted.append(await self._decide_and_commit(exchange, one))
             except ApiError as error:

@@ -194,7 +194,7 @@ def test_a_webhook_without_pods_cannot_be_reached_and_its_author_is_told(chain: 
     chain.security.webhooks.explained = True
     stored = chain.admit(table, chain.put(table, "h", webhooks=[hook]))
     chain.admit(table, stored, stored)
-    assert chain.warnings == [WEBHOOK_WARNING]
+    assert chain.warnings == [WEBHOOK_WARNING.format("h", "this server calls no webhooks")]
     chain.admit("secrets", chain.made("secrets", "other"))
     assert chain.refused("secrets", chain.made("secrets", "checked")).endswith('service "gone" not found')
 

@@ -174,9 +174,7 @@ def test_conversion_by_webhook_is_refused_with_the_reason(api):
     webhook = {"conversionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "a", "name": "b"}}}
     define(api, version(FREE), version(FREE, "v2"), conversion={"strategy": "Webhook", "webhook": webhook})
     api("create", WIDGETS, widget())
-    assert (
-        "kchaos does not call conversion webhooks; use example.com/v1" in api.refusal("get", W, api_version=V2).message
-    )
+    assert api.refusal("get", W, api_version=V2).message.endswith("failed: this server calls no webhooks")
 
 
 def test_selectable_fields_select(api):
