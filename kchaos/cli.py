@@ -16,6 +16,7 @@ from kchaos.errors import ExitCode, InvalidScenario, KchaosError
 from kchaos.options.application import application_options, store_options
 from kchaos.options.conform import conform
 from kchaos.options.etcd import etcd
+from kchaos.options.rbac import rbac
 from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option
 from kchaos.options.up import inject, up
 from kchaos.reports.formats import FORMATS
@@ -40,6 +41,7 @@ def cli() -> None:
       kchaos run DIR            run an application through every single fault
       kchaos up                 serve a simulated cluster to kubectl, helm and any other client
       kchaos etcd               run a real etcd cluster under faults
+      kchaos rbac               who may do what, how rights are gained, the smallest role
       kchaos replay FILE        reproduce a failure
       kchaos shrink FILE        reduce it to the smallest scenario
       kchaos explain FILE       show what happened (`kchaos explain KC202` describes a rule)
@@ -49,6 +51,7 @@ def cli() -> None:
 cli.add_command(conform)
 cli.add_command(etcd)
 cli.add_command(inject)
+cli.add_command(rbac)
 cli.add_command(up)
 
 
