@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
+from kchaos.engine.inputs.chart_values import hidden_sets
 from kchaos.engine.inputs.decorators import declared_in
 from kchaos.engine.inputs.files import (
     HelmOptions,
@@ -19,6 +20,7 @@ from kchaos.engine.inputs.files import (
 from kchaos.engine.inputs.settings import FILE, Settings, load_settings
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.replay_command import FLAGS, given_options, replay_options
+from kchaos.engine.support.output import command_line
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT, constants
@@ -41,24 +43,28 @@ def application(paths: Sequence[str], options: Mapping[str, Any]) -> Application
     for file in (options["config"], options["topology"], *options["python"]):
         if file is not None:
             reject_special_file(file)
-    settings = _settings(options["config"], paths)
+    settings = settings_for(options["config"], paths)
     version = options["version"] or settings.kubernetes or DEFAULT
     constants(version)  # rejects unknown versions
     helm = HelmOptions(options["values"], options["sets"], options["namespace"], options["release_name"], version)
+    texts, context = read_paths(paths, helm), read_paths(options["beside"], helm)
+    sets = hidden_sets(helm.sets, [*texts, *context])
     question = RunRequest(
-        texts=read_paths(paths, helm),
+        texts=texts,
         cluster_nodes=_nodes(options),
         settings=settings,
-        context=read_paths(options["beside"], helm),
+        context=context,
         kubernetes=version,
         namespace=options["namespace"],
         properties=[one for file in options["python"] for one in declared_in(str(file))],
-        again=replay_options(paths, options),
+        again=replay_options(paths, {**options, "sets": tuple(sets.values())}),
+        command=command_line(sets),
     )
     return Application(question, helm)
 
 
-def _settings(config: Path | None, paths: Sequence[str]) -> Settings:
+def settings_for(config: Path | None, paths: Sequence[str]) -> Settings:
+    """Read the given kchaos.yaml, else the one here or beside the paths. Raises InvalidScenario."""
     if config is not None:
         return load_settings(config)
     for folder in (

@@ -5,7 +5,7 @@ Sources: plugin/pkg/auth/authorizer/rbac/rbac.go, pkg/registry/rbac/validation/r
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from kchaos.models.api.request import Identity
@@ -32,6 +32,7 @@ class Grant(NamedTuple):
     rules: tuple[Rule, ...]
     by: str
     error: str = ""
+    binding: Obj = {}  # noqa: RUF012  # objects are never changed
 
 
 class Binding(NamedTuple):
@@ -71,6 +72,12 @@ def _describe_subject(subject: Obj, namespace: str) -> str:
     if subject.get("kind") == "ServiceAccount":
         return f'ServiceAccount "{name}/{subject.get("namespace") or namespace}"'
     return f'{subject.get("kind")} "{name}"'
+
+
+def _fits(rule: Rule, attrs: Attributes) -> bool:
+    if attrs.path:
+        return allows_path(rule, attrs.verb, attrs.path)
+    return allows(rule, attrs.verb, attrs.group, attrs.resource, attrs.subresource, attrs.name)
 
 
 class Rbac:
@@ -126,9 +133,9 @@ class Rbac:
         space = meta.get("namespace", "")
         rules = self.role(ref, space)
         if rules is None:
-            return Grant((), "", f'{ref.get("kind", "").lower()}.{GROUP} "{ref.get("name", "")}" not found')
+            return Grant((), "", f'{ref.get("kind", "").lower()}.{GROUP} "{ref.get("name", "")}" not found', obj)
         whose = f'RoleBinding "{meta["name"]}/{space}"' if space else f'ClusterRoleBinding "{meta["name"]}"'
-        return Grant(rules, f'{whose} of {ref["kind"]} "{ref["name"]}" to {binding.subject}')
+        return Grant(rules, f'{whose} of {ref["kind"]} "{ref["name"]}" to {binding.subject}', "", obj)
 
     def holdings(self, identity: Identity) -> Holdings:
         """Return the grants for an identity's user name and groups."""
@@ -159,15 +166,16 @@ class Rbac:
             if grant.error:
                 errors[grant.error] = None
             for rule in grant.rules:
-                if attrs.path:
-                    fits = allows_path(rule, attrs.verb, attrs.path)
-                else:
-                    fits = allows(rule, attrs.verb, attrs.group, attrs.resource, attrs.subresource, attrs.name)
-                if fits:
+                if _fits(rule, attrs):
                     return True, f"RBAC: allowed by {grant.by}"
         if not errors:
             return False, ""
         return False, "RBAC: " + (next(iter(errors)) if len(errors) == 1 else f"[{', '.join(errors)}]")
+
+    def allowing(self, attrs: Attributes) -> Iterator[tuple[Grant, int]]:
+        """Yield every grant that allows a request, with the index of the rule; once for each such rule."""
+        for grant in self.holdings(attrs.identity).at(attrs.namespace):
+            yield from ((grant, index) for index, rule in enumerate(grant.rules) if _fits(rule, attrs))
 
     def allowed(
         self, identity: Identity, verb: str, group: str, resource: str, subresource: str, namespace: str, name: str

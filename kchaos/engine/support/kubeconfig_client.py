@@ -28,6 +28,9 @@ TIMEOUT_S = 30.0
 PLUGIN_TIMEOUT_S = 180.0
 """A plugin may wait for a login in a browser."""
 PAGE = 500
+JSON = "application/json"
+METADATA = f"{JSON};as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+"""Asks for a list without the content of its objects."""
 
 
 class Refused(HarnessError):
@@ -156,7 +159,7 @@ class Client:
         proxy = proxy_for(self._host, cluster.text("proxy-url"))
         self._proxy = _address(cluster, "proxy", proxy, "http") if proxy else None
         self._tls: ssl.SSLContext | None = None
-        self._headers = [("Accept", "application/json"), ("User-Agent", "kchaos")]
+        self._headers = [("User-Agent", "kchaos")]
         if server.scheme == "https":  # kubectl, too, sends no credentials in plain text
             shown = credentials(access)
             self._tls = _tls_of(access, shown)
@@ -167,9 +170,9 @@ class Client:
         if not all(value.isascii() and value.isprintable() for _, value in self._headers):
             raise user.wrong("its token or name has a character that HTTP does not allow")
 
-    def get(self, path: str) -> dict[str, Any]:
+    def get(self, path: str, accept: str = JSON) -> dict[str, Any]:
         """Return the JSON object at a path. Raises Refused if the server says no, else HarnessError."""
-        status, reason, body = self._exchange(path)
+        status, reason, body = self._exchange(path, accept)
         try:
             answer = json.loads(body)
         except (ValueError, RecursionError):
@@ -184,11 +187,11 @@ class Client:
         said = answer.get("message") if isinstance(answer, dict) else ""
         raise Refused(f"{self.url} refuses to show {path.partition('?')[0]}: {said or f'{status} {reason}'}", status)
 
-    def items(self, path: str, **query: str) -> Iterator[dict[str, Any]]:
+    def items(self, path: str, accept: str = JSON, /, **query: str) -> Iterator[dict[str, Any]]:
         """Yield the objects of a list, page by page, each with apiVersion and kind. Raises as :meth:`get`."""
         query = {"limit": str(PAGE), **query}
         while True:
-            page = self.get(f"{path}?{urlencode(query)}")
+            page = self.get(f"{path}?{urlencode(query)}", accept)
             kind = {"apiVersion": page.get("apiVersion"), "kind": str(page.get("kind")).removesuffix("List")}
             if "items" not in page:
                 raise HarnessError(f"{self.url} is no Kubernetes API server: its answer to {path} is no list")
@@ -224,11 +227,11 @@ class Client:
         connection.tls, connection.expected = tls, self.access.cluster.text("tls-server-name") or self._host
         return connection
 
-    def _exchange(self, path: str) -> tuple[int, str, bytes]:
+    def _exchange(self, path: str, accept: str) -> tuple[int, str, bytes]:
         connection = self._connection(self._tls)
         try:
             connection.putrequest("GET", self._prefix + path)
-            for header in self._headers:
+            for header in (("Accept", accept), *self._headers):
                 connection.putheader(*header)
             connection.endheaders()
             with connection.getresponse() as response:

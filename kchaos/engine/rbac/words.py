@@ -1,0 +1,57 @@
+"""Rules in few words."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from kchaos.models.security.rules import Rule, broken_down
+
+_READS = {"get", "list", "watch"}
+
+
+def counted(number: int, noun: str) -> str:
+    """Return ``1 rule`` or ``2 rules``."""
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
+def listed(items: Sequence[object], limit: int, between: str = ", ") -> str:
+    """Return the first items, and how many more there are."""
+    if len(items) <= limit + 1:
+        return between.join(map(str, items))
+    return f"{between.join(map(str, items[:limit]))} and {len(items) - limit} more"
+
+
+def merged(rules: Iterable[Rule]) -> list[Rule]:
+    """Return few rules that allow exactly the same, and of which no two allow the same request."""
+    verbs: dict[Rule, dict[str, None]] = {}
+    for small in (small for rule in rules for small in broken_down(rule)):
+        verbs.setdefault(small._replace(verbs=()), {})[small.verbs[0]] = None
+    found = [rule._replace(verbs=tuple(sorted(those, key=_verb_order))) for rule, those in verbs.items()]
+    for field in ("names", "resources", "urls"):
+        joined: dict[tuple[Rule, bool], list[str]] = {}
+        for rule in found:
+            values = getattr(rule, field)
+            joined.setdefault((rule._replace(**{field: ()}), bool(values)), []).extend(values)
+        found = [rule._replace(**{field: tuple(sorted(values))}) for (rule, _), values in joined.items()]
+    return found
+
+
+def _verb_order(verb: str) -> tuple[int, str]:
+    usual = ("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection")
+    return usual.index(verb) if verb in usual else len(usual), verb
+
+
+def rule_text(rule: Rule, limit: int = 6) -> str:
+    """Return ``get, list pods, services``, with the group after resources that have one."""
+    things = [f"{one}.{group}" if group else one for group in rule.groups for one in rule.resources]
+    if len(rule.groups) == 1 and rule.groups[0] and len(things) > 1:
+        what = f"{listed(rule.resources, limit)} ({rule.groups[0]})"
+    else:
+        what = listed([*things, *rule.urls], limit)
+    return f"{', '.join(rule.verbs)} on {what}" + (f" named {listed(rule.names, 3)}" if rule.names else "")
+
+
+def rules_text(rules: Iterable[Rule], limit: int) -> str:
+    """Return the first of some rules: Secrets, then writes, then reads."""
+    found = sorted(merged(rules), key=lambda rule: ("secrets" not in rule.resources, _READS.issuperset(rule.verbs)))
+    return listed([rule_text(rule, 4) for rule in found], limit, "; ")

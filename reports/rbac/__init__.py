@@ -1,0 +1,1 @@
+"""The answers of `kchaos rbac`, as text and as JSON."""
