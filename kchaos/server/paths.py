@@ -12,11 +12,11 @@ import sys
 from collections.abc import Sequence
 
 from kchaos.models.api.tree import Obj
-from kchaos.models.openapi.builtin import metrics_kinds
+from kchaos.models.openapi.builtin import gate_warnings, metrics_kinds
 from kchaos.models.openapi.discovery import discovery
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.security.tokens import openid_document
-from kchaos.server.answers import encode, send_object, send_text, wants_pretty
+from kchaos.server.answers import add_warnings, encode, send_object, send_text, wants_pretty
 from kchaos.server.backend import Backend
 from kchaos.server.caller import Caller
 from kchaos.server.exchange import Exchange
@@ -89,6 +89,7 @@ class Paths:
         services = list(self._backend.catalog.api_services())
         document = discovery(path, self._kinds(), aggregated, self._address, services)
         if document is None:
+            add_warnings(exchange, gate_warnings(exchange.path))
             raise unknown_path(exchange.path, services)
         if parts[0] == "api" or (len(parts) == 3 and parts[1] in builtin_groups()):
             _check_route(exchange, MEDIA_TYPES)

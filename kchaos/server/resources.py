@@ -7,7 +7,7 @@ from typing import Any
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj
-from kchaos.models.openapi.builtin import metrics_kinds
+from kchaos.models.openapi.builtin import gate_warnings, metrics_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.server.answers import add_warnings, send_list, send_object
 from kchaos.server.backend import Backend
@@ -53,6 +53,7 @@ class Resources:
         measured = kind is None and (kind := self._metrics_kind(route)) is not None
         if kind is None:
             await self._authorise(caller, route, options)
+            add_warnings(exchange, gate_warnings(exchange.path))
             raise unknown_path(exchange.path, self._backend.catalog.api_services())
         form = refusal(route, exchange.method, exchange.path, kind) or _form(exchange, route, kind, measured)
         if isinstance(form, ApiError):

@@ -18,6 +18,7 @@ from kchaos.models.security.bootstrap import bootstrap_objects
 from kchaos.models.security.escalation import MASTERS, check_write
 from kchaos.models.security.impersonation import impersonated
 from kchaos.models.security.node import PREFIX, NodeAuthorizer
+from kchaos.models.security.policies import Policies
 from kchaos.models.security.rbac import KINDS, SERVICE_ACCOUNT, Rbac, Tables
 from kchaos.models.security.reviews import review
 from kchaos.models.security.webhooks import Webhooks
@@ -60,6 +61,8 @@ class Security:
         self.webhooks = Webhooks(tables)
         self.pod_mutators: list[Callable[[Obj], Obj]] = []
         """The webhooks of add-ons, which change new pods and never fail."""
+        self.policies: list[Policies] = []
+        """What evaluates admission policies in a simulation whose inputs have some."""
         self.enforced = enforced
         self.custom: dict[str, str] = {}
         """Groups of kinds that CustomResourceDefinitions define, by plural."""
@@ -68,6 +71,7 @@ class Security:
     def share(self, other: Security) -> None:
         """Use the keys, static tokens and webhooks of the same control plane's other chain."""
         self.webhooks, self.custom, self.pod_mutators = other.webhooks, other.custom, other.pod_mutators
+        self.policies = other.policies
         self.authenticator.keys = other.authenticator.keys
 
     def committed(self, event: Written) -> None:

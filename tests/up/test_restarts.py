@@ -34,12 +34,12 @@ def test_a_large_state_with_events_moves_to_etcd_unless_etcd_refuses(tmp_path: P
     for size in (1_700_000, 3_000_000):  # for etcd, and for its gRPC server
         saved["tables"]["configmaps"]["default/big-3"]["data"]["k"] = "x" * size
         file.write_text(json.dumps(saved), encoding="utf-8")
-        before = {one: one.read_bytes() for one in tmp_path.iterdir()}
+        before = {one: one.read_bytes() for one in tmp_path.rglob("*.*")}
         command = [sys.executable, "-m", "kchaos", "up", "--state", str(tmp_path), "--store", "etcd"]
         done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
         assert "etcd refuses to store /registry/configmaps/default/big-3" in done.stderr
         assert done.returncode and "Traceback" not in done.stderr
-        assert {one: one.read_bytes() for one in tmp_path.iterdir()} == before
+        assert {one: one.read_bytes() for one in tmp_path.rglob("*.*")} == before
 
 
 @pytest.mark.needs("etcd", "toxiproxy")

@@ -11,6 +11,7 @@ from kchaos.models.rest.catalog import Catalog
 from kchaos.models.rest.serving import serve
 from kchaos.models.security.jwt import Signer
 from kchaos.models.served.cluster import ServedCluster
+from kchaos.models.served.signing import Issuer
 from kchaos.models.topology import spread_over_zones
 
 CA = "-----BEGIN CERTIFICATE-----\nours\n-----END CERTIFICATE-----\n"
@@ -19,12 +20,12 @@ CA = "-----BEGIN CERTIFICATE-----\nours\n-----END CERTIFICATE-----\n"
 class Harness:
     """Everything is in the namespace ``default``, unless an object names another."""
 
-    def __init__(self, cluster: Cluster | None = None) -> None:
+    def __init__(self, cluster: Cluster | None = None, issuer: Issuer | None = None) -> None:
         self.cluster = cluster or Cluster(spread_over_zones(2, 2))
         self.store = self.cluster.control.store
         serve(self.cluster.control)
         self.cluster.control.hooks.on_error.append(_raise)
-        self.served = ServedCluster(self.cluster, Signer(b"k" * 32), CA, 6443, default_class=True)
+        self.served = ServedCluster(self.cluster, Signer(b"k" * 32), CA, 6443, default_class=True, issuer=issuer)
         self._catalog = Catalog(self.store.table)
         self.run(0.2)
 
