@@ -14,6 +14,7 @@ from kchaos.engine.support.output import discard_stdout
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
 from kchaos.options.application import application_options, store_options
+from kchaos.options.certs import certs
 from kchaos.options.conform import conform
 from kchaos.options.etcd import etcd
 from kchaos.options.rbac import rbac
@@ -42,12 +43,14 @@ def cli() -> None:
       kchaos up                 serve a simulated cluster to kubectl, helm and any other client
       kchaos etcd               run a real etcd cluster under faults
       kchaos rbac               who may do what, how rights are gained, the smallest role
+      kchaos certs check DIR    say which certificates end when, and how to renew them
       kchaos replay FILE        reproduce a failure
       kchaos shrink FILE        reduce it to the smallest scenario
       kchaos explain FILE       show what happened (`kchaos explain KC202` describes a rule)
     """
 
 
+cli.add_command(certs)
 cli.add_command(conform)
 cli.add_command(etcd)
 cli.add_command(inject)
