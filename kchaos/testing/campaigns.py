@@ -17,6 +17,7 @@ from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import name_of
+from kchaos.engine.inputs.chart_values import hidden_sets
 from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace
 from kchaos.engine.pipeline import NothingToRun, execute, prepare
 from kchaos.engine.request import RunOutput, RunRequest
@@ -124,9 +125,11 @@ def _question(
         NodeOptions(args.nodes, args.zones, topology, args.autoscale, args.node_delay, args.node_size)
     )
     budget = BudgetOption.of(options.budget) if options.budget is not None else BudgetOption(args.examples)
+    texts, context = files.texts(args.manifests, helm), files.texts(args.context, helm, "context")
+    sets = tuple(hidden_sets(args.sets, [*texts, *context]).values())
     question = RunRequest(
-        texts=files.texts(args.manifests, helm),
-        context=files.texts(args.context, helm, "context"),
+        texts=texts,
+        context=context,
         settings=settings,
         faults=args.faults,
         cluster_nodes=partial(_nodes, choose),
@@ -140,7 +143,7 @@ def _question(
         properties=args.properties,
         only_corpus=options.replay is not None,
         smaller=False,
-        again=_replay_arguments(args, files, config),
+        again=_replay_arguments(args, sets, files, config),
     )
     return question, config
 
@@ -151,7 +154,7 @@ def _nodes(choose: Callable[[Sequence[Obj]], ClusterNodes], objects: Sequence[Ob
     return found._replace(words=found.words.replace(" (--nodes, --zones or --topology change it)", ""))
 
 
-def _replay_arguments(args: ChaosArgs, files: Files, config: Path | None) -> str:
+def _replay_arguments(args: ChaosArgs, sets: tuple[str, ...], files: Files, config: Path | None) -> str:
     """Return the arguments that `kchaos replay` needs to use the same files."""
 
     def found(names: Sequence[str]) -> tuple[str, ...]:
@@ -170,7 +173,7 @@ def _replay_arguments(args: ChaosArgs, files: Files, config: Path | None) -> str
             "config": display_path(config) if config is not None else None,
             "namespace": args.namespace,
             "values": found(args.values),
-            "sets": args.sets,
+            "sets": sets,
         },
     )
 

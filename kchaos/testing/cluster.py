@@ -28,6 +28,7 @@ from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.history.record import Mark, Run
 from kchaos.models.api.tree import Obj
 from kchaos.models.faults.objects import as_target
+from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.nemesis.fault import Evidence, had_effect
 from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
@@ -139,6 +140,7 @@ class SimulatedCluster:
         self._out = out
         self._setup = Setup(seed=seed or 0)
         self._deployed: Sequence[Obj] = ()
+        self._stand_ins = StandIns()
         self._started: _Running | None = None
 
     @_hide_frames
@@ -203,7 +205,7 @@ class SimulatedCluster:
     def reset(self) -> None:
         """Start again with an empty cluster and the same configuration."""
         self.close()
-        self._deployed = ()
+        self._deployed, self._stand_ins = (), StandIns()
 
     def close(self) -> None:
         """Stop the cluster, and remove its etcd if it has one."""
@@ -230,7 +232,7 @@ class SimulatedCluster:
                 "cluster.deploy() was called twice: the history has already started",
                 hint="deploy all at once, as in cluster.deploy(a, b), or add the rest with cluster.apply()",
             )
-        self._deployed = load_objects(self._setup, self._files, what, namespace)
+        self._deployed = load_objects(self._setup, self._files, what, namespace, self._stand_ins)
         _, booted = boot_image(self._setup, self._files, self._deployed, self._images)
         if booted.refused:
             first = booted.refused[0]
@@ -245,7 +247,7 @@ class SimulatedCluster:
         created. Raises Refused with the API server's message.
         """
         out = []
-        for obj in load_objects(self._setup, self._files, what, namespace):
+        for obj in load_objects(self._setup, self._files, what, namespace, self._stand_ins):
             space = obj["metadata"].get("namespace")
             if space and self.get(f"Namespace/{space}") is None:
                 self._request(
@@ -451,10 +453,10 @@ class SimulatedCluster:
 
     @property
     def _view(self) -> ClusterView:
-        return ClusterView(self._running.session.cluster)
+        return ClusterView(self._running.session.cluster, self._stand_ins)
 
     def _do(self, step: Step) -> int:
-        running = self._running
+        running, step = self._running, self._stand_ins.step(step)
         running.store.check(step, running.system, running.session)
         return running.session.inject(step)
 

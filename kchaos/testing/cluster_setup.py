@@ -21,6 +21,7 @@ from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
 from kchaos.models.manifests.load import Text, load
+from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.testing.arguments import json_tree
 from kchaos.testing.files import Files
 
@@ -77,7 +78,9 @@ def _settings(setup: Setup, files: Files) -> Settings:
     return files.settings(setup.config, ())[0] if setup.config else Settings()
 
 
-def load_objects(setup: Setup, files: Files, what: Sequence[ObjectSource], namespace: str) -> list[Obj]:
+def load_objects(
+    setup: Setup, files: Files, what: Sequence[ObjectSource], namespace: str, stand_ins: StandIns
+) -> list[Obj]:
     """Return the objects in paths, YAML texts and dicts. Raises InvalidScenario if one is invalid or none is given."""
     if not isinstance(namespace, str):
         raise InvalidScenario(f"namespace is {namespace!r}", hint="write a namespace's name")
@@ -94,13 +97,13 @@ def load_objects(setup: Setup, files: Files, what: Sequence[ObjectSource], names
             objects = [one] if isinstance(one, Mapping) else one
             trees = [json_tree("a Kubernetes object", obj) for obj in objects]
             texts += [Text(f"cluster.apply()[{index}]", json.dumps(tree).encode("utf-8")) for tree in trees]
-    loaded = load(texts, namespace, _settings(setup, files).kubernetes or DEFAULT)
+    loaded = load(texts, namespace, _settings(setup, files).kubernetes or DEFAULT, stand_ins=stand_ins)
     for note in loaded.notes:
         if note.level == "error":
             raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
     if loaded.custom:
         raise InvalidScenario(
-            f"a kind that the simulated API server does not know: {loaded.custom[0]}",
+            f"a kind that the simulated API server does not know: {loaded.custom[0].id}",
             hint="apply the other objects",
         )
     if not loaded.manifests:

@@ -33,6 +33,7 @@ from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.objects import KLASS
 from kchaos.models.manifests.load import Text
+from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
 
@@ -97,6 +98,8 @@ class Definition(NamedTuple):
     accepts: tuple[Accept, ...]
     fail_on: Severity
     store: Store
+    stand_ins: StandIns
+    """Of the values of Secrets in the manifests, and in the steps of all examples."""
 
     def look(self, machine: Any, whole: bool = True) -> ClusterCheck | None:
         """Return a callback that checks the user's properties on ``machine``, or None if there are none.
@@ -108,7 +111,7 @@ class Definition(NamedTuple):
             return None
 
         def ask(cluster: Cluster, at_end: bool) -> Iterable[tuple[Property, Violation]]:
-            machine.cluster = ClusterView(cluster)
+            machine.cluster = ClusterView(cluster, self.stand_ins)
             for claim in self.claims:
                 if at_end or not claim.at_end_only:
                     try:
@@ -212,6 +215,7 @@ def _build_definition(machine: type[ClusterMachine], store: Store) -> Definition
         accepts=settings.accept,
         fail_on=_severity(machine.fail_on),
         store=store,
+        stand_ins=prepared.loaded.stand_ins,
     )
 
 

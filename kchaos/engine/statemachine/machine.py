@@ -41,6 +41,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.load import Text, load
+from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.disruption import AFTER_EFFECT_S
 from kchaos.scenario import Step
@@ -160,7 +161,7 @@ class ClusterMachine(RuleBasedStateMachine):
         self._judged = 0
         subject = self._subject
         self._session = subject.store.start(subject.system, subject.booted, subject.scenario, look=subject.look(self))
-        self.cluster = ClusterView(self._session.cluster)
+        self.cluster = ClusterView(self._session.cluster, subject.stand_ins)
         self._trial = cast("Trial", self._session) if subject.store.real else None
         if self._trial is not None:
             self._trial.start_clients()
@@ -187,6 +188,7 @@ class ClusterMachine(RuleBasedStateMachine):
         InvalidScenario for an invalid step.
         """
         step = Step(do=self._subject.store.kind(what).name, args={"target": target, **args})
+        step = self._subject.stand_ins.step(step)
         self._subject.store.check(step, self._subject.system, self._session)
         if self._sequential:
             for before in list(self._lasting):
@@ -323,7 +325,7 @@ class ClusterMachine(RuleBasedStateMachine):
     @rule(obj=objects)
     def apply(self, obj: Obj | str) -> None:
         """Apply an object or YAML text, like kubectl."""
-        for one in _objects(obj):
+        for one in _objects(obj, self._subject.stand_ins):
             self.do("apply", as_target(one), object=one)
 
     @precondition(lambda self: "delete" in self._subject.faults)
@@ -396,11 +398,11 @@ def _require_verdict(trial: Trial, error: BaseException | None) -> None:
         raise Undecided(f"the run on etcd could not be judged: {trial.unknown}")
 
 
-def _objects(obj: Obj | str) -> list[Obj]:
+def _objects(obj: Obj | str, stand_ins: StandIns) -> list[Obj]:
     """Parse YAML text into objects, or wrap a single object in a list."""
     if not isinstance(obj, str):
         return [obj]
-    loaded = load([Text("apply", obj.encode("utf-8"))])
+    loaded = load([Text("apply", obj.encode("utf-8"))], stand_ins=stand_ins)
     for note in loaded.notes:
         if note.level == "error":
             raise InvalidScenario(note.message, hint=note.hint)
