@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from kchaos.engine.inputs.decorators import always, eventually, invariant, never
+    from kchaos.engine.security.machine import SecurityMachine
     from kchaos.engine.statemachine.machine import ClusterMachine
     from kchaos.engine.statemachine.replay import Replayed, replay
     from kchaos.testing.cluster import SimulatedCluster
@@ -18,6 +19,7 @@ __all__ = [
     "ChaosRun",
     "ClusterMachine",
     "Replayed",
+    "SecurityMachine",
     "SimulatedCluster",
     "always",
     "chaos",
@@ -31,6 +33,7 @@ _HOME = {
     "ChaosRun": "testing.run",
     "ClusterMachine": "engine.statemachine.machine",
     "Replayed": "engine.statemachine.replay",
+    "SecurityMachine": "engine.security.machine",
     "SimulatedCluster": "testing.cluster",
     "always": "engine.inputs.decorators",
     "chaos": "testing.marks",

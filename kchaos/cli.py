@@ -18,6 +18,7 @@ from kchaos.options.certs import certs
 from kchaos.options.conform import conform
 from kchaos.options.etcd import etcd
 from kchaos.options.rbac import rbac
+from kchaos.options.security import security
 from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option
 from kchaos.options.up import inject, up
 from kchaos.reports.formats import FORMATS
@@ -55,6 +56,7 @@ cli.add_command(conform)
 cli.add_command(etcd)
 cli.add_command(inject)
 cli.add_command(rbac)
+cli.add_command(security)
 cli.add_command(up)
 
 
