@@ -39,7 +39,7 @@ from kchaos.engine.request import Prepared
 from kchaos.engine.results.corpus import CorpusEntry, cases
 from kchaos.engine.results.replay_command import FLAGS, given_options, replay_command
 from kchaos.engine.simulation.boot import boot
-from kchaos.engine.simulation.scenario_checks import load_system
+from kchaos.engine.simulation.scenario_checks import load_system, validated_system
 from kchaos.engine.simulation.session import Outcome
 from kchaos.engine.simulation.session import run as run_scenario
 from kchaos.engine.statemachine.definition import accepted_by
@@ -51,8 +51,10 @@ from kchaos.history.record import load as load_run
 from kchaos.models.faults.etcd import etcd_catalog
 from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.notes import BY_ID
+from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
+from kchaos.properties.etcd.auth import GRANTED
 from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.properties.user.declared import property_of, undecided
 from kchaos.reports.rules import ON_ETCD
@@ -148,7 +150,7 @@ def replay(
                 hint="leave it out",
             )
     replayed = _replay_on_files(file, paths, options) if paths else _replay_saved(file)
-    _save(replayed.run, save)
+    _save(replayed.run if paths or save is None else _without_secrets(file, replayed.run), save)
     violations = replayed.violations
     idle = bool(paths and replayed.steps) and all(one["status"] != "bit" for one in replayed.steps)
     code = _exit_code(replayed, idle)
@@ -182,7 +184,7 @@ def _replay_on_etcd(
     require_extra("etcd", LIBRARIES)
     from kchaos.commands.replay_on_etcd import run_again
 
-    scenario = load_scenario(file)
+    scenario = StandIns().scenario(load_scenario(file))
     prepared, accepts = _prepare(paths, options, scenario.seed) if paths else (None, ())
     outcome, etcd_run, unknown = run_again(file, scenario, prepared, options)
     replayed = _split_accepted(outcome, accepts)
@@ -203,6 +205,18 @@ def _replay_on_etcd(
     for reason in unknown:
         click.echo(terminal_safe(f"unknown: {reason}"))
     return _exit_code(replayed, bool(unknown))
+
+
+def _without_secrets(file: Path, run: Run) -> Run:
+    """Return the run to save. A scenario with values of Secrets keeps its digest, but must not pass them on."""
+    given = load_scenario(file)
+    scenario = StandIns().scenario(given)
+    if scenario == given:
+        return run
+    warning = f"warning: {file} has values of Secrets; the saved run has stand-ins for them, and so another digest"
+    click.echo(terminal_safe(warning), err=True)
+    system = validated_system(scenario)
+    return run_scenario(system, boot(system, scenario.seed), scenario).run
 
 
 def _save(run: Run, file: Path | None) -> None:
@@ -296,13 +310,14 @@ def _story(path: Path, on_etcd: bool) -> int:
 
 def _print_property(prop: Property) -> None:
     safety = "safety: checked over the whole history" if prop.id in ETCD else "safety: checked at every event"
+    safety = "safety: checked by `kchaos etcd auth`" if prop is GRANTED else safety
     kind = "liveness: checked after healing" if prop.liveness else safety
     kind += f"; guaranteed {prop.guarantee.value}" if not prop.file else ""
     click.echo(terminal_safe(f"{prop.id} {prop.name}\n\n{prop.claim}\n\n{kind}\nsource: {prop.source}"))
 
 
 def _rule(ident: str) -> int:
-    prop = CATALOG.get(ident) or ON_ETCD.get(ident)
+    prop = CATALOG.get(ident) or ON_ETCD.get(ident) or {GRANTED.id: GRANTED}.get(ident)
     if prop is not None:
         _print_property(prop)
         return 0

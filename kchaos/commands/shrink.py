@@ -15,6 +15,7 @@ from kchaos.engine.story.sentences import story
 from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, Location
+from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.scenario import Scenario, load
 
 SUFFIX = ".scenario.json"
@@ -33,7 +34,7 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
             hint=f"run again with fewer --faults, or remove steps by hand and try `{replay_command(str(file))}`",
         )
     systems = SystemCache()
-    scenario = load(file)
+    scenario = StandIns().scenario(load(file))
     try:
         system, booted = systems.of(scenario)
     except InvalidScenario as error:

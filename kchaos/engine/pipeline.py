@@ -56,6 +56,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.autoscalers import keda_autoscalers
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.load import DAY, SPIKE, load_targets
 from kchaos.models.load.plan import fully_grown, plan_of
 from kchaos.models.manifests.load import Loaded, load
@@ -82,7 +83,7 @@ class CampaignOutput(NamedTuple):
 def prepare(request: RunRequest, listener: Listener | None = None) -> Prepared:
     """Load and boot the input. Raises InvalidScenario if nothing can be run; then its ``notes`` say why."""
     loaded = load(request.texts, request.namespace, request.kubernetes, request.settings.custom_resources)
-    context = load(request.context, request.namespace, request.kubernetes)
+    context = load(request.context, request.namespace, request.kubernetes, stand_ins=loaded.stand_ins)
     if not loaded.manifests and not loaded.custom:
         raise NothingToRun(loaded.notes, [text.name for text in request.texts])
     return assemble(request, loaded, context, listener)
@@ -218,7 +219,8 @@ def _planned(request: RunRequest, system: System, booted: Boot) -> tuple[Sweep, 
         plan = plan_triggers(system, booted, request.faults)
     else:
         plan = sweep(system, booted, chosen, request.seed)
-    drawn = chosen if request.faults is not None else [kind.name for kind in kinds if kind.klass != CORRUPTION]
+    usual = [kind.name for kind in kinds if kind.klass not in (CORRUPTION, CERTIFICATES)]
+    drawn = chosen if request.faults is not None else usual
     return plan, search_space(system, booted, drawn, request.seed)
 
 

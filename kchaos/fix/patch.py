@@ -4,8 +4,13 @@ from __future__ import annotations
 
 import difflib
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import PurePath
+from typing import Any
+
+from kchaos.models.manifests.stand_ins import is_secret
+from kchaos.models.manifests.text import decode, unwrap
+from kchaos.models.manifests.yamltree import Document, parse
 
 CONTEXT = 3
 STDIN = "stdin.yaml"
@@ -14,21 +19,56 @@ MISSING_END = b"\\ No newline at end of file"
 
 
 def unified(before: bytes, after: bytes, name: str) -> bytes:
-    """Return the diff of one file, empty if it is unchanged. POSIX format, with GNU's marker for no final newline."""
+    """Return the diff of one file, empty if it is unchanged. POSIX format, with GNU's marker for no final newline.
+
+    A hunk has less context where that would show a value of a Secret.
+    """
     if before == after:
         return b""
     label = name.encode("utf-8", "surrogateescape")
     tail = b"\t" if b" " in label else b""  # GNU patch and git end a name with spaces at a tab
-    rows = difflib.diff_bytes(
-        difflib.unified_diff,
-        _rows(before),
-        _rows(after),
-        b"a/" + label + tail,
-        b"b/" + label + tail,
-        n=CONTEXT,
-        lineterm=b"\n",
-    )
+    old, new, secret = _rows(before), _rows(after), _secret_rows(before)
+    rows = [b"--- a/" + label + tail + b"\n", b"+++ b/" + label + tail + b"\n"]
+    for group in difflib.SequenceMatcher(None, old, new).get_grouped_opcodes(CONTEXT):
+        changes = [one for one in group if one[0] != "equal"]
+        (_, begin, _, new_begin, _), (_, _, end, _, new_end) = changes[0], changes[-1]
+        # git applies a hunk without context only at the end of a file, and patch wants as much before as after.
+        sizes = range(CONTEXT, -1 if end == len(old) else 0, -1)
+        size = next((n for n in sizes if secret.isdisjoint([*range(begin - n, begin), *range(end, end + n)])), 1)
+        lead, trail = min(size, begin), min(size, len(old) - end)
+        rows.append(b"@@ -%b +%b @@\n" % (_span(begin - lead, end + trail), _span(new_begin - lead, new_end + trail)))
+        at = begin - lead
+        for _, first, last, new_first, new_last in changes:
+            rows += [b" " + row for row in old[at:first]] + [b"-" + row for row in old[first:last]]
+            rows += [b"+" + row for row in new[new_first:new_last]]
+            at = last
+        rows += [b" " + row for row in old[at : end + trail]]
     return b"".join(row if row.endswith(b"\n") else row + b"\n" + MISSING_END + b"\n" for row in rows)
+
+
+def _span(begin: int, end: int) -> bytes:
+    return b"%d" % end if end - begin == 1 else b"%d,%d" % (begin + (end > begin), end - begin)
+
+
+def _secret_rows(data: bytes) -> set[int]:
+    """Return the numbers, from 0, of the lines that may hold a value of a Secret."""
+    documents = parse(unwrap(decode(data)[0])[0]) if b"Secret" in data.replace(b"\0", b"") else ()
+    return {row for one in documents if isinstance(one, Document) for row in _value_rows(one.node, one.value)}
+
+
+def _value_rows(node: Any, value: Any, listed: bool = False) -> Iterator[int]:
+    if not isinstance(value, dict):
+        return
+    fields = {key.value: below for key, below in node.value}
+    if isinstance(value.get("items"), list) and "items" in fields:
+        for below, item in zip(fields["items"].value, value["items"], strict=True):
+            yield from _value_rows(below, item, value.get("kind") == "SecretList")
+    elif listed or is_secret(value):
+        meta = fields["metadata"].value if isinstance(value.get("metadata"), dict) and "metadata" in fields else ()
+        notes = [below for key, below in meta if key.value == "annotations"]
+        for part in (*(fields[name] for name in ("data", "stringData") if name in fields), *notes):
+            last = part.value[-1][1] if part.id == "mapping" and part.value else part  # a block ends at what follows it
+            yield from range(part.start_mark.line, last.end_mark.line + (last.end_mark.column > 0))
 
 
 def _rows(data: bytes) -> list[bytes]:

@@ -33,7 +33,8 @@ from kchaos.models.manifests.non_objects import SKIPPED_KUSTOMIZATION, explain_n
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.placeholders import images_in, placeholder, placeholder_at
 from kchaos.models.manifests.postbuild import PostBuild, post_builds
-from kchaos.models.manifests.redact import redact, redact_hint
+from kchaos.models.manifests.redact import redact, redact_hint, redact_problem
+from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.models.manifests.text import decode, unwrap
 from kchaos.models.manifests.yamltree import Document, line_of, parse, text_of
 
@@ -88,9 +89,10 @@ class Loaded(NamedTuple):
 
     manifests: tuple[Manifest, ...]
     notes: tuple[Note, ...]
-    custom: tuple[Manifest, ...] = ()
-    kustomizations: tuple[str, ...] = ()
-    encrypted: tuple[str, ...] = ()
+    custom: tuple[Manifest, ...]
+    kustomizations: tuple[str, ...]
+    encrypted: tuple[str, ...]
+    stand_ins: StandIns
 
 
 def load(
@@ -99,14 +101,17 @@ def load(
     kubernetes: str = "1.34",
     customs: Mapping[str, bool] = MappingProxyType({}),
     redacted: bool = True,
+    stand_ins: StandIns | None = None,
 ) -> Loaded:
     """Read all objects of the inputs, in order. Bad input becomes notes and never raises.
 
     ``customs`` is ``custom_resources`` from kchaos.yaml: ``group/Kind`` -> whether an operator creates pods.
-    Only a served cluster, whose clients read the objects back, turns ``redacted`` off.
+    Only a served cluster, whose clients read the objects back, turns ``redacted`` off. ``stand_ins`` goes on from
+    an earlier load, so that the values of Secrets can be compared with those.
     """
     texts = list(texts)
-    loader = _Loader(namespace, kubernetes, customs, post_builds((text.name, text.data) for text in texts), redacted)
+    hidden = (stand_ins or StandIns()) if redacted else None
+    loader = _Loader(namespace, kubernetes, customs, post_builds((text.name, text.data) for text in texts), hidden)
     for text in texts:
         loader.read(text)
     return loader.result()
@@ -114,12 +119,12 @@ def load(
 
 class _Loader:
     def __init__(
-        self, namespace: str, kubernetes: str, customs: Mapping[str, bool], builds: Sequence[PostBuild], redacted: bool
+        self, space: str, version: str, customs: Mapping[str, bool], builds: Sequence[PostBuild], hide: StandIns | None
     ) -> None:
-        self._redacted = redacted
+        self._stand_ins = hide
         self._builds = builds
-        self._namespace = namespace
-        self._kubernetes = kubernetes
+        self._namespace = space
+        self._kubernetes = version
         self._customs = customs
         self._notes: list[Note] = []
         self._found: dict[str, Manifest] = {}
@@ -130,7 +135,7 @@ class _Loader:
         self._sops_objects: list[tuple[str, int, str]] = []
         self._encrypted_files: dict[str, tuple[str, str]] = {}
         self._unnamed = 0
-        self._space, self._home = "", namespace
+        self._space, self._home = "", space
 
     def result(self) -> Loaded:
         order = {"pre-install": 0, "crd-install": 0, "": 1, "post-install": 2}
@@ -149,9 +154,8 @@ class _Loader:
                 f"and Secrets that pods name are assumed to exist"
             )
             self._note("KC301", "info", file, 0, summary, f"`{command}` shows it")
-        return Loaded(
-            tuple(manifests), tuple(self._notes), custom, tuple(self._kustomizations), tuple(self._encrypted_files)
-        )
+        files = tuple(self._kustomizations), tuple(self._encrypted_files)
+        return Loaded(tuple(manifests), tuple(self._notes), custom, *files, self._stand_ins or StandIns())
 
     def _note(self, rule: str, level: str, file: str, line: int, message: str, hint: str = "", obj: str = "") -> None:
         self._notes.append(Note(rule, level, file, line, replace_controls(message), replace_controls(hint), obj))
@@ -180,9 +184,8 @@ class _Loader:
             elif item.fatal:
                 template = item.message.startswith("an unrendered template") or "{{" in item.message
                 if not (template and unrendered):  # report only the first broken document of a template
-                    self._note(
-                        "KC308" if template else "KC301", "error", source.name, item.line, item.message, item.hint
-                    )
+                    message = redact_problem(text, item.line, item.message)
+                    self._note("KC308" if template else "KC301", "error", source.name, item.line, message, item.hint)
                 unrendered = unrendered or template
             else:
                 self._note("KC307", "warning", source.name, item.line, item.message, item.hint)
@@ -321,7 +324,7 @@ class _Loader:
             if not one.unknown and placeholder_at(text, at):
                 hint = "render the template first"
             elif (lookalike := in_row(text.split("\n")[at - 1])) is not None:
-                summary, hint = f"{lookalike.message}: {summary}", lookalike.hint
+                summary, hint = f"{redact_problem(text, at, lookalike.message)}: {summary}", lookalike.hint
             self._note("KC304" if one.unknown else "KC305", "error", file, at, summary + rest, hint, self._ident(obj))
         if wrong:
             return
@@ -354,7 +357,7 @@ class _Loader:
         self._images(file, obj, node)
         if not text.isascii():
             self._odd_values(file, obj, node, label)
-        self._add(Manifest(redact(obj) if self._redacted else obj, file, line, node, hook))
+        self._add(Manifest(redact(obj, self._stand_ins) if self._stand_ins else obj, file, line, node, hook))
 
     def _no_metadata(self, file: str, line: int, obj: Obj, node: Any) -> None:
         summary = (
@@ -411,7 +414,7 @@ class _Loader:
             obj = with_namespace(obj, self._space) if self._space else obj
             if simulated_as(obj) and kind != "GatewayClass" and not obj["metadata"].get("namespace"):
                 obj = with_namespace(obj, self._home)
-            self._custom.append(Manifest(redact(obj) if self._redacted else obj, file, line, node))
+            self._custom.append(Manifest(redact(obj, self._stand_ins) if self._stand_ins else obj, file, line, node))
             return
         known = by_kind(None, kind)
         if known is not None:
@@ -486,4 +489,4 @@ class _Loader:
 
 
 def _shape(value: Any) -> str:
-    return "a list" if isinstance(value, list) else f"plain text ({str(value)[:30]!r})"
+    return "a list" if isinstance(value, list) else "plain text"  # which may be a password

@@ -1,24 +1,22 @@
-"""Replace secret values with hashes as soon as they are read, so that they never enter a run.
+"""Replace secret values as soon as they are read, so that they never enter a run.
 
-This covers ``data`` and ``stringData`` of Secrets, ``value`` of environment variables, and kubectl's last-applied
-annotation. It also covers ConfigMap keys and command options whose name suggests a password, token, secret or key.
-Of the metadata of KEDA's triggers, only what the model reads is kept.
+Those of Secrets get stand-ins. Hashes replace ``value`` of environment variables, kubectl's last-applied annotation,
+and ConfigMap keys and command options whose name suggests a password, token, secret or key: the models recognise known
+values by them. Of the metadata of KEDA's triggers, only what the model reads is kept.
 """
 
 from __future__ import annotations
 
-import base64
 import hashlib
 import re
 from typing import Any
 
 from kchaos.models.api.tree import Obj
+from kchaos.models.manifests.stand_ins import StandIns, is_secret
 from kchaos.models.scaled_objects import is_read, is_scaled_object
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-
-
-_SECRET_NAME = re.compile(r"(?i)passw|passphrase|secret|token|credential|api[-_.]?key|private[-_.]?key|authorization")
+SECRET_NAME = re.compile(r"(?i)passw|passphrase|secret|token|credential|api[-_.]?key|private[-_.]?key|authorization")
 _OPTION = re.compile(
     r"(?i)((?:[\w.-]*(?:passw\w*|passphrase|secret|token|credentials?|api[-_.]?key|private[-_.]?key)[\w.-]*\s*[=:]\s*"
     r"|authorization:\s*(?:basic|bearer)?\s*))([^\s'\",;@$][^\s'\",;@]*)"
@@ -27,6 +25,8 @@ _OPTION = re.compile(
 
 
 _URL = re.compile(r"(://[^\s:/@]+:)([^\s/@$]+)(?=@)")
+_SECRET_KIND = re.compile(r"""kind["']?:\s*["']?Secret(List)?\b""")
+_QUOTED = re.compile(r" (before `[^`]*[^`:]|in `.*)`")
 
 
 def hashed(value: Any) -> str:
@@ -34,22 +34,17 @@ def hashed(value: Any) -> str:
     return "sha256:" + hashlib.sha256(str(value).encode("utf-8", "surrogatepass")).hexdigest()[:12]
 
 
-def redact(obj: Obj) -> Obj:
-    """Return the object without secret values; the rest is shared."""
+def redact(obj: Obj, stand_ins: StandIns | None = None) -> Obj:
+    """Return the object without secret values; the rest is shared. ``stand_ins`` has those of the other Secrets."""
+    if is_secret(obj):
+        return (stand_ins or StandIns()).secret(obj)
     meta = obj.get("metadata")
     notes = meta.get("annotations") if isinstance(meta, dict) else None
     if isinstance(meta, dict) and isinstance(notes, dict) and LAST_APPLIED in notes:
         obj = {**obj, "metadata": {**meta, "annotations": {**notes, LAST_APPLIED: hashed(notes[LAST_APPLIED])}}}
-    if obj.get("kind") == "Secret":
-        out = dict(obj)
-        if isinstance(obj.get("data"), dict):
-            out["data"] = {key: _encoded(value) for key, value in obj["data"].items()}
-        if isinstance(obj.get("stringData"), dict):
-            out["stringData"] = {key: hashed(value) for key, value in obj["stringData"].items()}
-        return out
     if obj.get("kind") == "ConfigMap" and isinstance(obj.get("data"), dict):
         data = {
-            key: hashed(value) if isinstance(value, str) and _SECRET_NAME.search(str(key)) else value
+            key: hashed(value) if isinstance(value, str) and SECRET_NAME.search(str(key)) else value
             for key, value in obj["data"].items()
         }
         obj = {**obj, "data": data}
@@ -74,17 +69,6 @@ def _triggers(tree: Any, inside: bool = False) -> Any:
     }
 
 
-def _encoded(value: Any) -> Any:
-    """Hash a value, as valid base64 only if it was valid: the API server must still reject invalid data."""
-    if not isinstance(value, str):
-        return value
-    try:
-        base64.b64decode("".join(value.split()), validate=True)
-    except ValueError:
-        return "not base64: " + hashed(value)
-    return base64.b64encode(hashed(value).encode()).decode()
-
-
 def _command(words: list[Any]) -> list[Any]:
     """Hash the values of secret options in a command line: ``--password=x`` and ``--password x``."""
     out: list[Any] = []
@@ -96,7 +80,7 @@ def _command(words: list[Any]) -> list[Any]:
             isinstance(before, str)
             and before.startswith("-")
             and "=" not in before
-            and _SECRET_NAME.search(before)
+            and SECRET_NAME.search(before)
             and word[:1] not in "-$"
         ):
             out.append(hashed(word))
@@ -140,3 +124,15 @@ def redact_hint(path: str, kind: str, hint: str) -> str:
         else re.search(r"\.env\[\d+\]\.value$", path) is not None
     )
     return hint.partition(": ")[0] if secret else hint
+
+
+def redact_problem(text: str, line: int, message: str) -> str:
+    """Return a message about a line without the words that it quotes, if they may be a value of a Secret."""
+    rows = text.split("\n")
+    starts = [number for number, row in enumerate(rows) if row.startswith("---")]
+    begin = max((one for one in starts if one < line), default=0)
+    end = min((one for one in starts if one >= line), default=len(rows))
+    if not _SECRET_KIND.search("\n".join(rows[begin:end])):
+        return message
+    closed = re.search(r"[}%]\}", "".join(rows[line - 1 : line]))  # a password may begin like a template
+    return _QUOTED.sub("", message if closed else re.sub(r"(template: \{[{%]).*", r"\1…", message))

@@ -91,7 +91,7 @@ class RealApiServer:
 
 
 @contextmanager
-def real_apiserver(etcd: str, folder: Path, *flags: str) -> Iterator[RealApiServer]:
+def real_apiserver(etcd: str, folder: Path, *flags: str, until: str = "/readyz") -> Iterator[RealApiServer]:
     """Run a server that is ready, and knows the users of the recordings. Its keys and its log go into ``folder``."""
     with ExitStack() as stack:
         ports = stack.enter_context(closing(Ports()))
@@ -123,16 +123,16 @@ def real_apiserver(etcd: str, folder: Path, *flags: str) -> Iterator[RealApiServ
         process = stack.enter_context(subprocess.Popen(command, cwd=folder, stdout=output, stderr=output))
         stack.callback(process.kill)
         until_s = time.monotonic() + READY_WITHIN_S
-        while why := _why_not_ready(server):
+        while why := _why_not_ready(server, until):
             assert process.poll() is None, f"kube-apiserver has ended: see {log}"
             assert time.monotonic() < until_s, f"kube-apiserver is not ready: see {log}\n{why}"
             time.sleep(0.5)
         yield server
 
 
-def _why_not_ready(server: RealApiServer) -> str:
+def _why_not_ready(server: RealApiServer, url: str) -> str:
     try:
-        status, text = server.send("/readyz")
+        status, text = server.send(url)
     except (ConnectionError, TimeoutError) as error:
         return repr(error)
     return "" if status == 200 else f"{status} {text}"

@@ -20,9 +20,9 @@ from kchaos.engine.on_etcd.etcd import RealEtcd
 from kchaos.engine.on_etcd.options import EtcdOptions
 from kchaos.engine.on_etcd.session import EtcdSession
 from kchaos.engine.simulation.boot import boot
+from kchaos.engine.up.encryption_file import configuration
 from kchaos.models.api.resources import BY_PLURAL, RESOURCES
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.manifests.redact import hashed
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.storage.layout import ALLOCATIONS, COMPACTION, Codec, object_at, path_of
 from kchaos.scenario import Scenario
@@ -70,10 +70,9 @@ class Handover(NamedTuple):
         """Return what kchaos stored of a kind, whatever keys it chose."""
         found = {}
         for path, one in self.written.items():
-            if (
-                path not in (ALLOCATIONS, COMPACTION)
-                and (obj := json.loads(one.value))["kind"] == BY_PLURAL[plural].kind
-            ):
+            if path in (ALLOCATIONS, COMPACTION):
+                continue
+            if (obj := json.loads(self.session.encryption.read(path, one.value)))["kind"] == BY_PLURAL[plural].kind:
                 obj["metadata"]["resourceVersion"] = str(one.revision)
                 found[key_of(obj)] = obj
         return found
@@ -94,7 +93,10 @@ def handover(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Handover]:
         session.finish()
         etcd = session.etcd.cluster.endpoint("m1")
         revision, written = read_etcd(etcd)
-        with real_apiserver(etcd, tmp_path_factory.mktemp("kube-apiserver")) as server:
+        folder, (key,) = tmp_path_factory.mktemp("kube-apiserver"), session.encryption.keys("secrets")
+        assert key is not None
+        (folder / "keys.yaml").write_text(configuration(key), encoding="utf-8")
+        with real_apiserver(etcd, folder, "--encryption-provider-config=keys.yaml") as server:
             assert server.get("/version")["gitVersion"].startswith("v1.34."), "run: make tools ALSO=kube-apiserver"
             yield Handover(session, etcd, revision, written, server)
 
@@ -150,7 +152,8 @@ def test_it_shows_the_rollout_and_the_drain(handover: Handover) -> None:
 def test_converted_fields_are_not_lost(handover: Handover) -> None:
     server = handover.server
     secret = server.named(BY_PLURAL["secrets"], "default/mysql")
-    assert b64decode(secret["data"]["password"]).decode() == hashed("pässword")  # kchaos stores no real secret
+    assert b64decode(secret["data"]["password"]) == b"stand-in:default/mysql/password"  # a run has no real secret
+    assert handover.written["/registry/secrets/default/mysql"].value.startswith(b"k8s:enc:aesgcm:v1:kchaos:")
     autoscaler = server.get("/apis/autoscaling/v1/namespaces/specs/horizontalpodautoscalers/old")
     assert autoscaler["spec"]["targetCPUUtilizationPercentage"] == 55
     event = server.get("/apis/events.k8s.io/v1/namespaces/default/events/deployed")
@@ -169,7 +172,7 @@ def test_the_keys_and_values_of_the_real_server_are_understood(handover: Handove
     assert {"/registry/apiregistration.k8s.io/apiservices/v1.", "/registry/ranges/servicenodeports"} <= own.keys()
     tables = {(kind.resource.group, kind.resource.kind): kind.table for kind in builtin_kinds()}
     for path, one in own.items():
-        obj = Codec().decode(path, one.value, one.revision)
+        obj = Codec(handover.session.encryption).decode(path, one.value, one.revision)
         if (table := tables.get((obj["apiVersion"].rpartition("/")[0], obj["kind"]))) is None:
             assert object_at(path) is None
         else:

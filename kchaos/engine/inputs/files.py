@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from kchaos.canonical import encode
+from kchaos.engine.inputs.chart_values import hidden_sets, with_variables, without_values
 from kchaos.engine.inputs.gitops import KUSTOMIZATION as KUSTOMIZATION
 from kchaos.engine.inputs.gitops import Tools, read_repository, with_charts
 from kchaos.engine.inputs.helm_releases import Release
@@ -204,18 +205,22 @@ def _walk(folder: Path) -> Iterator[Path]:
                 yield Path(base) / name
 
 
-def _run(command: Sequence[str], what: str, stdin: bytes = b"") -> bytes:
+def _run(command: Sequence[str], what: str, helm: HelmOptions | None = None) -> bytes:
+    helm = helm or HelmOptions()
+    sets = (*helm.sets, *helm.strings)
+    hidden = hidden_sets(sets, None)
+    shown = " ".join(hidden.get(word, word) for word in command)
     try:
-        done = subprocess.run(command, input=stdin, capture_output=True, timeout=RENDER_TIMEOUT_S, check=False)
+        done = subprocess.run(command, input=helm.inline, capture_output=True, timeout=RENDER_TIMEOUT_S, check=False)
     except OSError as error:
-        raise InvalidScenario(
-            f"{what} can't be started: {error.strerror}", hint=f"the command was: {' '.join(command)}"
-        ) from error
-    except subprocess.TimeoutExpired as error:
-        raise HarnessError(f"{what} took longer than {RENDER_TIMEOUT_S} s: {' '.join(command)}") from error
+        raise InvalidScenario(f"{what} can't be started: {error.strerror}", hint=f"the command was: {shown}") from error
+    except subprocess.TimeoutExpired:
+        raise HarnessError(f"{what} took longer than {RENDER_TIMEOUT_S} s: {shown}") from None
     if done.returncode:
-        detail = done.stderr.decode("utf-8", "replace").strip() or f"exit code {done.returncode}"
-        raise InvalidScenario(f"{what} failed: {detail}", hint=f"the command was: {' '.join(command)}")
+        files = [Path(one).read_bytes() for one in helm.values if Path(one).is_file() and os.access(one, os.R_OK)]
+        detail = without_values(done.stderr.decode("utf-8", "replace").strip(), sets, [*files, helm.inline])
+        detail = detail or f"exit code {done.returncode}"
+        raise InvalidScenario(f"{what} failed: {detail}", hint=f"the command was: {shown}")
     return done.stdout
 
 
@@ -234,17 +239,20 @@ def _chart(folder: Path, helm: HelmOptions, home: str = "") -> Iterator[Text]:
         options += ["--set", one]
     for one in helm.strings:
         options += ["--set-string", one]
-    rendered = _run([*command, "--kube-version", f"{helm.kubernetes}.0", *options], "helm template", helm.inline)
-    yield from (
-        text._replace(commands=_shell_commands(command, options, helm), home=home)
-        for text in split_sources(rendered, folder)
-    )
+    rendered = _run([*command, "--kube-version", f"{helm.kubernetes}.0", *options], "helm template", helm)
+    texts = list(split_sources(rendered, folder))
+    commands = _shell_commands(command, options, helm, texts)
+    yield from (text._replace(commands=commands, home=home) for text in texts)
 
 
-def _shell_commands(command: Sequence[str], options: Sequence[str], helm: HelmOptions) -> tuple[str, ...]:
-    """Return shell lines that render a chart. A release's values may be secret, so a file name replaces them."""
+def _shell_commands(
+    command: Sequence[str], options: Sequence[str], helm: HelmOptions, texts: Sequence[Text]
+) -> tuple[str, ...]:
+    """Return shell lines that render a chart. A file or a variable replaces the values that may be secret."""
     if not helm.inline:
-        return (shlex.join([*command, *options]),)
+        sets = hidden_sets(helm.sets, texts)
+        words = (with_variables(sets[word]) if word in sets else shlex.quote(word) for word in (*command, *options))
+        return (" ".join(words),)
     file = f"{helm.release}-values.yaml"
     files = [part for value in (*helm.values, file) for part in ("--values", value)]
     return f"# {file}: fill it with the values of the HelmRelease or Application", shlex.join([*command, *files])

@@ -22,6 +22,7 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.errors import InvalidScenario, Location
+from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.scenario import Scenario
 from kchaos.scenario import load as load_scenario
 
@@ -63,7 +64,7 @@ def cases(kept: Sequence[CorpusEntry], system: System) -> tuple[list[Case], dict
         except InvalidScenario as error:
             skipped[one.file] = str(error)
             continue
-        scenario = msgspec.structs.replace(one.scenario, name="", topology={}, inputs={})
+        scenario = msgspec.structs.replace(StandIns().scenario(one.scenario), name="", topology={}, inputs={})
         masters = int(one.scenario.topology.get("masters", system.topology.masters))
         out.append(Case(CaseKind.CORPUS, scenario, masters))
     return out, skipped

@@ -12,15 +12,17 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.objects import parse_object_target
 from kchaos.models.faults.targets import parse_workload_target, pods_of
+from kchaos.models.manifests.stand_ins import StandIns, is_secret
 
 
 class ClusterView:
     """A read-only view of a cluster. Objects are shared JSON trees: never modify them."""
 
-    __slots__ = ("_cluster",)
+    __slots__ = ("_cluster", "_stand_ins")
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, stand_ins: StandIns | None = None) -> None:
         self._cluster = cluster
+        self._stand_ins = stand_ins
 
     def __repr__(self) -> str:
         return "cluster"
@@ -45,7 +47,7 @@ class ClusterView:
         """Return the object ``Kind/namespace/name`` (``Kind/name`` if it has no namespace), None if there is none."""
         resource, space, name = parse_object_target(target)
         found: Obj | None = self._cluster.control.store.get(resource.plural, f"{space}/{name}" if space else name)
-        return found
+        return found and self._shown(found)
 
     def list(self, kind: str, namespace: str = "") -> list[Obj]:
         """Return all objects of a kind, in one namespace or in all, by name."""
@@ -53,7 +55,12 @@ class ClusterView:
         if resource is None:
             raise InvalidScenario(f"no kind {kind!r}", hint="write it as manifests do, such as Pod or ConfigMap")
         table = self._cluster.control.store.table(resource.plural)
-        return [obj for key, obj in sorted(table.items()) if not namespace or key.startswith(f"{namespace}/")]
+        prefix = f"{namespace}/" if namespace else ""
+        return [self._shown(obj) for key, obj in sorted(table.items()) if key.startswith(prefix)]
+
+    def _shown(self, obj: Obj) -> Obj:
+        """Give a test the real values of its Secrets, which the simulation does not have."""
+        return self._stand_ins.revealed(obj) if self._stand_ins is not None and is_secret(obj) else obj
 
     def _ever_existed(self, target: str) -> bool:
         """Return whether an object existed at any time in the run."""

@@ -87,6 +87,7 @@ def write_all(folder: Path, files_at: Callable[[Path], Files], keep: bool = Fals
     return None, problems
 
 
-def command_line() -> str:
-    """Return the command that started this process, quoted for a shell."""
-    return shlex.join(["kchaos", *sys.argv[1:]])
+def command_line(sets: Mapping[str, str] | None = None) -> str:
+    """Return the command that started this process, quoted for a shell. ``sets`` says what to show for a --set."""
+    shown = {before + given: before + hidden for given, hidden in (sets or {}).items() for before in ("", "--set=")}
+    return shlex.join(["kchaos", *(shown.get(word, word) for word in sys.argv[1:])])

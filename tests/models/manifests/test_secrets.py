@@ -81,6 +81,9 @@ def test_no_output_contains_the_secret(tmp_path: Path, capfd: pytest.CaptureFixt
         SECRET.replace(f"{{b: {MARK}}}", f'\n  pw: {{{{ .Values.pw | default "{MARK}" }}}}'),
         SECRET.replace(f"{{b: {MARK}}}", f"{{b: {MARK}, b: {MARK}x}}"),  # a key twice
         SECRET.replace(f"{{b: {MARK}}}", "{b: 31415926}"),  # a number
+        SECRET.replace(f"{{b: {MARK}}}", f"\n  pw: {{{{{MARK}"),
+        SECRET.replace(f"{{b: {MARK}}}", f"\n  pw: |\n    a\n\u00a0   {MARK}\n  b: c"),
+        f"{SECRET}---\n{MARK}",
         SECRET.replace("stringData", "stringdata"),  # an unknown field
         SECRET.replace(f"{{b: {MARK}}}", MARK),  # no mapping
         SECRET.replace(CODED, MARK),  # not base64
@@ -130,5 +133,5 @@ def test_redaction_keeps_what_the_api_server_judges() -> None:
     secret = {"kind": "Secret", "metadata": {"name": "a"}, "data": {"a": CODED, "b": CODED, "c": "eA==", "d": "%%%"}}
     data = redact(secret)["data"]
     assert data["a"] == data["b"] != data["c"]
-    assert base64.b64decode(data["a"], validate=True).startswith(b"sha256:")
+    assert base64.b64decode(data["a"], validate=True).startswith(b"stand-in:")
     assert data["d"].startswith("not base64")

@@ -170,7 +170,7 @@ def test_a_text_as_windows_writes_it() -> None:
 @pytest.mark.parametrize("text", ["---\n# nothing here\n---\n# nor here\n", "---\n---\n", "# only words\n", "null\n"])
 def test_documents_without_content(text: str) -> None:
     """They yield no objects and no notes."""
-    assert read(text) == Loaded((), ())
+    assert read(text)[:3] == ((), (), ())
 
 
 @pytest.mark.parametrize(

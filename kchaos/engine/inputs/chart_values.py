@@ -1,0 +1,109 @@
+"""Keeps the secret values of ``--set`` and of values files out of the commands and errors that kchaos repeats."""
+
+from __future__ import annotations
+
+import base64
+import re
+import shlex
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from kchaos.models.manifests.load import Text, load
+from kchaos.models.manifests.redact import SECRET_NAME
+from kchaos.models.manifests.text import decode
+from kchaos.models.manifests.yamltree import Document, parse
+
+REDACTED = "REDACTED"
+"""A simulation does not depend on a Secret's value, so a command still works with this in its place."""
+MIN_PART = 6
+"""A shorter value may be part of a Secret's by chance."""
+_PAIR = re.compile(r"((?:\\.|[^=,\\])+)=(\{(?:\\.|[^}\\])*\}|(?:\\.|[^,\\]|,(?![^=,]+=))*)", re.DOTALL)
+_TRIVIAL = re.compile(r"(?i)true|false|null|")
+_REFERENCE = re.compile(r"(?i)existing|(name|ref|path|file|secrets\[\d+\])$")
+_DUMPS = (
+    (r'("(?:data|stringData)":\s*|\b(?:data|stringData):map).*', rf"\1{REDACTED}"),
+    (r"(?s)literal sources \[.*?(, expected key=value|\Z)", r"a literal of a generator is wrong\1"),
+    (r"line \[[\d ]*\] has invalid utf8.*", "a line is not UTF-8"),
+)
+"""Where helm and kustomize quote an object or a secretGenerator."""
+
+
+def hidden_sets(sets: Sequence[str], rendered: Iterable[Text] | None) -> dict[str, str]:
+    """Return what to show for each ``--set``. ``rendered`` is the result; without it, any text may be secret."""
+    secrets = None if rendered is None or not sets else _secrets(rendered)
+
+    def hide(pair: re.Match[str]) -> str:
+        return f"{pair[1]}={REDACTED}" if _is_secret(pair[1], pair[2], secrets) else pair[0]
+
+    return {one: _PAIR.sub(hide, one) for one in sets}
+
+
+def with_variables(hidden: str) -> str:
+    """Return a hidden ``--set`` as a word of the shell that fails unless a variable has the real value."""
+    word, done = "", 0
+    for pair in _PAIR.finditer(hidden):
+        if pair[2] == REDACTED:
+            variable = re.sub(r"[^A-Z0-9]+|^(?=\d)", "_", pair[1].upper())
+            word += f'{shlex.quote(hidden[done : pair.start(2)])}"${{{variable}:?}}"'
+            done = pair.end()
+    return word + (shlex.quote(hidden[done:]) if done < len(hidden) or not word else "")
+
+
+def _secrets(rendered: Iterable[Text]) -> list[bytes]:
+    return list(load(text for text in rendered if b"Secret" in text.data).stand_ins.values())
+
+
+def _is_secret(key: str, value: str, secrets: Sequence[bytes] | None) -> bool:
+    if _TRIVIAL.fullmatch(value):
+        return False
+    if _has_secret_name(key):  # a chart may store only a hash of it, or put it in a variable
+        return True
+    if value.isdecimal() and len(value) < 4:
+        return False
+    if secrets is None:
+        return True
+    parts = [part.encode(errors="replace") for part in _parts(value)]
+    return any(
+        part in (one, base64.b64encode(one)) or (len(part) >= MIN_PART and part in one)
+        for part in parts
+        for one in secrets
+    )
+
+
+def _has_secret_name(key: str) -> bool:
+    last = key.rpartition(".")[2]
+    return SECRET_NAME.search(last) is not None and _REFERENCE.search(last) is None
+
+
+def _parts(value: str) -> list[str]:
+    """Return a value as helm reads it, and the items of a list."""
+    plain = re.sub(r"\\(.)", r"\1", value)
+    return [plain, *(plain[1:-1].split(",") if plain.startswith("{") else ())]
+
+
+def without_values(error: str, sets: Sequence[str] = (), files: Iterable[bytes] = ()) -> str:
+    """Return the error of helm or kustomize without what it may have quoted of Secrets, ``sets`` and values files."""
+    pairs = [pair for one in sets for pair in _PAIR.findall(one) if _is_secret(*pair, None)]
+    values = {piece for _, value in pairs for piece in (*_parts(value), *value.split(","))}
+    for data in files:
+        values.update(
+            one for item in parse(decode(data)[0]) if isinstance(item, Document) for one in _named(item.value)
+        )
+    for value in sorted({one.lstrip("*&!") for one in values}, key=lambda one: (-len(one), one)):
+        if len(value) > 2:
+            error = re.sub(rf"(?<![\w/]){re.escape(value)}(?![\w/])", REDACTED, error)
+    for pattern, instead in _DUMPS:
+        error = re.sub(pattern, instead, error)
+    return error
+
+
+def _named(tree: Any, secret: bool = False) -> Iterator[str]:
+    """Yield the values that stand under a name such as ``password``."""
+    if isinstance(tree, Mapping):
+        for key, value in tree.items():
+            yield from _named(value, secret or _has_secret_name(key))
+    elif isinstance(tree, list):
+        for value in tree:
+            yield from _named(value, secret)
+    elif secret and tree is not None and not isinstance(tree, bool):
+        yield str(tree)
