@@ -29,6 +29,7 @@ from kchaos.nemesis.fault import Kind
 from kchaos.properties import store
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
+from kchaos.properties.etcd.auth import GRANTED
 from kchaos.scenario import Scenario
 from kchaos.sim.noise import Deviations, Seeded
 
@@ -72,7 +73,8 @@ def _properties() -> Iterator[str]:
     yield "# Property reference"
     yield "Each name links to its source. Brackets say when the real system guarantees the property."
     on_etcd = {one.id: one for one in store.PROPERTIES}
-    for title, properties in (("Kubernetes", CATALOG), ("Real etcd", ETCD), ("Kubernetes on etcd", on_etcd)):
+    of_etcd = {GRANTED.id: GRANTED, **ETCD}
+    for title, properties in (("Kubernetes", CATALOG), ("Real etcd", of_etcd), ("Kubernetes on etcd", on_etcd)):
         yield f"## {title}"
         for _, one in sorted(properties.items()):
             yield f"- **{one.id}** {_source(one.name, one.source)} ({one.guarantee.value}): {one.claim}"

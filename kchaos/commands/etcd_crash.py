@@ -41,7 +41,7 @@ def crash(points: int | None, binary: str, seed: int, out: Path | None, as_json:
     errors, file = Console(stderr=True), None
     with claimed(out):
         try:
-            with _progress(errors, quiet) as progress:
+            with progress_line(errors, quiet) as progress:
                 result, cases = _run(program, version, points, seed, progress)
         except OSError as error:
             raise HarnessError(
@@ -77,7 +77,8 @@ def _run(
 
 
 @contextmanager
-def _progress(errors: Console, quiet: bool) -> Iterator[Callable[[str], None]]:
+def progress_line(errors: Console, quiet: bool) -> Iterator[Callable[[str], None]]:
+    """Yield a function that shows one line of progress, on a terminal only."""
     if quiet or not errors.is_terminal:
         yield lambda _: None
     else:

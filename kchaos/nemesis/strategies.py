@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import math
 import random
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
@@ -25,7 +26,7 @@ _STREAM: ContextVar[random.Random] = ContextVar("stream")
 
 
 class SeededProvider(PrimitiveProvider):
-    """Draws every choice uniformly from the stream of the current :func:`draw`."""
+    """Draws every choice uniformly from the stream of the current :func:`seeded`."""
 
     lifetime = "test_function"
 
@@ -81,28 +82,34 @@ class SeededProvider(PrimitiveProvider):
         return self._random.randbytes(self._random.randint(min_size, min(max_size, min_size + 16)))
 
 
+@contextmanager
+def seeded(seed: str, **more: Any) -> Iterator[settings]:
+    """Yield the settings with which Hypothesis only generates, and takes its choices from the stream of a seed."""
+    AVAILABLE_PROVIDERS[BACKEND] = f"{__name__}.{SeededProvider.__name__}"
+    token = _STREAM.set(random.Random(seed))
+    try:
+        yield settings(
+            phases=(Phase.generate,),
+            database=None,
+            deadline=None,
+            derandomize=False,
+            backend=BACKEND,
+            suppress_health_check=list(HealthCheck),
+            **more,
+        )
+    finally:
+        _STREAM.reset(token)
+
+
 def draw(strategy: SearchStrategy[T], count: int, seed: str) -> Sequence[T]:
     """Return ``count`` values of a strategy, or fewer if it runs out. The same ``seed`` always gives the same ones."""
     found: list[T] = []
-    AVAILABLE_PROVIDERS[BACKEND] = f"{__name__}.{SeededProvider.__name__}"
 
-    @settings(
-        max_examples=count,
-        phases=(Phase.generate,),
-        database=None,
-        deadline=None,
-        derandomize=False,
-        backend=BACKEND,
-        suppress_health_check=list(HealthCheck),
-    )
     @given(strategy)
     def keep(value: T) -> None:
         if len(found) < count:
             found.append(value)
 
-    token = _STREAM.set(random.Random(seed))
-    try:
-        keep()
-    finally:
-        _STREAM.reset(token)
+    with seeded(seed, max_examples=count) as chosen:
+        chosen(keep)()
     return found

@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from kchaos.options.etcd_auth import auth
 from kchaos.options.etcd_crash import crash
 from kchaos.options.etcd_wal import wal
 from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
@@ -70,6 +71,7 @@ def etcd(context: click.Context, /, **options: Any) -> int:
     kchaos etcd --upgrade OLD..NEW    rehearse an upgrade
     kchaos etcd wal DIR               will etcd start on this data, and what is lost?
     kchaos etcd crash                 cut a member's power after each write
+    kchaos etcd auth                  do its users get only what their roles grant?
     kchaos etcd check RUN             check a saved run again
 
     \b
@@ -103,5 +105,6 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
     return do(file, out, as_json, quiet)
 
 
+etcd.add_command(auth)
 etcd.add_command(crash)
 etcd.add_command(wal)

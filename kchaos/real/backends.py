@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real.cluster import Clients, Cluster
 from kchaos.real.launch import Setup
@@ -18,11 +20,13 @@ def cluster_of(
     image: str | None = None,
     clients: Clients | None = None,
     setup: Setup | None = None,
+    flags: Sequence[str] = (),
 ) -> Cluster:
     """Return a cluster that is not started yet.
 
     ``binary`` is the path or name of etcd, for processes; ``image`` is for containers. Each of the ``clients`` gets its
-    own link to each of its members. Raises InvalidScenario for an option that the backend would ignore.
+    own link to each of its members, and each member the ``flags``. Raises InvalidScenario for an option that the
+    backend would ignore.
     """
     if backend == "process":
         if image is not None:
@@ -31,7 +35,7 @@ def cluster_of(
             )
         from kchaos.real.processes import ProcessCluster
 
-        return ProcessCluster(size, binary or "etcd", hook=_remove_labelled, clients=clients, setup=setup)
+        return ProcessCluster(size, binary or "etcd", flags=flags, hook=_remove_labelled, clients=clients, setup=setup)
     if backend == "containers":
         if binary is not None:
             raise InvalidScenario(
@@ -40,7 +44,7 @@ def cluster_of(
         from kchaos.real import images
         from kchaos.real.containers import ContainerCluster
 
-        return ContainerCluster(size, image or images.ETCD, clients=clients, setup=setup)
+        return ContainerCluster(size, image or images.ETCD, flags=flags, clients=clients, setup=setup)
     raise InvalidScenario(f"there is no backend {backend!r}", hint=f"write {' or '.join(BACKENDS)}")
 
 

@@ -37,3 +37,32 @@ def with_pointer(summary: str, root: str, versions: Mapping[str, str]) -> str:
         f"{summary} (etcd fixed such a fault in {' and '.join(known.fixed_in)}: "
         f"https://github.com/etcd-io/etcd/pull/{known.pull})"
     )
+
+
+class Advisory(NamedTuple):
+    """A published defect of etcd's authentication, and the first release with the fix in each line, oldest first."""
+
+    name: str
+    url: str
+    fixed_in: tuple[str, ...]
+
+
+_GHSA = "https://github.com/etcd-io/etcd/security/advisories/GHSA-"
+_PUT_IN_TXN = Advisory("CVE-2026-44283", _GHSA + "x35m-3gp4-4fh5", ("3.4.44", "3.5.30", "3.6.11"))
+OF_AUTH = {
+    "nested-txn": Advisory("CVE-2026-33343", _GHSA + "rfx7-8w68-q57q", ("3.4.42", "3.5.28", "3.6.9")),
+    # published for a get of a compacted revision; a get without the right takes the same way
+    "refused-txn-applied": Advisory("etcd's issue 18667", "https://github.com/etcd-io/etcd/issues/18667", ("3.7.0",)),
+    "watch-from-key": Advisory("CVE-2026-73499", _GHSA + "xg4h-6gfc-h4m8", ("3.5.33", "3.6.14", "3.7.1")),
+    "txn-put-prev-kv": _PUT_IN_TXN,
+    "txn-put-lease": _PUT_IN_TXN,
+    "lease-login": Advisory("CVE-2026-33413", _GHSA + "q8m4-xhhv-38mg", ("3.4.42", "3.5.28", "3.6.9")),
+    "lease-keys": Advisory("CVE-2023-32082", _GHSA + "3p4g-rcw5-8298", ("3.4.26", "3.5.9")),
+}
+"""By the root of a finding of `kchaos etcd auth`, worst first."""
+
+
+def first_fix(advisory: Advisory, version: str) -> str:
+    """Return the nearest release that fixes a defect of this version, or "" if the version should not have it."""
+    fix = next((one for one in advisory.fixed_in if minor(one) >= minor(version)), "")
+    return fix if numbers(version) < numbers(fix) else ""
