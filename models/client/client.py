@@ -181,6 +181,10 @@ class Client:
                 if status is not None and status["code"] >= 500:
                     self._unanswered_s = self._rt.now()
                 waiting.callback(payload[2], ApiError.from_status(status) if status is not None else None)
+        elif kind == "held":  # the request waits for a real webhook
+            if (waiting := self._waiting.pop(key, None)) is not None:
+                waiting.deadline = self._rt.now() + self._timeout_s
+                self._waiting[key] = waiting  # they are kept in the order of their deadlines
         elif kind == "events":
             stream = self._watches.get(key)
             if stream is not None:

@@ -22,7 +22,7 @@ class _Failing:
         self._hangs = hangs
         webhooks = cluster.control.security.webhooks
         places = [place for place in webhooks.places() if target in ("*", place)]
-        self._services = [webhooks.services.setdefault(place, Service()) for place in places]
+        self._services = [webhooks.services.setdefault(place, Service(only_faults=True)) for place in places]
         self._before = self._calls()
         self._failed: int | None = None
         self._count(1)
