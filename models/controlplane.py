@@ -67,6 +67,8 @@ class ControlPlane:
         self.schedulers: dict[str, Scheduler] = {}
         self.hooks = Hooks()
         self.metrics = Metrics()
+        self.on_api_start: list[Callable[[str], None]] = []
+        """Called with a master whose API server has started again."""
         for host in self.hosts:
             world.add_host(host)
             self._start_api(host)
@@ -91,6 +93,8 @@ class ControlPlane:
             lambda: created.append(self._new_api(rt)),
         )
         self.apis[host] = created[0]
+        for callback in self.on_api_start:
+            callback(host)
 
     def start(self) -> None:
         """Start controller managers and schedulers on all masters."""
@@ -164,6 +168,18 @@ class ControlPlane:
         self._start_api(host)
         self._start_manager(host)
         self._start_scheduler(host)
+
+    def lose_store(self, host: str) -> int:
+        """Leave a master's API server without a working store, so that requests hang. Return the watches that end."""
+        self.hooks.alone[host] = self.hooks.alone.get(host, 0) + 1
+        self.apis[host].follow()
+        return self.apis[host].close_watches()
+
+    def regain_store(self, host: str) -> None:
+        """Undo one :meth:`lose_store`."""
+        if left := self.hooks.alone.pop(host) - 1:
+            self.hooks.alone[host] = left
+        self.apis[host].follow()
 
     # -- hooks and direct access ---------------------------------------------------------------------------------------
 

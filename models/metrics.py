@@ -38,6 +38,16 @@ class Metrics:
     def __init__(self) -> None:
         self.scrapes: dict[str, Scrape] = {}
         self.listeners: list[Callable[[str], None]] = []
+        self.reachable = True
+        """Whether the API servers can pass requests on to the metrics APIs."""
+
+    def set_reachable(self, reachable: bool) -> None:
+        """Set whether the metrics can be fetched, and tell the listeners if that is a change."""
+        if reachable != self.reachable:
+            self.reachable = reachable
+            for workload in self.scrapes:
+                for listener in list(self.listeners):
+                    listener(workload)
 
     def publish(self, workload: str, scrape: Scrape) -> None:
         """Replace a workload's metrics, and tell the listeners if they changed."""

@@ -77,6 +77,7 @@ MODEL_PROPERTIES = (
     "KC056",
     "KC057",
     "KC058",
+    "KC059",
 )
 """Properties that no manifest can violate. All others depend on the application."""
 MODEL_ROOTS = {"KC031": ("two per node",)}

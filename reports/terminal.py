@@ -16,8 +16,9 @@ from rich.text import Text
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result, WorkloadResult
 from kchaos.models.manifests.controls import replace_controls
+from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change, load
+from kchaos.reports import change, darkness, load
 from kchaos.reports import headline as summary
 from kchaos.reports.etcd import cluster_summary
 from kchaos.reports.workload_table import COLUMNS, pods, ranked, text, worst
@@ -62,6 +63,7 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     _table(result, console)
     _load(result, console)
     _store(result, console)
+    darkness.show(result, console)
     _user_properties(result, console)
     _story(result, console)
     _remarks(result, console)
@@ -271,7 +273,8 @@ def _remarks(result: Result, console: Console) -> None:
     remarks = [
         f
         for f in result.findings
-        if f.severity.value == "info" and not (f.accepted or f.please_report or f.figures.get("unknown"))
+        if f.severity.value == "info"
+        and not (f.accepted or f.please_report or f.figures.get("unknown") or f.id == GOES_DARK)
     ]
     if remarks:
         console.print(Text(f"\n{summary.plural(len(remarks), 'remark')}:", style="bold"))

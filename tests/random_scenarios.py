@@ -6,6 +6,7 @@ import random
 
 from kchaos.engine.simulation.targets import FIXED_TARGETS
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.load import LOAD
 from kchaos.models.faults.objects import KLASS
 from kchaos.scenario import At, Nth, Scenario, Step
@@ -19,7 +20,7 @@ TEXT = WEB + "---\n" + STATEFUL
 def scenarios(count: int, seed: int) -> list[Scenario]:
     """Return drawn scenarios: one to three faults at drawn times or events, with schedule noise."""
     rng = random.Random(f"determinism/{seed}")
-    names = [kind.name for kind in catalog() if kind.klass not in (KLASS, LOAD)]
+    names = [kind.name for kind in catalog() if kind.klass not in (KLASS, LOAD, CERTIFICATES)]
     targets = {
         **{sort: list(names) for sort, names in FIXED_TARGETS.items()},
         "master": ["master-0"],

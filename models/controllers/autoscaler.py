@@ -159,7 +159,8 @@ class HorizontalPodAutoscalers(Controller):
         return replicas if contradict(rivals) else one.wanted(replicas)
 
     def _observe(self, scaler: Obj, target: Obj) -> Observed:
-        scrapes, selects, space = self.ctx.metrics.scrapes, selector_of(target), namespace(scaler)
+        scrapes = self.ctx.metrics.scrapes if self.ctx.metrics.reachable else {}
+        selects, space = selector_of(target), namespace(scaler)
         pods = [pod for pod in self._pods.values() if selects(labels(pod)) and namespace(pod) == space]
         # A selector can also match the pods of another workload.
         samples = {key: sample for scrape in scrapes.values() for key, sample in scrape.pods.items()}

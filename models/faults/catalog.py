@@ -7,6 +7,7 @@ from functools import cache
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults import (
     api_users,
+    certificates,
     containers,
     controlplane,
     corruption,
@@ -50,6 +51,7 @@ def catalog() -> Catalog[Cluster]:
         network,
         corruption,
         load,
+        certificates,
     ):
         for kind in module.KINDS:
             out.add(kind)

@@ -86,18 +86,12 @@ class _WithoutQuorum:
         self._host = host
         self._hooks = cluster.control.hooks
         self._before = self._hooks.unanswered
-        self._hooks.alone[host] = self._hooks.alone.get(host, 0) + 1
-        api = cluster.control.apis[host]
-        api.follow()
-        self._watches = api.close_watches()
+        self._watches = cluster.control.lose_store(host)
         cluster.disturbed()
 
     def undo(self) -> None:
         """Reconnect the member to the others."""
-        left = self._hooks.alone.pop(self._host) - 1
-        if left:
-            self._hooks.alone[self._host] = left
-        self._cluster.control.apis[self._host].follow()
+        self._cluster.control.regain_store(self._host)
         self._cluster.disturbed()
 
     def evidence(self) -> Evidence:

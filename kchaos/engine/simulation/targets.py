@@ -9,6 +9,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Store
 from kchaos.models.cluster import Cluster
+from kchaos.models.faults.certificates import TARGETS as CERTIFICATES
 from kchaos.models.faults.controlplane import COMPONENTS
 from kchaos.models.faults.corruption import applies
 from kchaos.models.faults.load import LOAD, load_targets
@@ -19,6 +20,7 @@ from kchaos.nemesis.fault import Catalog, Needs
 FIXED_TARGETS = {
     "component": COMPONENTS,
     "cluster": ("cluster",),
+    "certificate": tuple(CERTIFICATES),
     "resource": ("pods", "replicasets", "endpointslices"),
     "actor": (
         "deployment-controller",

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.check.property import Context
+from kchaos.engine.story.certificates import certificate_lines
 from kchaos.engine.story.load import LoadStory
 from kchaos.engine.story.packets import Losses, failed_lookups, lost_paths
 from kchaos.engine.story.related_objects import WORKLOADS
@@ -48,7 +49,7 @@ def sentences(run: Run, about: str = "", kinds: Catalog[Any] | None = None) -> l
     """Return the sentences of a run's story. ``about`` (``Kind/namespace/name``) limits them to one object."""
     load = LoadStory(run, about)
     lines = _merge(list(_StoryBuilder(run, about, kinds or catalog(), each_pod=not load.sums_up_pods).describe()))
-    if more := [Sentence(t, text) for t, text in load.lines()]:
+    if more := [Sentence(t, text) for t, text in (*load.lines(), *certificate_lines(run))]:
         lines = sorted([*lines, *more], key=lambda one: one.t)
     if len(lines) > LONGEST:
         left = len(lines) - LONGEST + 1

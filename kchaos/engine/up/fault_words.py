@@ -26,6 +26,7 @@ from kchaos.nemesis.targets import Call
 _TARGETS = {
     "object": "ConfigMap/default/app",
     "component": SCHEDULER,
+    "certificate": "all",
     "master": "master-0",
     "actor": USER.actor,
     "webhook": "*",
