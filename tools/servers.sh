@@ -77,7 +77,7 @@ case "$1" in
     version="$(awk '$1 == "k8s.io/kubernetes" { print $2 }' tools/apiserver/go.mod)"
     minor="${version%.*}"
     if command -v micromamba >/dev/null && micromamba create -yq -p "$work/env" -c conda-forge "kubernetes-server=${minor#v}"; then
-      put "$work/env/bin/kube-apiserver" kube-apiserver
+      for program in kube-apiserver kube-controller-manager kubeadm; do put "$work/env/bin/$program" "$program"; done
       exit
     fi
     needs="needs Go $(sed -n 's/^go //p' tools/apiserver/go.mod) or newer"
@@ -88,6 +88,7 @@ case "$1" in
       -ldflags="-s -w -X k8s.io/component-base/version.gitVersion=$version" -o "$work/server" k8s.io/kubernetes/cmd/kube-apiserver \
       || lacks "kube-apiserver (the Go build failed; $needs)"
     put "$work/server" kube-apiserver
+    echo "not installed: kube-controller-manager and kubeadm (they need micromamba, or a place on PATH)" >&2
     ;;
   *)
     echo "servers.sh: no server is called $1" >&2
