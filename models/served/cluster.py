@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from kchaos.models.admission.type_checking import PolicyStatus
 from kchaos.models.api.pods import is_true, name
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import Obj, get
@@ -64,7 +65,13 @@ class ServedCluster:
 
     def _add_controllers(self, signer: Signer, ca_pem: str, issuer: Issuer | None) -> None:
         control, world = self._cluster.control, self._cluster.world
-        control.controllers += [AllKinds, EndpointsController, LoadBalancers, partial(Tokens, signer, ca_pem)]
+        control.controllers += [
+            AllKinds,
+            EndpointsController,
+            LoadBalancers,
+            PolicyStatus,
+            partial(Tokens, signer, ca_pem),
+        ]
         control.controllers += [partial(one, signer.real_time) for one in (TokenCleaner, BootstrapSigner)]
         if issuer is not None:
             control.controllers.append(partial(Certificates, issuer, signer.real_time))

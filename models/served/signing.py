@@ -103,7 +103,7 @@ class Certificates(Controller):
 
     async def _may(self, spec: Obj, subresource: str) -> bool:
         attributes = {"group": "certificates.k8s.io", "resource": TABLE, "verb": "create", "subresource": subresource}
-        who = {key: spec[key] for key in ("uid", "groups", "extra") if key in spec}
+        who: Obj = {key: spec[key] for key in ("uid", "groups", "extra") if key in spec}
         review = {
             "apiVersion": "authorization.k8s.io/v1",
             "kind": "SubjectAccessReview",
