@@ -102,6 +102,12 @@ TABLE: tuple[Remedy, ...] = (
         API,
         ("failed calling webhook",),
     ),
+    Remedy(
+        "refused by a policy",
+        "change the pod template so that this admission policy accepts it, or leave it out in the policy's binding",
+        API,
+        ("' denied request: ",),
+    ),
     Remedy("over quota", "raise the ResourceQuota, or request less", API, ("exceeded quota",)),
     Remedy(
         "quota requires resources",

@@ -8,28 +8,25 @@ from __future__ import annotations
 import base64
 import math
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any
 
 import msgspec
 
 from kchaos.models.admission.policy_evaluation import OutOfBudget
-from kchaos.models.admission.policy_matching import Failed, strategy_of
+from kchaos.models.admission.policy_matching import Failed
+from kchaos.models.admission.webhook_versions import after_patch
 from kchaos.models.api.errors import ApiError, internal_error
 from kchaos.models.api.gotext import quote
 from kchaos.models.api.patch import MAX_DEPTH, PatchError, json_patch
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.wire import normalise
 from kchaos.models.cel.initialisers import OBJECT, PATCH
 from kchaos.models.cel.standard import text_of
-from kchaos.models.cel.values import Duration, Meter, Optional, Struct, Timestamp, TooCostly, type_name
+from kchaos.models.cel.values import STEPS, Duration, Meter, Optional, Struct, Timestamp, TooCostly, type_name
 from kchaos.models.fields import shapes
 from kchaos.models.fields.values import merge
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.openapi.schemas import definition_name
 from kchaos.models.openapi.typed import DecodeError, decode_typed
-
-if TYPE_CHECKING:
-    from kchaos.models.crd.strategy import CustomStrategy
 
 _VALUE_STEPS = 100
 """Each value of a patch is converted, checked, merged, decoded and given defaults."""
@@ -100,17 +97,13 @@ def _is_custom(obj: Obj, kind: Kind) -> bool:
 
 def _decoded(tree: Any, before: Obj, kind: Kind, strict: bool) -> Obj:
     """Return a changed tree as an object of its kind, with defaults. Raises DecodeError."""
-    strategy = strategy_of(kind)
-    if not isinstance(tree, dict):
-        raise DecodeError("the result is not an object")
-    if _is_custom(before, kind):
-        typed = {**tree, "apiVersion": before["apiVersion"], "kind": before["kind"]}
-        return strategy.default(cast("CustomStrategy", strategy).decode(typed)[0])
-    obj, unknown = decode_typed(before["apiVersion"], before["kind"], tree, unstructured=not strict)
-    if strict and unknown:
-        raise DecodeError("strict decoding error: " + ", ".join(f"unknown field {quote(path)}" for path in unknown))
-    obj = obj if "metadata" in obj else {**obj, "metadata": {}}
-    return strategy.default(obj) if obj["kind"] == kind.resource.kind else normalise(obj)
+    if not isinstance(tree, dict) or any(tree.get(key) != before[key] for key in ("apiVersion", "kind")):
+        raise DecodeError("a patch may not change the apiVersion or the kind of an object")
+    if not _is_custom(before, kind):
+        tree, unknown = decode_typed(before["apiVersion"], before["kind"], tree, unstructured=not strict)
+        if strict and unknown:
+            raise DecodeError("strict decoding error: " + ", ".join(f"unknown field {quote(path)}" for path in unknown))
+    return after_patch(kind, before, tree)[1]
 
 
 def _json_patched(obj: Obj, kind: Kind, value: Any, meter: Meter) -> Obj:
@@ -124,6 +117,7 @@ def _json_patched(obj: Obj, kind: Kind, value: Any, meter: Meter) -> Obj:
     except PatchError as error:
         if error.why.endswith(": test failed"):
             return obj
+        meter.steps -= STEPS * ("size increase of copy" in error.why)  # it has copied megabytes by then
         raise Failed(f"JSON Patch: {error.why}") from error
     except ApiError as error:
         raise Failed(f"JSON Patch: {error.message}") from error
@@ -155,7 +149,7 @@ def _applied(obj: Obj, kind: Kind, value: Any, meter: Meter) -> Obj:
         shape = shapes.custom(kind.version_spec or {})
     else:
         shape = shapes.named(str(definition_name(obj["apiVersion"], obj["kind"])))
-    _fits(shape, config, "patch")
+    _fits(shape, _without_nulls(config), "patch")
     if atomics := list(_atomics(shape, config, "")):
         why = f"may not mutate atomic arrays, maps or structs: {', '.join(atomics)}"
         raise Failed(f"error applying patch: invalid ApplyConfiguration: {why}")
@@ -164,6 +158,13 @@ def _applied(obj: Obj, kind: Kind, value: Any, meter: Meter) -> Obj:
         return _decoded(merge(shape, obj, config), obj, kind, strict=False)
     except DecodeError as error:
         raise Failed(str(error)) from error
+
+
+def _without_nulls(value: Any) -> Any:
+    """CEL's null arrives as protobuf's, which fits no map or list. So a configuration cannot remove one."""
+    if isinstance(value, dict):
+        return {key: _without_nulls(one) for key, one in value.items()}
+    return list(map(_without_nulls, value)) if isinstance(value, list) else "NULL_VALUE" if value is None else value
 
 
 def _fits(shape: shapes.Shape, obj: Obj, what: str) -> None:

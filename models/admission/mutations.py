@@ -9,8 +9,9 @@ from __future__ import annotations
 from kchaos.models.admission.attempt import Attempt
 from kchaos.models.admission.mutation_patches import patched
 from kchaos.models.admission.policy_evaluation import Evaluation, meter_of, scope_of
-from kchaos.models.admission.policy_matching import MUTATING, Failed, Invocation, Write, converted
+from kchaos.models.admission.policy_matching import MUTATING, Failed, Invocation, Write
 from kchaos.models.admission.policy_scope import expressions_of
+from kchaos.models.admission.webhook_versions import in_version
 from kchaos.models.api.errors import ApiError, forbidden
 from kchaos.models.api.gotext import quote
 from kchaos.models.api.tree import Obj
@@ -20,12 +21,12 @@ from kchaos.models.apiserver.admission import shown_name
 class Mutations:
     """The mutating policies of one write. ``apply`` is called once, and again if anybody asks for a second round."""
 
-    def __init__(self, attempt: Attempt) -> None:
+    def __init__(self, write: Attempt | Write) -> None:
         self.again = False
         """Whether a policy asks for a second round. Any that has run does."""
-        self._write = write = Write(
-            attempt.store, attempt.request, attempt.kind, None, attempt.old, attempt.operation, attempt.security
-        )
+        if isinstance(write, Attempt):
+            write = Write(write.store, write.request, write.kind, None, write.old, write.operation, write.security)
+        self._write = write
         self._meter = meter_of(write.request)
         self._output: Obj | None = None
         self._willing: set[tuple[str, str, str]] = set()
@@ -95,9 +96,9 @@ class Mutations:
             assert write.new is not None
             try:
                 value = self._evaluation(invocation, params).value(expression)
-                obj = converted(write.new, write.kind, invocation.kind)
+                obj = in_version(write.request, write.new, write.kind, invocation.kind)
                 obj = patched(obj, invocation.kind, stated["patchType"], value, self._meter)
-                write.new, ran = converted(obj, invocation.kind, write.kind), True
+                write.new, ran = in_version(write.request, obj, invocation.kind, write.kind), True
             except Failed as error:
                 self._fail(invocation, str(error))
                 if self._meter.spent:

@@ -12,10 +12,12 @@ from typing import NamedTuple
 from kchaos.models.admission.policy_evaluation import Evaluation, OutOfBudget, meter_of, scope_of, warn
 from kchaos.models.admission.policy_matching import VALIDATING, Failed, Invocation, Write
 from kchaos.models.admission.policy_scope import Expressions, expressions_of
+from kchaos.models.admission.webhook_review import described
 from kchaos.models.api.errors import ApiError, forbidden
 from kchaos.models.api.gotext import marshal
 from kchaos.models.api.request import Request, annotate
 from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.admission import shown_name
 from kchaos.models.apiserver.store import StoreView
 from kchaos.models.cel.values import Meter, type_name
 from kchaos.models.openapi.kind import Kind
@@ -42,10 +44,14 @@ def check_policies(
     store: StoreView, request: Request, kind: Kind, new: Obj | None, old: Obj | None, operation: str, security: Security
 ) -> None:
     """Add the warnings and audit annotations of the policies for a write. Raises ApiError for the first denial."""
-    meter, name = meter_of(request), request.name
-    if request.verb == "deletecollection":
-        request, name = replace(request, name=""), ""
-    write = Write(store, request, kind, new, old, operation, security)
+    enforce(Write(store, request, kind, new, old, operation, security))
+
+
+def enforce(write: Write) -> None:
+    """Do what ``check_policies`` does."""
+    meter = meter_of(write.request)
+    if write.request.verb == "deletecollection" or "of_collection" in write.request.options:
+        write.request = replace(write.request, name="")
     denials: list[_Violation] = []
     notes: dict[str, dict[str, None]] = {}
     for one in write.invocations(VALIDATING):
@@ -54,10 +60,11 @@ def check_policies(
             for key, value in verdict.annotations.items():
                 notes.setdefault(f"{one.name}/{key}", {})[value] = None
     for key, values in notes.items():
-        annotate(request, key, ", ".join(values))
+        annotate(write.request, key, ", ".join(values))
     if denials:
-        resource, message = kind.resource, denials[0].message
-        error = forbidden(resource.group, resource.plural, name or "Unknown", message, [{"message": message}])
+        resource, message = write.kind.resource, denials[0].message
+        name = write.request.name or shown_name(write.new or {})
+        error = forbidden(resource.group, resource.plural, name, message, [{"message": message}])
         raise ApiError(denials[0].reason, error.message, error.details)
 
 
@@ -147,10 +154,16 @@ def match_conditions_hold(
     old: Obj | None,
     operation: str,
     security: Security,
+    requested: Kind | None = None,
 ) -> bool:
-    """Return whether a webhook is to be called; it is if its conditions cannot be checked. Raises 403 if one fails."""
+    """Return whether a webhook is to be called; it is if its conditions cannot be checked. Raises 403 if one fails.
+
+    The objects are of ``kind``, which the rules name. ``requested`` is the version that the client used, if another.
+    """
     expressions = expressions_of({"matchConditions": conditions})
     scope = scope_of(Write(store, request, kind, new, old, operation, security), kind)
+    if requested is not None:
+        scope["request"] = described(request, requested, kind, operation)
     evaluation = Evaluation(expressions, scope, request, meter_of(request), "a webhook")
     try:
         return not evaluation.possible(expressions.shared) or evaluation.applies()

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from kchaos.models.admission.policy_matching import Failed, Write, converted
+from kchaos.models.admission.policy_matching import Failed, Write
 from kchaos.models.admission.policy_scope import Expression, Expressions, Variables, request_scope
+from kchaos.models.admission.webhook_versions import in_version
 from kchaos.models.api.errors import aggregate
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, drop
@@ -60,7 +61,7 @@ def scope_of(write: Write, matched: Kind) -> Scope:
     objects = {"object": write.new, "oldObject": write.old}
     namespace = write.namespace()
     return {
-        **{name: one and converted(one, write.kind, matched) for name, one in objects.items()},
+        **{name: one and in_version(write.request, one, write.kind, matched) for name, one in objects.items()},
         **request_scope(write.request, write.kind, matched, write.operation, write.security),
         "namespaceObject": namespace and drop(namespace, "metadata", "managedFields"),
     }

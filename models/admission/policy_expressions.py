@@ -5,6 +5,7 @@ Source: pkg/apis/admissionregistration/validation/validation.go.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from copy import copy
 from typing import TYPE_CHECKING
@@ -23,6 +24,7 @@ _KINDS = (
     "validatingwebhookconfigurations",
     "mutatingwebhookconfigurations",
 )
+_ORDER = ("matchConditions", "variables", "validations", "auditAnnotations", "mutations", "reinvocationPolicy")
 
 
 def with_expression_checks(kind: Kind, strategy: Strategy) -> Strategy:
@@ -30,9 +32,9 @@ def with_expression_checks(kind: Kind, strategy: Strategy) -> Strategy:
     if kind.table not in _KINDS:
         return strategy
     more = {
-        "validate_create": lambda obj: strategy.validate_create(obj) + _errors(obj),
+        "validate_create": lambda obj: _merged(strategy.validate_create(obj), obj),
         "validate_update": lambda new, old, sub: (
-            strategy.validate_update(new, old, sub) + ([] if sub else _errors(new))
+            strategy.validate_update(new, old, sub) if sub else _merged(strategy.validate_update(new, old, sub), new)
         ),
         "warnings": lambda new, old: strategy.warnings(new, old) + _unchecked(new),
     }
@@ -51,8 +53,20 @@ def _expressions(obj: Obj) -> Iterator[tuple[str, Expression]]:
                 yield f"{path}.{where}", one
 
 
-def _errors(obj: Obj) -> Errors:
+def expression_errors(obj: Obj) -> Errors:
+    """Return the errors of the expressions of a policy or of a webhook configuration."""
     return [invalid(path, one.source, one.problem) for path, one in _expressions(obj) if one.problem]
+
+
+def _merged(errors: Errors, obj: Obj) -> Errors:
+    """Add the errors of expressions, each where the real server comes to it."""
+
+    def place(path: str) -> tuple[int, int]:
+        found = re.match(rf"spec\.({'|'.join(_ORDER)})(?:\[(\d+))?", path)
+        return (_ORDER.index(found[1]), int(found[2] or 0)) if found else (-1, 0)
+
+    more = expression_errors(obj)
+    return sorted(errors + more, key=lambda one: place(one.path)) if more else errors
 
 
 def _unchecked(obj: Obj) -> list[str]:

@@ -5,22 +5,23 @@ Sources: k8s.io/apiserver/pkg/admission/plugin/policy/{matching/matching,generic
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
 
+from kchaos.models.admission.webhook_versions import other_versions
 from kchaos.models.api.request import Request
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import StoreView
+from kchaos.models.crd.conversion import converted
 from kchaos.models.crd.kinds import kinds_of
 from kchaos.models.openapi.builtin import builtin_kinds, gated_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.security.attributes import VIRTUAL
 from kchaos.models.security.request_stages import Security
 from kchaos.models.security.webhooks import matches_rules
-from kchaos.models.strategies.base import Strategy
 from kchaos.models.strategies.builtin import builtin_strategy
 
 
@@ -62,23 +63,6 @@ class Invocation(NamedTuple):
         return bool(self.policy["spec"].get("failurePolicy") != "Ignore")
 
 
-@lru_cache(maxsize=256)
-def strategy_of(kind: Kind) -> Strategy:
-    """Return what decodes, defaults and converts the objects of a kind."""
-    if kind.definition is None:
-        return builtin_strategy(kind)
-    from kchaos.models.crd.strategy import CustomStrategy  # slow to import
-
-    return CustomStrategy(kind)
-
-
-def converted(obj: Obj, source: Kind, target: Kind) -> Obj:
-    """Return an object in another version. What was sent to a subresource such as scale stays as it is."""
-    if source.api_version == target.api_version or obj.get("kind") != source.resource.kind:
-        return obj
-    return strategy_of(target).from_stored(strategy_of(source).to_stored(obj))
-
-
 def param_kind(store: StoreView, wanted: Obj) -> Kind | None:
     """Return the kind that a policy's paramKind names."""
     api_version, name = wanted["apiVersion"], wanted["kind"]
@@ -99,6 +83,8 @@ class Write:
     old: Obj | None
     operation: str
     security: Security
+    wanted: Callable[[Invocation], bool] | None = None
+    """Chooses among the policies that apply."""
 
     def namespace(self) -> Obj | None:
         """Return the namespace that the object is in."""
@@ -112,7 +98,7 @@ class Write:
         for name, key in sorted((one["spec"]["policyName"], key) for key, one in bindings.items()):
             policy = self.store.get(tables.policies, name)
             if policy is not None and (kind := self._matched(policy["spec"]["matchConstraints"])) is not None:
-                yield from self._through(policy, bindings[key], kind)
+                yield from filter(self.wanted, self._through(policy, bindings[key], kind))
 
     def _through(self, policy: Obj, binding: Obj, kind: Kind) -> Iterator[Invocation]:
         wanted, name = policy["spec"].get("paramKind"), binding["metadata"]["name"]
@@ -182,10 +168,9 @@ class Write:
             found = [one for one in within if selects(one["metadata"].get("labels") or {})]
         if not found and ref.get("parameterNotFoundAction") == "Deny":
             raise Failed("no params found for policy binding with `Deny` parameterNotFoundAction")
-        return list(map(strategy_of(kind).from_stored, found))
+        if kind.definition is None:
+            return list(map(builtin_strategy(kind).from_stored, found))
+        return [*converted(kind.definition, found, kind.api_version, self.request.options.get("dialogue"))]
 
 
-@lru_cache(maxsize=256)
-def _other_versions(kind: Kind) -> tuple[Kind, ...]:
-    kinds = builtin_kinds() if kind.definition is None else kinds_of(kind.definition)
-    return tuple(one for one in kinds if one.table == kind.table and one.api_version != kind.api_version)
+_other_versions = lru_cache(maxsize=256)(other_versions)

@@ -11,15 +11,16 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from kchaos.models.admission.webhook_review import described
 from kchaos.models.api.gotext import quote
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.cel.authorizer import Authorizer
 from kchaos.models.cel.evaluate import Scope
 from kchaos.models.cel.initialisers import OBJECT, PATCH
-from kchaos.models.cel.programs import Declared, Program, compiled, words_of
+from kchaos.models.cel.programs import MAX_EFFORT, Declared, Program, compiled, words_of
 from kchaos.models.cel.schemas import DYN, Shape, parse_shape
-from kchaos.models.cel.values import CALL_LIMIT, CelError, Meter, Record, TooCostly
+from kchaos.models.cel.values import CALL_LIMIT, CelError, Meter, Record, Timestamp, TooCostly
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.security.attributes import Attributes
 from kchaos.models.security.request_stages import Security
@@ -42,9 +43,21 @@ _REQUEST = _object(
     dryRun="bool",
     options="dyn",
 )
-_COMMON = (("object", DYN), ("oldObject", DYN), ("namespaceObject", DYN), ("request", _REQUEST))
+_NAMESPACE = _object(
+    metadata=_object(
+        **dict.fromkeys(("name", "generateName", "namespace", "UID", "resourceVersion"), "string"),
+        **dict.fromkeys(("labels", "annotations"), "map<string,string>"),
+        **dict.fromkeys(("creationTimestamp", "deletionTimestamp"), Timestamp.cel_name),
+        **dict.fromkeys(("deletionGracePeriodSeconds", "generation"), "int"),
+        finalizers="list<string>",
+    ),
+    spec=_object(finalizers="list<string>"),
+    status=_object(conditions="list<dyn>", phase="string"),
+)
+_COMMON = (("object", DYN), ("oldObject", DYN), ("namespaceObject", _NAMESPACE), ("request", _REQUEST))
 _AUTHORIZER = tuple((name, Shape(Authorizer.cel_name)) for name in ("authorizer", "authorizer.requestResource"))
 
+_TOO_MUCH = "kchaos compiles only about 100,000 characters of CEL for one policy; split it here"
 _MUTATIONS = {"ApplyConfiguration": ("applyConfiguration", OBJECT), "JSONPatch": ("jsonPatch", f"list({PATCH})")}
 """For each patchType, where its expression is and what that must give."""
 
@@ -75,13 +88,18 @@ def _shown(shape: Shape) -> str:
 
 
 class Expressions:
-    """The compiled expressions of a policy's spec or of a webhook. ``types`` replace those of ``object`` and others."""
+    """The compiled expressions of a policy's spec or of a webhook.
 
-    def __init__(self, spec: Obj, types: Callable[[str], dict[str, Shape]] | None = None) -> None:
+    ``types`` gives those of ``object`` and others for an expression. ``times`` is how often the spec is compiled so.
+    """
+
+    def __init__(self, spec: Obj, types: Callable[[str], dict[str, Shape]] | None = None, times: int = 1) -> None:
         self._common = (*_COMMON, ("params", DYN)) if "paramKind" in spec else _COMMON
         self._given = types
+        self._allowed_effort = MAX_EFFORT // times
+        self._effort = 0
         self._types: dict[str, Shape] | None = None
-        self._vague = {"namespaceObject"}
+        self._vague: set[str] = set()
         """The variables whose types we know less exactly than Kubernetes does."""
 
         def each(member: str, key: str, declared: Declared, *wanted: str) -> list[Expression]:
@@ -89,14 +107,13 @@ class Expressions:
 
         self.conditions = each("matchConditions", "expression", _AUTHORIZER, "bool")
         self.variables: list[tuple[str, Expression]] = []
-        self._types = {} if spec.get("variables") else None
+        self._types = {}
         for one in spec.get("variables") or ():
             name, expression = one.get("name", ""), self._compiled(one.get("expression", ""), _AUTHORIZER, ())
             self.variables.append((name, expression))
             if expression.program.vague or any(part.parts for part in expression.program.result.parts):
                 self._vague.add("variables")
-            if self._types is not None:
-                self._types[name] = expression.program.result
+            self._types[name] = expression.program.result
         self.shared = [*self.conditions, *(one for _, one in self.variables)]
         """Those without which no other can run."""
         self.programs = {name: one.program for name, one in self.variables}
@@ -111,14 +128,27 @@ class Expressions:
             self.mutations.append(self._compiled(source, _AUTHORIZER, (wanted,), patches=True))
             self._members.append(member)
 
+    @property
+    def too_much(self) -> bool:
+        """Whether compiling was given up, because it would hold up the server."""
+        return self._effort > self._allowed_effort
+
     def _compiled(self, source: str, more: Declared, wanted: tuple[str, ...], patches: bool = False) -> Expression:
-        if not source.strip():
-            return Expression(source, Program(), wanted)
+        if not source.strip() or self.too_much:
+            return Expression(source, Program(), ())
+        self._effort += len(source) + (
+            300 if patches or self._given or "variables" in source else 30
+        )  # these need an environment
+        if self.too_much:
+            return Expression(source, Program(error=_TOO_MUCH), wanted)
         declared = dict((*self._common, *more)) | (self._given(source) if self._given else {})
         if self._types is not None:  # only those that it names, so that most expressions share an environment
             named = [word for word in words_of(source) if word in self._types]
             declared["variables"] = Shape("object", tuple(self._types[word] for word in named), tuple(named))
         program = compiled(source, tuple(declared.items()), patches)
+        self._effort += program.effort
+        if self.too_much and not program.error:
+            program = Program(error=_TOO_MUCH)
         return Expression(source, program._replace(vague=True) if program.reads & self._vague else program, wanted)
 
     def all(self) -> Iterator[tuple[str, Expression]]:
@@ -175,35 +205,12 @@ class Variables(Record):
         return {name: self.get(name, meter) for name in self._programs}
 
 
-def _type_of(kind: Kind, subresource: str) -> tuple[Obj, Obj]:
-    resource, sub = kind.resource, kind.subresources.get(subresource)
-    group, _, version = (sub.api_version if sub else kind.api_version).rpartition("/")
-    return (
-        {"group": group, "version": version, "kind": sub.kind if sub else resource.kind},
-        {"group": resource.group, "version": resource.version, "resource": resource.plural},
-    )
-
-
 def request_scope(request: Request, kind: Kind, matched: Kind, operation: str, security: Security) -> Scope:
     """Return ``request`` and ``authorizer``. ``matched`` is the version of ``kind`` that the rules name."""
     who, sub, resource = request.identity, request.subresource, kind.resource
-    extra = {key: list(values) for key, values in who.extra}
-    user = {"username": who.user, "uid": who.uid, "groups": list(who.groups), "extra": extra}
-    named = {"name": request.name, "namespace": request.namespace, "subResource": sub, "requestSubResource": sub}
-    dry_run = bool(request.options.get("dry_run"))
-    options = {"apiVersion": "meta.k8s.io/v1", "kind": f"{operation.title()}Options"}
-    described = {
-        **dict(zip(("kind", "resource"), _type_of(matched, sub), strict=True)),
-        **dict(zip(("requestKind", "requestResource"), _type_of(kind, sub), strict=True)),
-        **{key: value for key, value in named.items() if value},
-        "operation": operation,
-        "userInfo": {key: value for key, value in user.items() if value},
-        "dryRun": dry_run,
-        "options": None if operation == "CONNECT" else {**options, "dryRun": ["All"]} if dry_run else options,
-    }
     asked = Attributes(who, "", resource.group, resource.plural, sub, request.namespace, request.name)
     return {
-        "request": described,
+        "request": described(request, kind, matched, operation),
         "authorizer": Authorizer(security.decide, Attributes(who, "")),
         "authorizer.requestResource": Authorizer(security.decide, asked),
     }

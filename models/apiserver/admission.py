@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from kchaos.models.api.errors import forbidden, not_found
-from kchaos.models.api.request import Request
+from kchaos.models.api.request import Request, annotate
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.apiserver.quota import check_quota, pod_resources
@@ -181,7 +181,23 @@ def pod_security_warnings(
     """Return PodSecurity's warnings about a new or changed object. Raises 403 or 422."""
     if resource.plural == "namespaces":
         return podsecurity.check_namespace(store.table, obj, old)
+    if "trail" in request.options and (resource.plural == "pods" or resource.plural in podsecurity.TEMPLATES):
+        _audit_pod_security(store, request, resource, obj, old)
     return podsecurity.check(store.table, resource, obj, old, request.namespace) if resource.namespaced else []
+
+
+def _audit_pod_security(store: StoreView, request: Request, resource: Resource, obj: Obj, old: Obj | None) -> None:
+    labels = get(store.get("namespaces", request.namespace), "metadata", "labels", default={})
+    enforced, audited, warned = (podsecurity.level_of(labels, mode) for mode in ("enforce", "audit", "warn"))
+    if resource.plural == "pods":
+        guarded = {enforced.name, audited.name, warned.name} != {"privileged"}
+        if guarded and old is not None and podsecurity.images(obj) == podsecurity.images(old):
+            return
+        annotate(request, f"{podsecurity.PREFIX}enforce-policy", str(enforced) if guarded else "privileged:latest")
+    pod = obj if resource.plural == "pods" else get(obj, *podsecurity.TEMPLATES[resource.plural], default={})
+    if pod.get("spec") and (found := podsecurity.evaluate({"metadata": {}, **pod}, audited)):
+        text = f"would violate {podsecurity.violation_message(audited, found)}"
+        annotate(request, f"{podsecurity.PREFIX}audit-violations", text)
 
 
 def warn(request: Request, texts: list[str]) -> None:

@@ -5,6 +5,7 @@ Source: staging/src/k8s.io/apiserver/pkg/registry/generic/registry/store.go.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from kchaos.models.api.decode import decode_error, without_null_items
@@ -149,8 +150,11 @@ class Registry:
         obj = default_object(obj)
         obj = prepare_create(resource, obj)
         name = meta.get("name", "")
-        for plugin in admission.CREATE:
-            obj = plugin(self._store, request, resource, obj)
+        obj = self._with_plugins(resource, request, obj)
+        for policies in self._security.policies:
+            again = partial(self._with_plugins, resource, request)
+            if (changed := policies.mutate(self._store, self._security, request, obj, None, again)) is not obj:
+                obj = prepare_create(resource, changed)
         obj = self._security.webhooks.mutate(resource, request, obj, "CREATE")
         for mutate in self._security.pod_mutators if resource.plural == "pods" else ():
             if (changed := mutate(obj)) is not obj:
@@ -161,6 +165,7 @@ class Registry:
             raise ApiError.from_status(status_error(resource, name, errors))
         for plugin in admission.VALIDATE:
             plugin(self._store, request, resource, obj)
+        self._check_policies(request, obj, None)
         self._security.webhooks.validate(resource, request, obj, "CREATE")
         for plugin in admission.LAST:
             plugin(self._store, request, resource, obj)
@@ -172,6 +177,15 @@ class Registry:
         if request.options.get("dry_run"):
             return obj
         return self._store.put(resource.plural, key, obj, request.identity.actor)
+
+    def _with_plugins(self, resource: Resource, request: Request, obj: Obj) -> Obj:
+        for plugin in admission.CREATE:
+            obj = plugin(self._store, request, resource, obj)
+        return obj
+
+    def _check_policies(self, request: Request, new: Obj | None, old: Obj | None) -> None:
+        for policies in self._security.policies:
+            policies.validate(self._store, self._security, request, new, old)
 
     def _uid(self) -> str:
         bits = f"{self._rt.random('uid').getrandbits(128):032x}"
@@ -201,10 +215,14 @@ class Registry:
                 new = {**new, "status": old["status"]}
             if resource.group == RBAC:
                 self._security.confirm(request, new, old)
+            for policies in self._security.policies:
+                new = policies.mutate(self._store, self._security, request, new, old, lambda same: same)
+                new = prepare_update(resource, new, old, request.subresource)
             new = self._security.webhooks.mutate(resource, request, new, "UPDATE")
             if errors := validate_update(new, old):
                 raise ApiError.from_status(status_error(resource, request.name, errors))
         admission.check_update(self._store, request, resource, new, old)
+        self._check_policies(request, new, old)
         self._security.webhooks.validate(resource, request, new, "UPDATE")
         return self._write(resource, request, new, old)
 
@@ -262,6 +280,8 @@ class Registry:
         if resource.plural == "namespaces" and request.name in admission.IMMORTAL[:3]:
             raise forbidden("", "namespaces", request.name, "this namespace may not be deleted")
         admission.check_delete(self._store, request, resource, old)
+        if request.subresource != "eviction":
+            self._check_policies(request, None, old)
         self._security.webhooks.validate(resource, request, old, "DELETE")
         new, gone = mark_deleted(
             resource, old, self._rt.wall(), options.get("propagation_policy"), options.get("grace_period_seconds")

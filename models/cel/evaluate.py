@@ -32,7 +32,7 @@ from kchaos.models.cel.values import (
 
 Scope = dict[str, Any]
 Run = Callable[[Scope, Meter], Any]
-_ERROR_STEPS = 50
+_ERROR_STEPS = 80
 _ACCUMULATORS = ("@result", "__result__")
 
 
@@ -54,7 +54,8 @@ def runner(node: Node, names: frozenset[str]) -> Run:
     if node.kind == "const":
         return lambda scope, meter: node.value
     if node.kind == "name":
-        return _variable(node.text) if node.text in names else lambda scope, meter: Type(node.text)
+        named = Type(node.text)
+        return _variable(node.text) if node.text in names else lambda scope, meter: named
     if node.kind == "fold":
         return _fold(node, names)
     parts = [runner(one, names) for one in node.children]

@@ -55,7 +55,7 @@ def price_of(name: str, types: tuple[type, ...]) -> Price | None:
         if name == "contains":
             return lambda given: (_tenth(len(given[0])) * _tenth(len(given[1])), 4 + len(given[0]) // 10)
     if name in _FAST or name in ("_==_", "_!=_"):
-        return (lambda _: (1, 10)) if "[" in name or "?" in name else None
+        return None if name in ("size", "dyn") or set(types) <= {int, bool, float} else lambda _: (1, 14)
     if types[:1] in ((str,), (bytes,)):
         return _reading(name)
     if any(issubclass(one, Opaque) and one not in (Optional, Type) for one in types):

@@ -17,12 +17,15 @@ from kchaos.models.cel.evaluate import Run, Scope, Unsupported, functions, runne
 from kchaos.models.cel.initialisers import Flattened, flattened
 from kchaos.models.cel.prices import steps_of
 from kchaos.models.cel.schemas import DYN, Shape, parse_shape
-from kchaos.models.cel.tree import Node, Tree, read
-from kchaos.models.cel.values import CelError, Duration, Meter, Timestamp, TooCostly, type_name
+from kchaos.models.cel.tree import Node, Tree, read, read_unchecked
+from kchaos.models.cel.values import CelError, Duration, Meter, Timestamp, TooCostly
 
 NOT_INSTALLED = "the CEL library is not installed; install kchaos with the extra [cel], or: pip install cel-expr-python"
 _LONGEST_MESSAGE = 5 * 1024
 _CALL_STEPS = 20
+MAX_EFFORT = 120_000
+"""Compiling as many characters takes about a second."""
+_SEARCHES = ("matches", "find", "findAll")
 _EXTENSIONS = """
 extensions:
 - {name: optional}
@@ -37,6 +40,8 @@ _PLAIN = {name: name.upper() for name in ("bool", "int", "uint", "double", "stri
 }
 _FAILED = "compilation failed: "
 _GO_WORDS = {
+    r"\nERROR: .*'\*error\*'.*\n.*\n.*": "",  # what follows from an earlier error
+    r"'\\u003F'": "'?'",
     r" not found in struct '[^']*'": "",
     r"(?<=[ (])null_type(?=[,)])": "null",
     r"has\(\) argument must be a field selection": "invalid argument to has() macro",
@@ -64,6 +69,8 @@ class Program(NamedTuple):
     unchecked: str = ""
     steps: int = 0
     """What it takes outside of its loops."""
+    effort: int = 0
+    """What its compilation took besides its length, in characters that would take as long."""
 
     def run(self, scope: Scope, meter: Meter) -> Any:
         """Return the expression's value. Raises CelError and TooCostly."""
@@ -155,20 +162,31 @@ def compiled(source: str, variables: Declared, patches: bool = False) -> Program
     flat = flattened(source) if patches else Flattened(source, (), {})
     names = frozenset(name for name, _ in variables)
     try:
-        checked = _environment(variables, flat.types).compile(flat.source.encode("utf-8", "replace").decode())
+        environment, text = _environment(variables, flat.types), flat.source.encode("utf-8", "replace").decode()
+        if (growth := _type_growth(environment, text)) > MAX_EFFORT:
+            return Program(error="kchaos does not compile so many maps with computed keys in one expression")
+        checked = environment.compile(text)
         tree = read(checked.serialize())
         nodes = list(_nodes(tree.root))
-        if problems := _bad_literals(source, tree, nodes):
-            return Program(error=problems)
+        untyped = {name for name, shape in variables if shape == DYN and name in ("object", "oldObject", "params")}
+        untyped -= {name for one in nodes if one.kind == "fold" for name in (one.text, one.second)}
+        if (effort := growth + _effort(nodes)) > MAX_EFFORT:
+            return Program(error="kchaos does not compile regular expressions of this size", effort=effort)
+        if problems := _bad_literals(source, tree, nodes, untyped):
+            return Program(error=problems, effort=effort)
         reads = names.intersection(one.text for one in nodes if one.kind == "name")
         vague = any(one.kind == "call" and one.text in _VAGUE for one in nodes)
         gives = checked.return_type().name()
         result, root = _result(gives, flat), flat.renamed(tree.root) if patches else tree.root
         vague = vague or (result == DYN and gives != "DYN")
-        return Program(runner(root, names), result, reads, vague, root, steps=_CALL_STEPS + steps_of(root))
+        return Program(
+            runner(root, names), result, reads, vague, root, steps=_CALL_STEPS + steps_of(root), effort=effort
+        )
     except Unsupported as error:
         return Program(unchecked=str(error))
     except RuntimeError as error:  # also RecursionError
+        if "Exceeded max recursion depth" in str(error):  # cel-go allows 250
+            return Program(unchecked="the CEL library cannot compile more than 32 levels, or operators in a row")
         if "ERROR: <input>:" not in str(error):
             return Program(unchecked=f"the CEL library cannot compile it: {str(error).splitlines()[0]}")
         return Program(error=_as_in_go(source, flat.restored(str(error))))
@@ -197,17 +215,17 @@ def _located(source: str, offset: int, problem: str) -> str:
     return f"ERROR: <input>:{len(above)}:{column + 1}: {problem}\n | {line}\n | {'.' * column}^"
 
 
-def _bad_literals(source: str, tree: Tree, nodes: list[Node]) -> str:
-    """Return the error for constants that do not parse, and for lists of constants with different types."""
+def _bad_literals(source: str, tree: Tree, nodes: list[Node], untyped: set[str]) -> str:
+    """Return the error for constants that do not parse, and for lists and maps whose members differ in type."""
     found = []
     formatted = {one.id for call in nodes if call.kind == "call" and call.text == "format" for one in _nodes(call)}
     for node in nodes:
-        if node.kind in ("list", "map") and not node.text and node.id not in formatted:
+        if node.kind in ("list", "map") and not (node.text or node.optional) and node.id not in formatted:
             groups = [node.children] if node.kind == "list" else [node.children[::2], node.children[1::2]]
-            found += [odd for group in groups for odd in _odd_constants(group)]
+            found += [odd for group in groups for odd in _odd_one(group, tree, untyped)]
         elif node.kind == "call" and node.children and (literal := node.children[-1]).type == "text":
             parse = {"duration": times.go_duration, "timestamp": times.instant}.get(node.text)
-            problem = _pattern_problem(literal.text) if node.text in ("matches", "find", "findAll") else ""
+            problem = _pattern_problem(literal.text) if node.text in _SEARCHES else ""
             if problem and node.text != "matches":
                 return f"program instantiation failed: {problem}"
             if problem or (parse is not None and parse(literal.text) is None):
@@ -216,10 +234,41 @@ def _bad_literals(source: str, tree: Tree, nodes: list[Node]) -> str:
     return _FAILED + "\n".join(errors) if errors else ""
 
 
-def _odd_constants(group: tuple[Node, ...]) -> list[tuple[Node, str]]:
-    names = [type_name(one.value) for one in group] if all(one.type for one in group) else []
-    odd = next((at for at, name in enumerate(names) if name != names[0]), None)
+def _sure_type(node: Node, tree: Tree, untyped: set[str]) -> str:
+    """Return a node's type if Kubernetes' compiler cannot know a better one, and else an empty string."""
+    if node.id in tree.primitives:
+        return tree.primitives[node.id]
+    while node.kind == "select" or (node.kind == "call" and node.text == "_[_]"):
+        node = node.children[0]
+    return "dyn" if node.kind == "name" and node.text in untyped else ""
+
+
+def _odd_one(group: tuple[Node, ...], tree: Tree, untyped: set[str]) -> list[tuple[Node, str]]:
+    names = [_sure_type(one, tree, untyped) for one in group]
+    odd = next((at for at, name in enumerate(names) if name and names[0] and name != names[0]), None)
     return [] if odd is None else [(group[odd], f"expected type '{names[0]}' but found '{names[odd]}'")]
+
+
+def _type_growth(environment: Any, text: str) -> int:
+    """Return the effort of checking types, at worst: each ``{x: x}`` can double the size of one."""
+    if text.count("{") <= 4:
+        return 0
+    maps = (
+        one
+        for one in _nodes(read_unchecked(environment.compile(text, disable_check=True).serialize()))
+        if one.kind == "map"
+    )
+    return 8 << sum(bool(one.children) and one.children[0].kind != "const" for one in maps)
+
+
+def _effort(nodes: list[Node]) -> int:
+    """Compile the constant patterns until that has taken too long. A short one can have a million instructions."""
+    effort = 0
+    for node in nodes:
+        if node.kind == "call" and node.text in _SEARCHES and node.children[-1].type == "text" and effort <= MAX_EFFORT:
+            problem = _pattern_problem(pattern := node.children[-1].text)
+            effort += (MAX_EFFORT + 1) * ("too large" in problem) if problem else regex.size(pattern) // 20
+    return effort
 
 
 def _pattern_problem(text: str) -> str:

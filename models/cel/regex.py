@@ -16,7 +16,7 @@ _GO_WORDS = {
     "invalid named capture group": "invalid named capture",
     "trailing \\": "trailing backslash at end of expression",
 }
-_MEMORY_BYTES = 64 << 20
+_MEMORY_BYTES = 16 << 20
 
 
 @lru_cache(maxsize=1024)

@@ -124,7 +124,7 @@ def index(meter: Meter, container: Any, key: Any) -> Any:
     if isinstance(container, Optional):
         return found
     if not found.present:
-        meter.steps -= len(key) >> 7 if isinstance(key, str) else 0
+        meter.steps -= len(key) >> 3 if isinstance(key, str) else 0
         what = "index out of bounds" if isinstance(container, list) else "no such key"
         raise CelError(f"{what}: {key if isinstance(key, str | int | float) else type_name(key)}")
     return found.value

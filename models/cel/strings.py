@@ -17,7 +17,18 @@ from kchaos.models.cel import regex
 from kchaos.models.cel.overloads import Overload, overloads
 from kchaos.models.cel.standard import SPAN, TIME, checked_int, text_of
 from kchaos.models.cel.tree import Uint
-from kchaos.models.cel.values import NO_OVERLOAD, CelError, Duration, Meter, Opaque, Timestamp, Type, equal, frozen
+from kchaos.models.cel.values import (
+    NO_OVERLOAD,
+    STEPS,
+    CelError,
+    Duration,
+    Meter,
+    Opaque,
+    Timestamp,
+    Type,
+    equal,
+    frozen,
+)
 
 _LOWER = str.maketrans(string.ascii_uppercase, string.ascii_lowercase)
 _UPPER = str.maketrans(string.ascii_lowercase, string.ascii_uppercase)
@@ -79,9 +90,13 @@ def _search_steps(meter: Meter, text: str, pattern: str) -> int:
     meter.charge(max((len(text) + 10) // 10 * ((len(pattern) + 3) // 4) - 1, 0), 0)
     if pattern not in meter.patterns:
         meter.charge(0, 1_000 + 20 * len(pattern))
-        meter.charge(0, 5 * regex.size(pattern))
+        try:
+            meter.charge(0, 5 * regex.size(pattern))
+        except ValueError as error:
+            meter.steps -= STEPS * ("too large" in str(error))  # it took long to find that out
+            raise
         meter.patterns.add(pattern)
-    steps = (len(text) if text.isascii() else 3 * len(text)) * regex.size(pattern) // 10
+    steps = 60 + (len(text) if text.isascii() else 3 * len(text)) * regex.size(pattern) // 10
     meter.charge(0, steps)
     return steps
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 VALUE = 2
 """Field number in ``Any``."""
-EXPR, SOURCE_INFO = 4, 5
+TYPES, EXPR, SOURCE_INFO = 3, 4, 5
 """Field numbers in ``CheckedExpr``."""
 POSITIONS = 4
 """Field number in ``SourceInfo`` of the map from a node's id to its offset in code points."""
@@ -21,6 +21,10 @@ KINDS = {3: "const", 4: "name", 5: "select", 6: "call", 7: "list", 8: "map", 9: 
 """Alternatives of ``Expr``, by field number."""
 BOOL, INT, UINT, DOUBLE, TEXT, BYTES = 2, 3, 4, 5, 6, 7
 """Field numbers in ``Constant``."""
+PRIMITIVES = {
+    bytes([3 << 3, at]): name for at, name in enumerate(("bool", "int", "uint", "double", "string", "bytes"), 1)
+}
+"""Whole ``Type`` messages."""
 
 
 class Uint(int):
@@ -58,10 +62,11 @@ class Node(NamedTuple):
 
 
 class Tree(NamedTuple):
-    """The root, and each node's offset in the source by id."""
+    """The root, and each node's offset in the source by id. ``primitives`` are the types of the nodes that have one."""
 
     root: Node
     positions: dict[int, int]
+    primitives: dict[int, str]
 
 
 def read(serialized: bytes) -> Tree:
@@ -72,7 +77,16 @@ def read(serialized: bytes) -> Tree:
         if number == POSITIONS and isinstance(value, bytes):
             entry = dict(_fields(value))
             positions[_int(entry.get(1, 0))] = _int(entry.get(2, 0))
-    return Tree(_node(_bytes_field(message, EXPR)), positions)
+    types = (dict(_fields(value)) for number, value in _fields(message) if number == TYPES and isinstance(value, bytes))
+    primitives = {
+        _int(one[1]): PRIMITIVES[kind] for one in types if isinstance(kind := one.get(2), bytes) and kind in PRIMITIVES
+    }
+    return Tree(_node(_bytes_field(message, EXPR)), positions, primitives)
+
+
+def read_unchecked(serialized: bytes) -> Node:
+    """Return the root of an expression that was only parsed (``ParsedExpr``)."""
+    return _node(_bytes_field(_bytes_field(serialized, VALUE), 2))
 
 
 def _varint(data: bytes, at: int) -> tuple[int, int]:

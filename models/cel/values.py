@@ -17,9 +17,9 @@ CALL_LIMIT = 1_000_000
 """What one expression may cost."""
 REQUEST_LIMIT = 10_000_000
 """What the rules of one object, or the expressions of one policy, may cost together."""
-STEPS = 7_000_000
+STEPS = 6_000_000
 """The work of one request. It is enough for a plain expression at its limit of cost."""
-RESERVE, _RATION = 2_000_000, 10_000
+RESERVE, _RATION = 1_000_000, 10_000
 OUT_OF_BUDGET = "validation failed due to running out of cost budget, no further validation rules will be run"
 NO_OVERLOAD = "no such overload"
 

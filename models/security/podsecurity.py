@@ -78,7 +78,8 @@ def violation_message(level: Level, found: list[tuple[str, str]]) -> str:
     )
 
 
-def _images(pod: Obj) -> list[tuple[str, str]]:
+def images(pod: Obj) -> list[tuple[str, str]]:
+    """Return the images of a pod. An update that keeps them cannot weaken its security."""
     fields = ("containers", "initContainers", "ephemeralContainers")
     return [(field, one.get("image", "")) for field in fields for one in pod["spec"].get(field) or ()]
 
@@ -103,7 +104,7 @@ def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespa
         return []
     warn = _warn_level(labels)
     if resource.plural == "pods":
-        if old is not None and _images(obj) == _images(old):  # no other change can weaken security
+        if old is not None and images(obj) == images(old):  # no other change can weaken security
             return []
         pod = obj
         enforced = level_of(labels, "enforce")

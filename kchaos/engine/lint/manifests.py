@@ -27,12 +27,14 @@ from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.placeholders import placeholder
 
 _SCALES = "only the minimum and maximum are enforced, unless kchaos.yaml states the load"
+_POLICY = "it is not applied to scaling, evictions and the scheduler's bindings"
 NOT_MODELLED = {
     "HorizontalPodAutoscaler": _SCALES,
     "ScaledObject": _SCALES,
     "VerticalPodAutoscaler": "only minAllowed and maxAllowed are enforced, unless kchaos.yaml states the load",
     "VirtualService": "Istio's own routes are not followed: requests go to the Services directly",
-    "ValidatingAdmissionPolicy": "it is not evaluated",
+    "ValidatingAdmissionPolicy": _POLICY,
+    "MutatingAdmissionPolicy": f"its feature gate is taken to be on; {_POLICY}",
     "APIService": "its API is not served",
     "Role": "pods send only the API requests listed in kchaos.yaml (calls)",
     "ClusterRole": "pods send only the API requests listed in kchaos.yaml (calls)",
@@ -70,6 +72,7 @@ def manifest_notes(
     out += roles([one for one in loaded.manifests if one.id not in refused], context)
     out += policy_notes(loaded.manifests, context, not unknown)
     out += operators(unknown)
+    out += _unapplied_policies(booted, by_id)
     out += unknown_webhooks(loaded.manifests, context, webhooks)
     return out
 
@@ -97,6 +100,17 @@ def _refused(booted: Boot, by_id: dict[str, Manifest]) -> Iterator[Note]:
             hint,
             ident,
         )
+
+
+def _unapplied_policies(booted: Boot, by_id: dict[str, Manifest]) -> Iterator[Note]:
+    tables = booted.image.store.tables
+    if tables.get("validatingadmissionpolicybindings") or tables.get("mutatingadmissionpolicybindings"):
+        from kchaos.models.admission.simulated import unapplied  # CEL is slow to import
+
+        for binding, why, hint in unapplied(tables):
+            ident = object_id(binding)
+            file, line = (one.file, one.line) if (one := by_id.get(ident)) else ("", 0)
+            yield Note("KC312", "info", file, line, why, hint, ident)
 
 
 def _short(message: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from kchaos.engine.simulation.policies import start_policies
 from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
 from kchaos.models.entrance.start import start_entrance
@@ -28,6 +29,7 @@ def read_by_addons(custom: Iterable[Obj]) -> list[Obj]:
 
 def start_addons(cluster: Cluster, inputs: Mapping[str, Any], load: Plan) -> None:
     """Start the add-ons, once the objects exist. The load follows the way in, and the autoscalers follow the load."""
+    start_policies(cluster, inputs)
     start_entrance(cluster, inputs)
     if load.targets:
         cluster.addons.append(UnderLoad(cluster, load))

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from kchaos.check.property import Property
 from kchaos.engine.environment.static_volumes import pinned_volumes
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
+from kchaos.engine.simulation.policies import bindings_last, start_policies
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, namespace, ready, terminating
 from kchaos.models.api.request import USER, Request
@@ -173,8 +174,9 @@ def boot(system: System, seed: int = 0) -> Boot:
 def deploy(cluster: Cluster, system: System) -> Boot:
     """Apply the objects to a new, running cluster and let it settle."""
     cluster.run_for(5.0)
+    start_policies(cluster, system.inputs)
     first, configurations, later = install_stages(install_order(system.objects))
-    existing, their_webhooks, their_rest = install_stages(system.context)
+    existing, their_webhooks, their_rest = install_stages(bindings_last(system.context, system.inputs))
     refused: list[Refusal] = []
     if their_webhooks:  # what exists already is running when the application arrives
         refused += _apply(cluster, existing)

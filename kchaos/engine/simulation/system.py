@@ -12,6 +12,7 @@ from kchaos.engine.environment.assumed_objects import objects_to_assume
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.addons import read_by_addons
 from kchaos.engine.simulation.boot import System
+from kchaos.engine.simulation.policies import policy_inputs
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import constants
@@ -43,6 +44,7 @@ def inputs_of(
         **({"custom": read} if (read := read_by_addons(custom)) else {}),
         **({"load": settings.load} if settings.load else {}),
         **({"webhooks": settings.webhooks} if settings.webhooks else {}),
+        **policy_inputs([*objects, *context]),
         **({PROPERTIES: msgspec.to_builtins(list(properties))} if properties else {}),
     }
 

@@ -1,0 +1,21 @@
+"""What the API server of a simulation asks of admission policies. They are evaluated in models/admission."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Protocol
+
+from kchaos.models.api.request import Request
+from kchaos.models.api.tree import Obj
+
+
+class Policies(Protocol):
+    """Both methods raise ApiError to refuse a write. ``store`` and ``security`` are those of the asking server."""
+
+    def mutate(
+        self, store: Any, security: Any, request: Request, new: Obj, old: Obj | None, again: Callable[[Obj], Obj]
+    ) -> Obj:
+        """Return the object after the mutating policies. ``again`` runs the built-in plugins once more."""
+
+    def validate(self, store: Any, security: Any, request: Request, new: Obj | None, old: Obj | None) -> None:
+        """Run the validating policies."""
