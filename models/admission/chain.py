@@ -30,8 +30,8 @@ if TYPE_CHECKING:
 
 CREATE, UPDATE, DELETE, CONNECT = "CREATE", "UPDATE", "DELETE", "CONNECT"
 WEBHOOK_WARNING = (
-    "kchaos will not call webhook {}: {}. So it allows everything unchanged while its Service has ready pods, and is "
-    "unreachable otherwise"
+    "kchaos will not call webhook {}: {}. It counts as unreachable, unless it has a Service with ready pods: then it "
+    "allows everything unchanged"
 )
 _CSRS, _CLAIMS = "certificatesigningrequests", "persistentvolumeclaims"
 _NOT_CHARGED = frozenset({"bindings", "events", *VIRTUAL})

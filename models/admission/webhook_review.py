@@ -18,6 +18,7 @@ from kchaos.models.openapi.typed import DecodeError, decode_typed
 from kchaos.models.security.webhook_calls import BadAnswer, Reply, response_of, type_problem, wrong_type
 
 GROUP, KIND = "admission.k8s.io", "AdmissionReview"
+_NOT_BASE64 = re.compile("[^A-Za-z0-9+/=]")
 _CONTROL = re.compile("[\\x00-\\x1f\\x7f-\\x9f]")
 """No header can carry these, so such a warning is dropped."""
 _FIELDS: dict[str, tuple[type, str]] = {
@@ -84,7 +85,7 @@ def described(request: Request, kind: Kind, matched: Kind, operation: str) -> Ob
 def verdict_of(reply: Reply, name: str, version: str, mutating: bool) -> Verdict:
     """Return what the webhook ``name`` has answered to a review of this version. Raises BadAnswer."""
     try:
-        response = response_of(reply, KIND, _FIELDS)
+        response = response_of(reply, f"{GROUP}/{version}", KIND, _FIELDS)
         verdict = _decoded(response or {}, name)
     except BadAnswer as error:
         what = "could not get REST client" if reply.unsent else "failed to call webhook"
@@ -106,10 +107,12 @@ def _decoded(response: Obj, name: str) -> Verdict:
         for value in values:
             if not isinstance(value, str | None):
                 raise wrong_type(value, f"AdmissionResponse.response.{key}", "string")
+    text = response.get("patch", "").replace("\n", "").replace("\r", "")
     try:
-        patch = base64.b64decode(response.get("patch", "").replace("\n", "").replace("\r", ""), validate=True)
+        patch = base64.b64decode(text, validate=True)
     except ValueError:
-        raise BadAnswer("illegal base64 data in response.patch") from None
+        wrong = _NOT_BASE64.search(text)
+        raise BadAnswer(f"illegal base64 data at input byte {wrong.start() if wrong else len(text) // 4 * 4}") from None
     try:
         status = decode_typed("v1", "Status", response.get("status", {}))[0]
     except DecodeError as error:

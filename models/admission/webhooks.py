@@ -99,6 +99,7 @@ class Dispatcher:
                 old,
                 attempt.operation,
                 attempt.security,
+                attempt.kind,
             )
         except ApiError:
             if spec.get("failurePolicy") == "Ignore":

@@ -77,7 +77,7 @@ def _asked(definition: Obj, objects: list[Obj], api_version: str, dialogue: Dial
 
 
 def _objects_of(reply: Reply, version: str) -> list[Any]:
-    response = response_of(reply, _KIND, _FIELDS)
+    response = response_of(reply, f"{_GROUP}/{version}", _KIND, _FIELDS)
     if version == "v1" and (problem := type_problem(reply.review, f"{_GROUP}/v1", _KIND)):
         raise BadAnswer(problem)
     if response is None:

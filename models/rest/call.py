@@ -95,7 +95,7 @@ class Call:
     def _prepare_to_wait(self) -> None:
         """Make the request one that can be decided again, when a webhook has answered."""
         request, machinery = self.request, self.machinery
-        if request.verb == "watch":
+        if request.verb == "watch" or (request.verb in ("get", "list") and not (self.converts or request.subresource)):
             return
         if (dialogue := request.options.get("dialogue")) is None:
             dialogue = Dialogue(machinery.security.webhooks, request, machinery.rt, new_uid)

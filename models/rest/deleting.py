@@ -31,8 +31,7 @@ _JOB_WARNING = (
 
 def begin_deletion(call: Call, options: DeleteOptions) -> None:
     """Go on with the options of a deletion, which admission may read too."""
-    known: Obj = {"propagation_policy": options.policy, "grace_period_seconds": options.grace_s}
-    known["delete_options"] = options.on_the_wire()
+    known = {"propagation_policy": options.policy, "grace_period_seconds": options.grace_s}
     call.request = replace(call.request, options={**call.request.options, **known})
     call.use(WriteOptions(dry_run=options.dry_run))
     if call.kind.table == "jobs" and options.policy is None and options.orphan is None:
@@ -72,7 +71,9 @@ def check_identity(call: Call, obj: Obj, options: DeleteOptions) -> None:
             )
 
 
-def _admit(call: Call, stored: Obj) -> None:
+def _admit(call: Call, stored: Obj, options: DeleteOptions) -> None:
+    """Run admission, which sees the options as the server has completed them."""
+    call.request = replace(call.request, options={**call.request.options, "delete_options": options.on_the_wire()})
     old = call.strategy.from_stored(stored)
     call.machinery.admission.mutate(call.store, call.request, call.kind, None, old, "DELETE")
     call.validate(None, old, "DELETE")
@@ -95,7 +96,7 @@ def _special(call: Call, stored: Obj, options: DeleteOptions) -> Obj | None:
         raise call.conflict(why)
     if "deletionTimestamp" in stored["metadata"]:
         return stored if get(stored, "spec", "finalizers") else None
-    _admit(call, stored)
+    _admit(call, stored, options._replace(uid=stored["metadata"].get("uid")))
     if call.kind.table == DEFINITIONS:
         return call.put(cast("DefinitionStrategy", call.strategy).mark_deleted(stored, call.now_s))
     policy = options.policy if options.orphan is None else "Orphan" if options.orphan else "Foreground"
@@ -113,7 +114,7 @@ def _delete(call: Call, stored: Obj, options: DeleteOptions, admit: bool) -> tup
     if graceful and left_s and (asked_s is None or asked_s >= left_s):  # a grace period can only be shortened
         return stored, False
     if admit:
-        _admit(call, stored)
+        _admit(call, stored, options._replace(grace_s=_deadline(call, stored, asked_s)[1]) if graceful else options)
     policy = options.policy if options.orphan is None else "Orphan" if options.orphan else "Background"
     meta = _with_finalizers(call, before, policy)
     if not graceful and not meta.get("finalizers"):

@@ -13,6 +13,7 @@ from kchaos.models.rest.decoding import decoded_body
 from kchaos.models.rest.deleting import check_identity, delete
 from kchaos.models.rest.options import DeleteOptions, checked_delete_options
 from kchaos.models.rest.services import ACTOR
+from kchaos.models.rest.unstored import with_fields
 
 BUDGETS = "poddisruptionbudgets"
 _SCHEDULED = {"type": "PodScheduled", "status": "True", "lastProbeTime": None}
@@ -34,6 +35,8 @@ def _body(call: Call) -> Obj:
     """Return the Binding or the Eviction after mutating admission."""
     body = decoded_body(call)
     call.name(call.request.name or body["metadata"].get("name", ""))
+    if call.dialogue is not None and body["kind"] == "Binding":  # only a webhook gets to see them
+        body = with_fields(call, body)
     body = call.mutate(body, None)
     if call.outside and body["metadata"].get("name", "") != call.request.name:
         raise bad_request(f"name in URL does not match name in {body['kind']} object")

@@ -36,19 +36,25 @@ def review(call: Call) -> Obj:
 
 
 @cache
-def _token_fields() -> FieldManager:
-    resource = Resource("authentication.k8s.io", "v1", "TokenRequest", "serviceaccounts")
-    return FieldManager(Kind(resource, "", ("create",), "serviceaccounts"), "token", ())
+def _fields(group: str, kind: str, table: str, subresource: str) -> FieldManager:
+    return FieldManager(Kind(Resource(group, "v1", kind, table), "", ("create",), table), subresource, ())
+
+
+def with_fields(call: Call, body: Obj) -> Obj:
+    """Return a TokenRequest or a Binding with its managedFields."""
+    manager = _fields(body["apiVersion"].rpartition("/")[0], body["kind"], call.kind.table, call.request.subresource)
+    return manager.update(None, body, call.options.manager, call.now)
 
 
 def issue_token(call: Call) -> Obj:
     """Answer a TokenRequest."""
     request, machinery = call.request, call.machinery
     body = default_token_request(decoded_body(call))
-    body = call.mutate(_token_fields().update(None, body, call.options.manager, call.now), None)
+    body = call.mutate(with_fields(call, body), None)
     signer, tables = machinery.security.authenticator.signer, call.store.table
     answer = token_request(signer, tables, request.namespace, request.name, body, call.now_s, new_uid(machinery.rt))
-    call.validate(body, None, "CREATE")
+    meta = {**answer["metadata"], "uid": call.stored()["metadata"].get("uid", "")}
+    call.validate({**body, "metadata": meta}, None, "CREATE")
     call.answer_with(201)
     return answer
 

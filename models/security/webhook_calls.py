@@ -112,7 +112,8 @@ def target_of(config: Obj, place: str, services: Mapping[str, Obj], caller: Call
     if service is not None:
         port, path = service.get("port", 443), quote(service.get("path") or "/", _IN_PATH)
         url = f"https://{service['name']}.{service['namespace']}.svc:{port}{path}"
-        return Target(url, *caller.routes.get(place, (host, port)), bundle, place)
+        host, port = caller.routes.get(place, (host, port))
+        return Target(url, host, port, bundle, place)
     parts = urlsplit(place)
     stated = parts.netloc.rpartition("]")[2].partition(":")[2]
     port = int(stated[:9]) if stated.isdecimal() else 443  # one that is too large fails the call
@@ -227,13 +228,16 @@ def review_version(accepted: Sequence[str] | None) -> str:
     return next((one for one in accepted or () if one in ("v1", "v1beta1")), "v1")
 
 
-def response_of(reply: Reply, kind: str, fields: Mapping[str, tuple[type, str]]) -> Obj | None:
+def response_of(reply: Reply, api_version: str, kind: str, fields: Mapping[str, tuple[type, str]]) -> Obj | None:
     """Return the ``response`` of a review without its nulls, if it has one. Raises BadAnswer as Go's decoder would.
 
     ``fields`` has the Python type and the Go type of each member.
     """
     if reply.failure:
         raise BadAnswer(reply.failure)
+    (group, _, version), stated = api_version.partition("/"), reply.review.get("apiVersion")
+    if reply.review.get("kind") == kind and stated != api_version and stated in (f"{group}/v1", f"{group}/v1beta1"):
+        raise BadAnswer(f"converting ({stated.partition('/')[2]}.{kind}) to ({version}.{kind}): unknown conversion")
     response = reply.review.get("response")
     if response is None:
         return None

@@ -25,6 +25,10 @@ from tests.conftest import tool
 
 TIMEOUT_S = 60.0
 READY_WITHIN_S = 300.0
+_NO_CALLS = (
+    "--egress-selector-config-file=egress.json",
+    "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
+)
 
 
 class Stored(NamedTuple):
@@ -91,8 +95,13 @@ class RealApiServer:
 
 
 @contextmanager
-def real_apiserver(etcd: str, folder: Path, *flags: str, until: str = "/readyz") -> Iterator[RealApiServer]:
-    """Run a server that is ready, and knows the users of the recordings. Its keys and its log go into ``folder``."""
+def real_apiserver(
+    etcd: str, folder: Path, *flags: str, until: str = "/readyz", calls_webhooks: bool = False
+) -> Iterator[RealApiServer]:
+    """Run a server that is ready, and knows the users of the recordings. Its keys and its log go into ``folder``.
+
+    With ``calls_webhooks``, it can call out: store only objects that name the test's own servers.
+    """
     with ExitStack() as stack:
         ports = stack.enter_context(closing(Ports()))
         server = RealApiServer(ports.take(), secrets.token_hex(), folder / "server.crt")
@@ -106,8 +115,7 @@ def real_apiserver(etcd: str, folder: Path, *flags: str, until: str = "/readyz")
             f"--advertise-address={HOST}",
             f"--secure-port={server.port}",
             "--endpoint-reconciler-type=none",  # it refuses a loopback address
-            "--egress-selector-config-file=egress.json",
-            "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
+            *(() if calls_webhooks else _NO_CALLS),
             f"--service-cluster-ip-range={SERVICE_NETWORK}",
             "--authorization-mode=Node,RBAC",
             "--token-auth-file=tokens.csv",

@@ -46,7 +46,8 @@ def test_generated_requests_break_nothing(tmp_path: Path) -> None:
         "KCHAOS_ANSWERS": str(answers),
         "NO_PROXY": "*",
     }
-    with running("--token-file", tmp_path / "tokens.csv") as up, output.open("w", encoding="utf-8") as written:
+    options = ("--token-file", tmp_path / "tokens.csv", "--no-webhook-calls")  # its webhooks have any URL
+    with running(*options) as up, output.open("w", encoding="utf-8") as written:
         command = [
             *(str(tool("schemathesis")), "run", f"{up.url}/openapi/v2", "--url", up.url, "--tls-verify", "false"),
             *("--header", "Authorization: Bearer secret", "--generation-with-security-parameters", "false"),

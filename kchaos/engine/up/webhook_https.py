@@ -64,7 +64,7 @@ def trusting(ca_bundle: str) -> ssl.SSLContext:
 async def post(
     url: str, addresses: Sequence[str], port: int, context: ssl.SSLContext, body: bytes, most_bytes: int
 ) -> Answer:
-    """Post JSON to the first of ``addresses`` that listens. Raises CallFailed; the caller bounds the time."""
+    """Post JSON to the first address that listens. Raises CallFailed or IncompleteReadError. It has no time-out."""
     parts = urlsplit(url)
     reader, writer = await _connect(addresses, port, context, parts.hostname or "")
     try:
@@ -76,8 +76,6 @@ async def post(
         )
         writer.write(head.encode() + body)
         return await _answer(reader, most_bytes)
-    except asyncio.IncompleteReadError:
-        raise CallFailed("unexpected EOF") from None
     except (ValueError, asyncio.LimitOverrunError):  # a line without end, or a length that is no number
         raise CallFailed("malformed HTTP response") from None
     except OSError as error:
@@ -164,7 +162,7 @@ async def _head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
     if (status := _STATUS.fullmatch(line)) is None:
         start = quote(line[:80].rstrip().decode(errors="replace"))
         raise CallFailed(f"net/http: HTTP/1.x transport connection broken: malformed HTTP response {start}")
-    headers = {}
+    headers: dict[str, str] = {}
     for _ in range(_MAX_HEADERS):
         if not (line := (await reader.readuntil()).strip()):
             return int(status[1]), headers

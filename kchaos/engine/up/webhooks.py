@@ -28,6 +28,7 @@ MAX_ANSWER_BYTES = 8 * 1024 * 1024
 MAX_CALLS = 128
 """To one webhook at a time. More wait for their turn, within their time-out, and so cannot use up all sockets."""
 _READ_AT_ONCE_BYTES = 64 * 1024
+_TYPE = r'struct { APIVersion string "json:\"apiVersion,omitempty\""; Kind string "json:\"kind,omitempty\"" }'
 _REFUSALS = {
     400: "the server rejected our request for an unknown reason",
     401: "the server has asked for the client to provide credentials",
@@ -107,6 +108,10 @@ class HttpsCaller:
         try:
             addresses = await self._addresses(plain(target.host))
             answer = await post(question.url, addresses, target.port, context, body, MAX_ANSWER_BYTES + 2 * len(body))
+        except asyncio.IncompleteReadError:
+            return Reply(
+                failure="unexpected error when reading response body. Please retry. Original error: unexpected EOF"
+            )
         except CallFailed as error:
             return Reply(failure=question.failed(str(error)))
         return _read(answer) if len(answer.body) <= _READ_AT_ONCE_BYTES else await asyncio.to_thread(_read, answer)
@@ -150,7 +155,8 @@ def _read(answer: Answer) -> Reply:
     if not answer.body:
         return Reply(failure=f"0-length response with status code: {code} and content type: {media_type}")
     if not isinstance(tree, dict):
-        problem = problem or f"json: cannot unmarshal {json_type(tree)} into Go value of type struct"
+        if not answer.body.lstrip().startswith(b"{"):  # Go reads it as YAML, for which most text is a string
+            problem = f"json: cannot unmarshal {json_type('' if problem else tree)} into Go value of type {_TYPE}"
         return Reply(failure=f"couldn't get version/kind; json parse error: {problem}")
     return Reply(tree)
 
