@@ -63,7 +63,8 @@ def least_privilege(paths: Sequence[str], options: Mapping[str, Any]) -> int:
 
 
 def _replayed(usage: Usage, before: Policy, policy: Policy) -> Proposal:
-    return propose(usage, smallest(usage, before), Replay(usage, before).refused, policy)
+    replay = Replay(usage, before)
+    return propose(usage, replay.pruned(smallest(usage, before)), replay.refused, policy)
 
 
 def _from_records(inputs: Inputs, policy: Policy, options: Mapping[str, Any]) -> Answer:
@@ -151,7 +152,8 @@ def _for_installer(inputs: Inputs, read: Read, options: Mapping[str, Any]) -> An
     policy, own = read.policy, {id(one.obj) for one in read.manifests}
     before = Policy([one for one in policy.objects if id(one) not in own], live=policy.live)
     usage = installing(subject, read.manifests, inputs.texts, policy, inputs.namespace)
-    usage.gaps += ["A part of the input can't be read, and is not covered."] if read.unread else []
+    if read.left_out:
+        usage.gaps.append(f"What can't be read or applied is not covered: {listed(read.left_out, 5)}.")
     proposal = _replayed(usage, before, policy)
     needed = {subject.namespace, *(line.namespace for line in proposal.lines)} - {""}
     spaces = [one.obj for one in read.manifests if one.obj["kind"] == "Namespace" and given_name(one.obj) in needed]

@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from kchaos.options.application import CHART, TOPOLOGY, together
+from kchaos.options.application import CHART, TOPOLOGY, Decorator, together
 from kchaos.options.shared import PATH
 
 _inputs = together(
@@ -18,7 +18,7 @@ _inputs = together(
 _namespace = click.option("-n", "--namespace", help="Namespace of objects that do not set one. Default: default.")
 
 
-def _subjects(what: str) -> Any:
+def _subjects(what: str) -> Decorator:
     text = f"{what}: NAMESPACE/ACCOUNT, or a user's name. Repeatable."
     return click.option("--as", "subjects", multiple=True, metavar="SUBJECT", help=text)
 

@@ -41,8 +41,10 @@ def _only_references(new: Obj, old: Obj) -> bool:
     """Return whether only the fields that the garbage collector writes changed: owner references and finalizers."""
     ignored = ("ownerReferences", "finalizers", "resourceVersion", "managedFields")
     one, other = (
-        {**it, "metadata": {k: v for k, v in it["metadata"].items() if k not in ignored}} for it in (new, old)
-    )
+        {k: v for k, v in it.items() if v}
+        | {"metadata": {k: v for k, v in it["metadata"].items() if v and k not in ignored}}
+        for it in (new, old)
+    )  # as in Go, an empty list equals none
     return one == other
 
 

@@ -92,7 +92,8 @@ def _ways(policy: Policy, subject: Subject, ways: Sequence[Way], verbose: bool) 
         if not verbose and any(cut.issuperset(map(_key, need)) for need in way.chain[0].step.needs):
             closed.append(way)
         else:
-            cut.update(map(_key, need := _cheapest(way)))
+            need = tuple(one for one in _cheapest(way) if verbose or _key(one) not in cut)
+            cut.update(map(_key, need))
             shown.append((way, _removals(policy, subject, need)))
     gain = None
     for number, (way, removals) in enumerate(shown):
@@ -157,7 +158,5 @@ def _removals(policy: Policy, subject: Subject, need: Need) -> list[Removal]:
 def _removal(policy: Policy, subject: Subject, source: Source, rights: str) -> Removal:
     """Return the edit of a rule, or of the binding if the role is Kubernetes' own, which restores it."""
     if is_bootstrap(source.holder) and subject != VIEWERS:
-        return Removal(
-            f"the {title(source.binding)} to the {title(source.role)}", policy.named(subject, source.binding)
-        )
+        return Removal(f"the {title(source.binding)} to the {title(source.role)}", policy.place(source.binding))
     return Removal(f"{rights} in {title(source.holder)}", rule_place(policy, source))

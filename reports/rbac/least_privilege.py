@@ -112,7 +112,7 @@ def _remarks(answer: Answer, proposal: Proposal) -> Iterator[str]:
     if old := [one for one in policy.bound.get(usage.subject, {}).values() if not is_bootstrap(one)]:
         new = set(map(title, proposal.objects))
         if places := [at(title(one), policy.named(usage.subject, one)) for one in old if title(one) not in new]:
-            yield from ("", f"Roles only add rights, so take it out of: {listed(places, 8)}.")
+            yield from ("", f"Roles only add rights, so take the subject out of: {listed(places, 8)}.")
 
 
 def _limited(texts: Sequence[str]) -> Sequence[str]:
@@ -143,7 +143,9 @@ def _line_text(line: Line) -> str:
 def _surplus(policy: Policy, one: Surplus) -> str:
     space = given_namespace(one.source.binding)
     scope = f"in namespace {space}" if space else "in the whole cluster"
-    what = f"{rule_text(one.source.rule)} {scope}: unused" if one.whole else f"{rules_text(one.unused, 4)} {scope}"
+    what = (
+        f"{rule_text(one.source.rule)} {scope}: the whole rule" if one.whole else f"{rules_text(one.unused, 4)} {scope}"
+    )
     return at(what, rule_place(policy, one.source) or title(one.source.holder))
 
 

@@ -121,7 +121,7 @@ def _opened(path: Path, stack: ExitStack) -> IO[str]:
     if str(path) == "-" and sys.stdin is None:
         raise OSError(0, "standard input is closed")
     raw = stack.enter_context(io.FileIO(sys.stdin.fileno(), closefd=False) if str(path) == "-" else io.FileIO(path))
-    plain = io.BufferedReader(raw, _HEAD)
+    plain = stack.enter_context(io.BufferedReader(raw, _HEAD))
     data = gzip.GzipFile(fileobj=plain) if plain.peek(2).startswith(_GZIP) else plain
     encoding = "utf-16" if data.peek(2).startswith(_WIDE) else "utf-8-sig"
     return stack.enter_context(io.TextIOWrapper(data, encoding, "replace"))

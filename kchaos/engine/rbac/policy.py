@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from pathlib import Path
 from typing import NamedTuple
 
 from kchaos.engine.environment.volume_claims import pod_spec
@@ -198,9 +199,9 @@ class Policy:
         return found
 
     def is_own(self, subject: Subject, binding: Obj) -> bool:
-        """Return whether a binding is one by which Kubernetes gives rights to one of its own parts."""
+        """Return whether a binding is one by which Kubernetes or kubeadm gives rights to one of its own parts."""
         system = subject.namespace == "kube-system" if subject.kind == ACCOUNT else subject.name.startswith("system:")
-        return system and is_bootstrap(binding)
+        return system and (is_bootstrap(binding) or given_name(binding).startswith("kubeadm:"))
 
     def sources(self, attrs: Attributes, rbac: Rbac | None = None) -> list[Source]:
         """Return everything that allows a request."""
@@ -226,7 +227,10 @@ class Policy:
     def place(self, obj: Obj, field: str = "") -> str:
         """Return ``file:line`` of an object or one of its fields; empty if it is in no file."""
         one = self._places.get(object_id(obj))
-        return "" if one is None else f"{one.file}:{one.at(field) if field else one.line}"
+        if one is None:
+            return ""
+        rendered = " (rendered)" if Path(one.file).is_dir() else ""  # the line is one of kustomize's output
+        return f"{one.file}{rendered}:{one.at(field) if field else one.line}"
 
     def named(self, subject: Subject, binding: Obj) -> str:
         """Return ``file:line`` of a subject in a binding."""

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from kchaos.engine.rbac.policy import ACCOUNT, BINDINGS, Policy, title
 from kchaos.engine.support.kubeconfig_client import METADATA, Client, Refused
-from kchaos.errors import InvalidScenario
+from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.defaults import default_object
 from kchaos.models.api.ids import given_namespace
 from kchaos.models.api.resources import BY_PLURAL, by_kind
@@ -40,8 +40,8 @@ class Read(NamedTuple):
     gaps: list[str]
     remarks: list[str]
     """What is wrong with the input, but leaves nothing unknown."""
-    unread: bool
-    """Whether a part of the input is left out."""
+    left_out: list[str]
+    """Where the manifests have something that is not among the objects."""
 
 
 class NoObjects(InvalidScenario):
@@ -60,9 +60,10 @@ def read_policy(
     """Return what the inputs say. Raises InvalidScenario, or HarnessError if the cluster can't be read."""
     gaps: list[str] = []
     remarks: list[str] = []
+    left_out: list[str] = []
     objects = list(_from_cluster(client, gaps)) if client is not None else []
-    around, own = (_manifests(one, namespace, gaps, remarks) for one in (beside, texts))
-    unread = bool(gaps)
+    around = _manifests(beside, namespace, gaps, remarks, [])
+    own = _manifests(texts, namespace, gaps, remarks, left_out)
     everything = [*objects, *(one.obj for one in (*around, *own))]
     whole = {
         (get(obj, "spec", "group"), get(obj, "spec", "names", "kind"))
@@ -80,7 +81,7 @@ def read_policy(
             else:
                 gaps.append(f"{text}, whose rules are not in these files ({_MISSING})")
     remarks += _misplaced(policy, namespace)
-    return Read(policy, own, gaps, remarks, unread)
+    return Read(policy, own, gaps, remarks, list(dict.fromkeys(left_out)))
 
 
 def _misplaced(policy: Policy, namespace: str) -> list[str]:
@@ -97,11 +98,15 @@ def _misplaced(policy: Policy, namespace: str) -> list[str]:
     return []
 
 
-def _manifests(texts: Sequence[Text], namespace: str, gaps: list[str], remarks: list[str]) -> list[Manifest]:
+def _manifests(
+    texts: Sequence[Text], namespace: str, gaps: list[str], remarks: list[str], left_out: list[str]
+) -> list[Manifest]:
     loaded = load(texts, namespace)
     if texts and not loaded.manifests and not loaded.custom:
         raise NoObjects(loaded.notes, texts)
     for note in loaded.notes:
+        if note.level == "unknown" or (note.level == "error" and _is_dropped(note)):
+            left_out.append(str(Location(note.file, note.line)))
         kind = note.object.partition("/")[0] or note.message.partition(" ")[0]
         if kind in RBAC_KINDS and note.rule == "KC306":
             remarks += [str(note)] if note.level != "info" else []
@@ -113,11 +118,16 @@ def _manifests(texts: Sequence[Text], namespace: str, gaps: list[str], remarks: 
     for one in (*loaded.manifests, *loaded.custom):
         resource = by_kind(one.obj["apiVersion"], one.obj["kind"])
         if resource is not None and resource.group == GROUP and (errors := validate_create(_named(one.obj))):
+            left_out.append(f"{one.file}:{one.line}")
             said = status_error(resource, one.obj["metadata"].get("name", ""), errors)["message"]
             gaps.append(f"{one.file}:{one.at(errors[0].path)}: left out, as the API server refuses it: {said}")
         else:
             found.append(one)
     return found
+
+
+def _is_dropped(note: Note) -> bool:
+    return note.rule in ("KC303", "KC305") or (note.rule in _UNREADABLE and not note.object)
 
 
 def is_valid(obj: Obj) -> bool:

@@ -185,6 +185,13 @@ class Replay:
         self._usage = usage
         self._base = _tables(before)
 
+    def pruned(self, lines: list[Line]) -> list[Line]:
+        """Return the rules without those that are needless, as when a * that must be held includes ``escalate``."""
+        for line in [one for one in lines if one.why]:
+            if not self.refused(fewer := [one for one in lines if one is not line]):
+                lines = fewer
+        return lines
+
     def refused(self, lines: Sequence[Line], first: str = "") -> str:
         """Return why a call fails if the subject has only these rules, or an empty string if none does.
 

@@ -41,9 +41,14 @@ def _verb_order(verb: str) -> tuple[int, str]:
     return usual.index(verb) if verb in usual else len(usual), verb
 
 
+def _qualified(resource: str, group: str) -> str:
+    plural, slash, below = resource.partition("/")
+    return f"{plural}.{group}{slash}{below}" if group else resource
+
+
 def rule_text(rule: Rule, limit: int = 6) -> str:
     """Return ``get, list pods, services``, with the group after resources that have one."""
-    things = [f"{one}.{group}" if group else one for group in rule.groups for one in rule.resources]
+    things = [_qualified(one, group) for group in rule.groups for one in rule.resources]
     if len(rule.groups) == 1 and rule.groups[0] and len(things) > 1:
         what = f"{listed(rule.resources, limit)} ({rule.groups[0]})"
     else:

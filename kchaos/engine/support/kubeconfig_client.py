@@ -210,7 +210,8 @@ class Client:
         connection = self._connection(unchecked)
         try:
             connection.connect()
-            return bytes(connection.sock.getpeercert(binary_form=True))
+            assert isinstance(connection.sock, ssl.SSLSocket)
+            return connection.sock.getpeercert(binary_form=True) or b""
         except (OSError, HTTPException) as error:
             raise self._unreachable(error) from error
         finally:
