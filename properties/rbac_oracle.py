@@ -16,7 +16,7 @@ from typing import Any
 Obj = dict[str, Any]
 Groups = Collection[str]
 RBAC = "rbac.authorization.k8s.io"
-EVERYTHING: Obj = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}
+EVERYTHING: Obj = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "nonResourceURLs": ["*"]}
 
 
 def _alternatives(values: Iterable[str] | None) -> str:
@@ -29,7 +29,7 @@ def _alternatives(values: Iterable[str] | None) -> str:
 
 def pattern(rule: Obj) -> re.Pattern[str]:
     """Return the regular expression for a resource rule."""
-    names = _alternatives(rule["resourceNames"]) if rule.get("resourceNames") else "[^ ]*"
+    names = f"(?:{'|'.join(map(re.escape, rule['resourceNames']))})" if rule.get("resourceNames") else "[^ ]*"
     return re.compile(
         f"{_alternatives(rule.get('verbs'))} {_alternatives(rule.get('apiGroups'))} "
         f"{_alternatives(rule.get('resources'))} {names}"
@@ -66,13 +66,18 @@ class Permissions:
                         break
                 else:
                     continue
-                ref = binding["roleRef"]
-                if ref["kind"] == "Role":
-                    role = self._table("roles").get(f"{where}/{ref['name']}")
-                else:
-                    role = self._table("clusterroles").get(ref["name"])
-                out += (role or {}).get("rules") or []
+                out += (self.role(binding["roleRef"], where) or {}).get("rules") or []
         return out
+
+    def role(self, ref: Obj, space: str | None) -> Obj | None:
+        """Return the role that a binding in a namespace refers to."""
+        if ref["kind"] == "Role":
+            return self._table("roles").get(f"{space}/{ref['name']}")
+        return self._table("clusterroles").get(ref["name"])
+
+    def may_visit(self, user: str, groups: Groups, verb: str, path: str) -> bool:
+        """Return whether a user may make a request for a path that is not that of a resource."""
+        return "system:masters" in groups or _visits(self.rules(user, groups, ""), verb, path)
 
     def may(self, user: str, groups: Groups, verb: str, group: str, resource: str, space: str, name: str) -> bool:
         """Return whether a user may make a request."""
@@ -117,7 +122,12 @@ class Permissions:
         """Return whether the rules allow anything that the user may not do in the namespace."""
         if "system:masters" in groups:
             return False
-        held = [self._pattern(rule) for rule in self.rules(user, groups, space) if rule.get("resources")]
+        own = self.rules(user, groups, space)
+        for rule in rules:
+            for verb, path in itertools.product(rule.get("verbs") or (), rule.get("nonResourceURLs") or ()):
+                if not _visits(own, verb, path):  # only a wildcard matches a wildcard
+                    return True
+        held = [self._pattern(rule) for rule in own if rule.get("resources")]
         return any(not any(one.fullmatch(line) for one in held) for line in self.lines(rules))
 
     def may_write(
@@ -137,8 +147,17 @@ class Permissions:
         kind = "clusterroles" if ref["kind"] == "ClusterRole" else "roles"
         if self.may(user, groups, "bind", RBAC, kind, space, ref["name"]):
             return True
-        role = self._table(kind).get(ref["name"] if kind == "clusterroles" else f"{space}/{ref['name']}")
+        role = self.role(ref, space)
         return role is not None and not self.beyond(user, groups, space, role.get("rules") or [])
+
+
+def _visits(rules: list[Obj], verb: str, path: str) -> bool:
+    return any(
+        path == url or (url.endswith("*") and path.startswith(url[:-1]))
+        for rule in rules
+        if {verb, "*"} & set(rule.get("verbs") or ())
+        for url in rule.get("nonResourceURLs") or ()
+    )
 
 
 def _same(one: Obj, other: Obj) -> bool:

@@ -144,7 +144,7 @@ def _is_text(node: ast.AST) -> bool:
 # -- sites --
 
 
-def _functions(tree: ast.Module) -> Iterator[tuple[str, ast.FunctionDef]]:
+def functions(tree: ast.Module) -> Iterator[tuple[str, ast.FunctionDef]]:
     """Yield functions and methods by name; what is within a function belongs to it."""
     for node in tree.body:
         if isinstance(node, ast.FunctionDef):
@@ -158,7 +158,7 @@ def sites(source: str, only: tuple[str, ...] = ()) -> list[Site]:
     tree = ast.parse(source)
     numbers = {id(node): number for number, node in enumerate(ast.walk(tree))}
     out = []
-    for name, function in _functions(tree):
+    for name, function in functions(tree):
         if only and name not in only:
             continue
         for statement in function.body:
@@ -182,7 +182,12 @@ def make(source: str, path: str, site: Site) -> Made:
     if isinstance(node, ast.Constant):
         words += f" in {around.partition(NEW_LINE)[0]}"
     code = compile(ast.fix_missing_locations(tree), path, "exec", dont_inherit=True)
-    return Made(words, next(one for one in _codes(code) if one.co_qualname == site.function))
+    return Made(words, code_of(code, site.function))
+
+
+def code_of(module: CodeType, function: str) -> CodeType:
+    """Return the code of a function by its qualified name."""
+    return next(one for one in _codes(module) if one.co_qualname == function)
 
 
 def _statements(tree: ast.Module) -> list[ast.stmt]:

@@ -1,4 +1,4 @@
-"""Mutants of authorisation and admission; 34 more of them are killed by the walk of tests/models/security"""
+"""Mutants of authorisation and admission; `python -m tests.mutants.planted` hunts many more"""
 
 from __future__ import annotations
 

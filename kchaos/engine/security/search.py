@@ -1,0 +1,177 @@
+"""Runs the security state machine for a number of steps, and shrinks the first failure."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable, Sequence
+from contextlib import closing, suppress
+from random import Random
+
+from hypothesis import Verbosity
+from hypothesis.errors import UnsatisfiedAssumption
+from hypothesis.stateful import RuleBasedStateMachine, run_state_machine_as_test
+
+from kchaos.engine.on_etcd.options import EtcdOptions
+from kchaos.engine.security.evaluator.actions import Action
+from kchaos.engine.security.evaluator.state import PROPERTIES
+from kchaos.engine.security.moves.objects import first_actions
+from kchaos.engine.security.result import Count, Failure, SecurityResult
+from kchaos.engine.security.target import Target
+from kchaos.engine.security.walk import Broken, Tally, Walk
+from kchaos.errors import InvalidScenario
+from kchaos.nemesis.strategies import seeded
+
+EXAMPLE_RULES = 20
+"""Hypothesis leaves out some rules in each example. With many short ones, all get their turn."""
+CLUSTER_RULES, ETCD_CLUSTER_RULES = 100, 400
+"""After so many, a new cluster is made."""
+SHRINKS, ETCD_SHRINKS = 400, 10
+"""Tries. Each needs a new cluster."""
+
+
+class _Over(BaseException):
+    """Ends Hypothesis's run. It would repeat an example that raises an Exception, but the cluster has gone on."""
+
+
+class Stage:
+    """The cluster that the examples of one search play on, one after the other. It must be closed."""
+
+    def __init__(self, seed: int, etcd: EtcdOptions | None, most_steps: float = math.inf) -> None:
+        self._seed, self._etcd, self._most_steps = seed, etcd, most_steps
+        self.tally: Tally = Counter()
+        self.walk: Walk | None = None
+        self._rules = self._began_at = 0
+        self._first_try = False
+
+    @property
+    def steps(self) -> int:
+        """Return the number of requests that rules were about. Those that set the scene are judged, but not counted."""
+        return sum(count for (name, _), count in self.tally.items() if name and name not in PROPERTIES)
+
+    def begin(self) -> None:
+        """Get ready for the next example."""
+        self._first_try = True
+        if self._rules - self._began_at >= (ETCD_CLUSTER_RULES if self._etcd else CLUSTER_RULES):
+            self.close()
+        if self.walk is None:
+            self.walk, self._began_at = Walk(Target(self._etcd), self.tally), self._rules
+            for action in first_actions():
+                self.walk.do(action)
+
+    def is_first_try(self) -> bool:
+        """Return True once for each example."""
+        first, self._first_try = self._first_try, False
+        return first
+
+    def dice(self, drawn: int) -> Random:
+        """Return the random numbers of the next rule, or end the example if the steps are spent."""
+        if self.steps >= self._most_steps:
+            raise _Over
+        self._rules += 1
+        return Random(f"{self._seed}/{self._rules}/{drawn}")
+
+    def close(self) -> None:
+        """Remove the cluster."""
+        if self.walk is not None:
+            walk, self.walk = self.walk, None
+            walk.target.close()
+
+
+def _run_example(machine: Callable[[Stage], RuleBasedStateMachine], stage: Stage, seed: str) -> None:
+    """Run one random example. Raises what its rules raise."""
+    errors: list[BaseException | None] = []
+
+    def make() -> RuleBasedStateMachine:
+        made = machine(stage)
+
+        def teardown(own: Callable[[], None] = made.teardown) -> None:
+            error = sys.exception()
+            own()
+            if not isinstance(error, UnsatisfiedAssumption):
+                errors.append(error)
+                raise _Over
+
+        made.teardown = teardown  # type: ignore[method-assign]  # the only call that follows every example
+        return made
+
+    stage.begin()
+    most = EXAMPLE_RULES + 1  # one initialises
+    with suppress(_Over), seeded(seed, stateful_step_count=most, max_examples=2, verbosity=Verbosity.quiet) as settings:
+        run_state_machine_as_test(make, settings=settings, _min_steps=most)  # type: ignore[arg-type]  # a factory
+        return
+    if errors[0] is not None and not isinstance(errors[0], _Over):
+        raise errors[0]
+
+
+def explore(
+    machine: Callable[[Stage], RuleBasedStateMachine],
+    steps: int,
+    seed: int,
+    etcd: EtcdOptions | None = None,
+    seconds: float | None = None,
+    shrinks: int = SHRINKS,
+) -> SecurityResult:
+    """Run so many steps, or with ``seconds`` for so long. Raises HarnessError or InvalidScenario."""
+    if type(steps) is not int or steps < 1:
+        raise InvalidScenario(f"steps is {steps!r}", hint="write a whole number, 1 or more")
+    most_steps, until_s = (steps, math.inf) if seconds is None else (math.inf, time.monotonic() + seconds)
+    failure = None
+    with closing(Stage(seed, etcd, most_steps)) as stage:
+        try:
+            for example in itertools.count():
+                _run_example(machine, stage, f"{seed}/{example}")
+                if stage.steps >= most_steps or time.monotonic() > until_s:
+                    break
+        except Broken as broken:
+            assert stage.walk is not None
+            actions = stage.walk.actions
+            stage.close()
+            command = f"kchaos security --seed {seed} --steps {stage.steps + 1}" + " --store etcd" * bool(etcd)
+            failure = _shrunk(actions, broken, etcd, shrinks, command)
+
+    def count(name: str) -> Count:
+        return Count(stage.tally[name, True], stage.tally[name, False])
+
+    rules = {name: count(name) for name in sorted({name for name, _ in stage.tally} - {"", *PROPERTIES})}
+    properties = {prop: count(prop) for prop in PROPERTIES}
+    return SecurityResult("etcd" if etcd else "memory", seed, stage.steps, count(""), properties, rules, failure)
+
+
+def _replay(actions: Sequence[Action], prop: str, etcd: EtcdOptions | None) -> tuple[list[Action], Broken] | None:
+    """Return the actions up to the one that breaks the property on a new cluster, and how; None if none does."""
+    with closing(Target(etcd)) as target:
+        walk = Walk(target)
+        try:
+            for action in actions:
+                walk.do(action)
+            walk.check_secrets()
+        except Broken as broken:
+            return (walk.actions, broken) if broken.prop == prop else None
+    return None
+
+
+def _shrunk(actions: list[Action], broken: Broken, etcd: EtcdOptions | None, tries: int, command: str) -> Failure:
+    """Leave out ever smaller runs of actions while the property still breaks.
+
+    Hypothesis cannot do this: a rule chooses by the state, so without an earlier step it would send other requests.
+    """
+    found_after, found = len(actions), _replay(actions, broken.prop, None) if tries else None
+    if found is not None:
+        etcd = None
+    elif etcd is not None and tries:
+        found, tries = _replay(actions, broken.prop, etcd), min(tries, ETCD_SHRINKS)
+    size = found_after // 2
+    while found is not None and size and tries:
+        end = len(found[0]) - 1
+        while end > 0 and tries:
+            start, tries = max(0, end - size), tries - 1
+            found = _replay([*found[0][:start], *found[0][end:]], broken.prop, etcd) or found
+            end = min(start, len(found[0]) - 1)
+        size = min(size, len(found[0])) // 2
+    actions, broken = found or (actions, broken)
+    words = [str(one) for one in actions]
+    return Failure(broken.prop, broken.expected, broken.actual, words, found_after, found is not None, command)
