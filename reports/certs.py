@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 
-from kchaos.engine.certs.result import SOUND, Checked, Flaw, Outage, Row, State
+from kchaos.engine.certs.result import SOUND, Checked, Flaw, Outage, Problem, Row, State
 from kchaos.models.certificates.kubeadm import MEANS, Part
 from kchaos.properties.darkness import in_short
 
@@ -20,7 +20,7 @@ def report(checked: Checked) -> str:
     """Return the text."""
     blocks = (
         [_headline(checked)],
-        [line for one in checked.problems for line in _wrapped(f"{one.file}: {one.text}", f"  {one.flaw}: ")],
+        [line for one in checked.problems for line in _wrapped(_problem(one), f"  {one.flaw}: ")],
         list(_table(checked)),
         [line for one in checked.outages for line in _outage(one, checked.at)],
         list(_steps(checked)),
@@ -34,6 +34,10 @@ def _wrapped(text: str, start: str) -> list[str]:
     return textwrap.wrap(
         text, WIDTH, initial_indent=start, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
     )
+
+
+def _problem(problem: Problem) -> str:
+    return problem.text if "://" in problem.file and problem.file in problem.text else f"{problem.file}: {problem.text}"
 
 
 def _count(count: int, noun: str) -> str:

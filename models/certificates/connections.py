@@ -65,7 +65,7 @@ class Connections:
     @classmethod
     def of(cls, cluster: Cluster) -> Connections:
         """Return the connections of a cluster. From the first call on, certificates are checked."""
-        return cluster.holds.shared(cls, lambda: cls(cluster))
+        return cluster.holds.shared("connections", lambda: cls(cluster))
 
     def _connected(self) -> Iterator[tuple[str, str]]:
         control = self._control

@@ -45,7 +45,7 @@ class Renewal:
     @classmethod
     def of(cls, cluster: Cluster) -> Renewal:
         """Return the administrator of a cluster."""
-        return cluster.holds.shared(cls, lambda: cls(cluster))
+        return cluster.holds.shared("renewal", lambda: cls(cluster))
 
     def renew(self, names: Iterable[str], order: Sequence[str] = ORDER) -> None:
         """Add certificates to those that are to be renewed. ``order`` is that of the programs."""

@@ -24,6 +24,7 @@ CERTIFICATES, EXPIRY = "certificates", "cert-expiry"
 _ALL = tuple(entry.name for entry in RENEWABLE)
 TARGETS = {"all": _ALL, "all-with-kubelets": (*_ALL, KUBELET_CONF), **{name: (name,) for name in BY_NAME}}
 """``all`` end a year after `kubeadm init`. The kubelets' end too if the cluster is off when they should rotate."""
+NOTICED_S = 30.0
 _KUBELETS_LAST = (*(program for program in ORDER if program != KUBELET), KUBELET)
 
 
@@ -99,7 +100,7 @@ class _WrongClock(_Refusing):
 
 
 class _Renewing:
-    """Renews all certificates. ``misordered`` lets them all end first, and leaves the kubelets for last."""
+    """Renews all certificates. ``misordered`` begins as after a long power-off, and leaves the kubelets for last."""
 
     def __init__(self, cluster: Cluster, misordered: bool) -> None:
         self._renewal, tls = Renewal.of(cluster), Connections.of(cluster)
@@ -111,8 +112,8 @@ class _Renewing:
         for name in names:
             for host in tls.holders.hosts(name):
                 tls.holders.change(name, host, **_spoiled("expired", tls.holders.now_s()))
-        tls.survey()
-        self._renewal.renew(names, _KUBELETS_LAST)
+        tls.reconnect()
+        tls.later(NOTICED_S, partial(self._renewal.renew, names, _KUBELETS_LAST))
 
     def undo(self) -> None:
         """Do nothing: a renewal runs to its end."""

@@ -89,7 +89,7 @@ def _ask_api(inventory: Inventory, access: Access, server: Found) -> bool | None
                     inventory.add(Found(one, f"ConfigMap {name}", entry=BY_NAME[role]))
         for found in _issued(inventory, client):
             inventory.add(found)
-        return True if _get(inventory, client, _CONFIG_MAPS + "kubeadm-config") else None
+        return _get(inventory, client, _CONFIG_MAPS + "kubeadm-config") is not None
     except InvalidScenario as error:
         inventory.note(f"The API was not asked: {error.message}.")
     except HarnessError as error:
@@ -99,8 +99,8 @@ def _ask_api(inventory: Inventory, access: Access, server: Found) -> bool | None
         elif cause.verify_code in _DATES:
             inventory.note(f"The API was not asked, because it can't be trusted: {cause.verify_message}.")
         else:
-            text = f"the kubeconfig does not trust its certificate: {cause.verify_message}"
-            inventory.problems.append(Problem(Flaw.TRUST, server.file, text))
+            text = f"it does not trust the certificate of {server.file}: {cause.verify_message}"
+            inventory.problems.append(Problem(Flaw.TRUST, access.cluster.file.name, text))
     return None
 
 
@@ -115,7 +115,7 @@ def _get(inventory: Inventory, client: Client, path: str) -> dict[str, Any] | No
 def _forgive(inventory: Inventory, error: Refused, what: str) -> None:
     """Go on without something that is absent or forbidden."""
     if error.status == 403:
-        inventory.note(f"This user may not read all {what}, which have more certificates.")
+        inventory.note(f"This user is not allowed to read {what}, which may have more certificates.")
     elif error.status != 404:
         raise error
 
@@ -149,7 +149,9 @@ def _issued(inventory: Inventory, client: Client) -> Iterator[Found]:
 def _name_renewers(inventory: Inventory, server: Found, by_kubeadm: bool | None) -> None:
     shown = server.certificate
     names = (common_name(shown.subject), common_name(shown.issuer))
-    if by_kubeadm or names == (BY_NAME["apiserver"].common_name, BY_NAME["ca"].common_name):
+    alike = names == (BY_NAME["apiserver"].common_name, BY_NAME["ca"].common_name)  # those of EKS are, too
+    has_admin = any(one.renewer is Renewer.COPY for one in inventory.found)
+    if by_kubeadm or (alike and (has_admin or by_kubeadm is None)):
         server.renewer = Renewer.KUBEADM
         inventory.unseen += [entry.name for entry in RENEWABLE if entry is not server.entry]
     else:

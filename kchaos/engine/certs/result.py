@@ -31,7 +31,7 @@ class Flaw(StrEnum):
     AUTHORITY = "wrong CA"
     OUTLIVES = "CA ends first"
     OTHER_CLUSTER = "CAs differ"
-    TRUST = "trusts another CA"
+    TRUST = "not trusted"
     USAGE = "wrong usage"
     KEY = "wrong key"
     MISSING = "missing"

@@ -43,8 +43,33 @@ def steps_for(judged: Judged, problems: Sequence[Problem], unseen: Sequence[str]
         if failing or problems:
             yield Step("Start `kchaos up --state` again: it renews what is due. Delete a broken CA's files before.")
         return
+    if swapped := _swapped(judged, problems):
+        yield Step(
+            f"{_files(swapped)} has signed none of the certificates beside it. Restore it and its key from another "
+            f"control-plane node or a backup, and check again. If it is new on purpose, follow {NEW_KEY}"
+        )
+        return
     yield from _Kubeadm(judged, failing, problems, unseen).steps()
     yield from _others([one for one, _ in failing])
+    for problem in problems:
+        if problem.flaw is Flaw.TRUST and not problem.name:
+            yield Step(
+                f"Get a current kubeconfig in place of {problem.file}. If only the address is not in the server's "
+                "certificate, use one that is, or name one as tls-server-name."
+            )
+
+
+def _swapped(judged: Judged, problems: Sequence[Problem]) -> list[Found]:
+    """Return the authorities that fit none of several leaves. Renewing those would cut the node off its cluster."""
+    foreign = {one.file for one in problems if one.flaw is Flaw.AUTHORITY}
+    found = [one for one, _ in judged]
+    out = []
+    for authority in found:
+        own = (one for one in found if one.machine == authority.machine and one.renewer in _BY_KUBEADM)
+        leaves = [one.file for one in own if one.entry is not None and one.entry.authority == authority.name]
+        if len(leaves) > 1 and foreign.issuperset(leaves) and not authority.file.endswith("(CA)"):
+            out.append(authority)
+    return out
 
 
 def _files(found: Iterable[Found]) -> str:
@@ -95,7 +120,8 @@ class _Kubeadm:
                 self._expired |= {name} if "apiserver" in self._expired else set()
         # With an expired one, `renew all` could wake the controller manager before the kubelets.
         same_nodes = len({tuple(self._due.get(one.name, ())) for one in seen if one.name != "super-admin.conf"}) == 1
-        self._at_once = together and same_nodes and not (self._expired or self._external or self._remade)
+        whole = together and same_nodes and _MANAGER in self._due
+        self._at_once = whole and not (self._expired or self._external or self._remade)
 
     def steps(self) -> Iterator[Step]:
         """Yield the steps."""

@@ -37,9 +37,13 @@ def certificate_lines(run: Run) -> Iterator[tuple[float, str]]:
     if rotated:
         yield rotated[-1], f"{len(rotated)} kubelet{'s have' if rotated[1:] else ' has'} a new certificate by now"
     for wave in darkness.waves():
-        for why in dict.fromkeys(one.why for one in wave):
-            spells = [one for one in wave if one.why == why]
-            yield min(one.since_s for one in spells) - chaos_s, f"dark: {_parts(spells)}, because {why}"
+        first = min(wave, key=lambda one: one.since_s)
+        more = len({one.why for one in wave}) - 1
+        others = f", and for {more} more reason{'s' * (more > 1)} like it" * bool(more)
+        yield first.since_s - chaos_s, f"dark: {_parts(wave)}, because {first.why}{others}"
+    if darkness.unready:
+        text = "the node controller takes silent nodes for lost, and removes their pods from the Services"
+        yield darkness.unready[0][0] - chaos_s, text
     if darkness.spells and not darkness.still_dark():
         yield max(one.until_s for one in darkness.spells.values()) - chaos_s, "all parts of the cluster work again"
     yield run.entries[-1].t - chaos_s, f"in total, the application {darkness.application()}"
@@ -55,5 +59,6 @@ def _step(data: Mapping[str, Any]) -> str:
     program, names = data["program"], listing(data["names"])
     if not program:
         return f"an administrator replaces {names} on all machines by a new certificate for the same key"
-    restart = f" and restarts {program}" if program in (*STATIC_PODS, KUBELET) else ""
-    return f"an administrator renews {names}{restart}" + ", one machine at a time" * (data["machines"] > 1)
+    if program not in (*STATIC_PODS, KUBELET):
+        return f"an administrator renews {names}"
+    return f"an administrator renews {names}, then restarts {program}" + ", one at a time" * (int(data["machines"]) > 1)

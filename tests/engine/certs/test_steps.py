@@ -1,0 +1,41 @@
+"""The order and the commands of a renewal."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from kchaos.models.certificates.kubeadm import ORDER, RENEWABLE
+from tests.engine.certs.folders import check, cluster, commands, reissue
+
+
+def test_before_the_end_one_command_renews_all(tmp_path: Path) -> None:
+    for checked in (check(cluster(tmp_path), 360), check(tmp_path / "pki", 360)):
+        assert commands(checked).count("kubeadm certs renew") == commands(checked).count("certs renew all") == 1
+        restarts = [step for step in checked.steps if "manifests" in " ".join(step.commands)]
+        assert [step.program for step in restarts] == [one for one in ORDER if one.startswith("kube-") or one == "etcd"]
+        assert all("one node at a time" in step.text for step in restarts)
+
+
+def test_after_the_end_kubelets_come_before_the_controller_manager(tmp_path: Path) -> None:
+    checked = check(cluster(tmp_path), 400)
+    assert tuple(step.program for step in checked.steps if step.program) == ORDER
+    renewed = [line.split()[-1] for line in commands(checked).splitlines() if line.startswith("kubeadm certs renew")]
+    assert renewed == [entry.name for entry in RENEWABLE]
+    assert commands(checked).index("restart kubelet") < commands(checked).index("manifests")  # it runs the static pods
+
+
+def test_only_what_is_due_is_renewed(tmp_path: Path) -> None:
+    reissue(cluster(tmp_path), "scheduler.conf", days=5)
+    assert [(step.program, step.renews) for step in check(tmp_path).steps[1:]] == [
+        ("kube-scheduler", ("scheduler.conf",))
+    ]
+
+
+def test_kubeadm_renews_nothing_of_an_external_authority_or_etcd(tmp_path: Path) -> None:
+    for name in ("ca.key", "etcd/ca.key", "etcd/server.crt", "etcd/peer.crt", "etcd/healthcheck-client.crt"):
+        (cluster(tmp_path) if name == "ca.key" else tmp_path).joinpath("pki", name).unlink()
+    checked = check(tmp_path, 360)
+    lines = commands(checked).splitlines()
+    assert [line for line in lines if "certs renew" in line] == ["kubeadm certs renew front-proxy-client"]
+    assert "generate-csr" in commands(checked) and "m=etcd" not in commands(checked)
+    assert "issuer for pki/apiserver-etcd-client.crt" in checked.steps[-1].text
