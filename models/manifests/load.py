@@ -34,7 +34,7 @@ from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.placeholders import images_in, placeholder, placeholder_at
 from kchaos.models.manifests.postbuild import PostBuild, post_builds
 from kchaos.models.manifests.redact import redact, redact_hint, redact_problem
-from kchaos.models.manifests.stand_ins import StandIns
+from kchaos.models.manifests.stand_ins import StandIns, without_values_in_keys
 from kchaos.models.manifests.text import decode, unwrap
 from kchaos.models.manifests.yamltree import Document, line_of, parse, text_of
 
@@ -102,22 +102,26 @@ def load(
     customs: Mapping[str, bool] = MappingProxyType({}),
     redacted: bool = True,
     stand_ins: StandIns | None = None,
+    all_hooks: bool = False,
 ) -> Loaded:
     """Read all objects of the inputs, in order. Bad input becomes notes and never raises.
 
     ``customs`` is ``custom_resources`` from kchaos.yaml: ``group/Kind`` -> whether an operator creates pods.
     Only a served cluster, whose clients read the objects back, turns ``redacted`` off. ``stand_ins`` goes on from
-    an earlier load, so that the values of Secrets can be compared with those.
+    an earlier load, so that equal Secrets stay equal. ``all_hooks`` keeps the hooks that an install does not run.
     """
     texts = list(texts)
     hidden = (stand_ins or StandIns()) if redacted else None
     loader = _Loader(namespace, kubernetes, customs, post_builds((text.name, text.data) for text in texts), hidden)
+    loader.all_hooks = all_hooks
     for text in texts:
         loader.read(text)
     return loader.result()
 
 
 class _Loader:
+    all_hooks = False
+
     def __init__(
         self, space: str, version: str, customs: Mapping[str, bool], builds: Sequence[PostBuild], hide: StandIns | None
     ) -> None:
@@ -330,9 +334,9 @@ class _Loader:
             return
         for one in reversed(found):  # all of them unknown fields
             obj = without_field(obj, one.path)
-        obj = without_null_items(obj)
+        obj = without_values_in_keys(without_null_items(obj))
         hook = str((get(obj, "metadata", "annotations", default={}) or {}).get("helm.sh/hook") or "")
-        if hook and not any(part.strip() in INSTALL_HOOKS for part in hook.split(",")):
+        if hook and not self.all_hooks and not any(part.strip() in INSTALL_HOOKS for part in hook.split(",")):
             self._note(
                 "KC313",
                 "info",

@@ -50,8 +50,7 @@ class StandIns:
             if isinstance(values := obj.get(part), dict):
                 real += [one for one in values.values() if isinstance(one, str)]
                 out[part] = {
-                    _key(key): self._value(value, f"{name}/{_key(key)}", part == "data", patch)
-                    for key, value in values.items()
+                    key: self._value(value, f"{name}/{key}", part == "data", patch) for key, value in values.items()
                 }
             elif part in obj:
                 out[part] = _blank(values)
@@ -122,9 +121,12 @@ def is_secret(obj: Any) -> bool:
     return isinstance(obj, dict) and obj.get("kind") == "Secret"
 
 
-def _key(key: Any) -> Any:
-    """Cut the value off an invalid key such as ``password:x``, which is what a missing space makes of both."""
-    return _VALUE_IN_KEY.sub("...", key) if isinstance(key, str) else key
+def without_values_in_keys(obj: Obj) -> Obj:
+    """Cut the value off an invalid key of a Secret such as ``password:x``, which a missing space makes of both."""
+    for part in ("data", "stringData") if is_secret(obj) else ():
+        if isinstance(obj.get(part), dict):
+            obj = {**obj, part: {_VALUE_IN_KEY.sub("...", str(key)): value for key, value in obj[part].items()}}
+    return obj
 
 
 def _blank(value: Any) -> Any:

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from kchaos.models.api.errors import ApiError, internal_error
+from kchaos.models.api.errors import ApiError, already_exists, internal_error
 from kchaos.models.api.request import Request
+from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import Event, Key, Store
-from kchaos.models.storage.encryption import Encryption
+from kchaos.models.storage.encryption import Encryption, group_and_plural
 from kchaos.models.storage.layout import ENCRYPTED, Codec, Unreadable, parsed, path_of
 from kchaos.models.storage.replica import Replica, Sealed
 
@@ -96,6 +97,9 @@ class AtRest:
                 return internal_error(f'unable to transform key "{path_of(resource, key)}": {why}')
             return None
         if request.verb == "create" and not request.subresource:
-            return None  # the name is taken, which needs no key to see
+            # A server that has started after the damage does not know the object, and would overwrite it.
+            name = str(get(request.body, "metadata", "name"))
+            taken = self._why_unreadable(resource, space + name)
+            return already_exists(*group_and_plural(resource), name) if taken else None
         why = self._why_unreadable(resource, space + request.name)
         return internal_error(why) if why else None

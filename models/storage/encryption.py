@@ -84,6 +84,12 @@ Providers = Mapping[str, Sequence[AesKey | None]]
 ``*.`` or ``*.*``. The first key writes, and all read. None stands for ``identity``, which does not encrypt."""
 
 
+def group_and_plural(resource: str) -> tuple[str, str]:
+    """Return the API group and the plural of one of the store's tables."""
+    plural, _, group = resource.partition(".")
+    return group or (BY_PLURAL[plural].group if plural in BY_PLURAL else _OTHER_GROUPS.get(plural, "")), plural
+
+
 def key_name(value: bytes) -> str:
     """Return the name of the key that a stored value says it has; "" if it is not encrypted."""
     found = _PREFIX.match(value)
@@ -112,8 +118,7 @@ class Encryption:
     def keys(self, resource: str) -> Sequence[AesKey | None]:
         """Return the keys of one of the store's tables; none if the configuration does not name it."""
         if (found := self._by_resource.get(resource)) is None:
-            plural, _, group = resource.partition(".")
-            group = group or (BY_PLURAL[plural].group if plural in BY_PLURAL else _OTHER_GROUPS.get(plural, ""))
+            group, plural = group_and_plural(resource)
             names = (f"{plural}.{group}".removesuffix("."), f"*.{group}", "*.*")
             found = next((self._providers[name] for name in names if name in self._providers), ())
             self._by_resource[resource] = found

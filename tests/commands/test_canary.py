@@ -149,7 +149,7 @@ def test_a_secret_generator(capfd: pytest.CaptureFixture[str]) -> None:
     _write("app/web.yaml", WEB)
     generator = "{resources: [web.yaml], secretGenerator: [{name: db, %s}]}"
     _write("app/kustomization.yaml", generator % f"literals: [password={CANARY}]")
-    assert _kchaos("run", "app", *QUICK, "--budget", "1", "--out", "out") == 1
+    assert _kchaos("run", "app", *QUICK, "--out", "out") == 1
     Path("app/env").write_bytes(f"A={CANARY}".encode() + b"\xff")
     for wrong in (f"literals: [{CANARY}]", "envs: [env]"):
         _write("app/kustomization.yaml", generator % wrong)

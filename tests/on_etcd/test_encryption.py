@@ -41,7 +41,8 @@ def test_a_value_is_prefix_nonce_and_ciphertext_bound_to_its_key() -> None:
 def test_any_length_comes_back_and_a_cut_value_does_not(provider: str) -> None:
     encryption = _with(AesKey("a", b"a" * 24, provider))
     for size in range(34):
-        assert encryption.read(PATH, value := encryption.to_storage(PATH, b"x" * size)) == b"x" * size
+        value = encryption.to_storage(PATH, b"x" * size)
+        assert encryption.read(PATH, value) == b"x" * size
     for cut in range(len(value)):
         with pytest.raises(Unreadable):
             encryption.read(PATH, value[:cut])
@@ -132,6 +133,7 @@ def test_a_rotation_on_etcd_and_what_the_real_server_makes_of_it(tmp_path: Path)
         ours = [api.send("GET", url) for url in urls]
         assert [code for code, _ in ours] == [200, 200, 500, 500]
         assert api.send("PUT", urls[3], {"metadata": {"name": "changed"}})[0] == 500
+        assert api.send("POST", SECRETS, {"metadata": {"name": "changed"}})[0] == 409
         up.process.send_signal(signal.SIGSTOP)  # two kinds of server must not share an etcd
         try:
             with real_apiserver(etcd, tmp_path, f"--encryption-provider-config={file}", until="/livez/ping") as real:

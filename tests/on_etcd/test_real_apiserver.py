@@ -39,8 +39,8 @@ FILES = [
 ]
 SPEED = 3
 """Slow enough that no Event expires during the tests."""
-KINDS = [one.plural for one in RESOURCES if one.kind != "Binding"]
-"""A Binding is a request to change a pod. The real server cannot list any."""
+KINDS = [one.plural for one in RESOURCES if one.kind != "Binding" and "beta" not in one.version]
+"""A Binding is a request to change a pod, so the real server cannot list any. It serves no beta kind unless told to."""
 KNOWN_DIFFERENCES = {
     # The models lack these defaults. The real server fills them in when it reads.
     "jobs": {"metadata.labels"},

@@ -58,7 +58,7 @@ def _is_secret(key: str, value: str, secrets: Sequence[bytes] | None) -> bool:
         return False
     if _has_secret_name(key):  # a chart may store only a hash of it, or put it in a variable
         return True
-    if value.isdecimal() and len(value) < 4:
+    if len(value) <= (3 if value.isdecimal() else 2):
         return False
     if secrets is None:
         return True
@@ -83,8 +83,8 @@ def _parts(value: str) -> list[str]:
 
 def without_values(error: str, sets: Sequence[str] = (), files: Iterable[bytes] = ()) -> str:
     """Return the error of helm or kustomize without what it may have quoted of Secrets, ``sets`` and values files."""
-    pairs = [pair for one in sets for pair in _PAIR.findall(one) if _is_secret(*pair, None)]
-    values = {piece for _, value in pairs for piece in (*_parts(value), *value.split(","))}
+    given = [value for one in sets for key, value in _PAIR.findall(one) if _is_secret(key, value, None)]
+    values = {piece for value in given for piece in (*_parts(value), *value.split(","))}
     for data in files:
         values.update(
             one for item in parse(decode(data)[0]) if isinstance(item, Document) for one in _named(item.value)

@@ -14,7 +14,7 @@ from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.request import Request
 from kchaos.models.apiserver.store import Key
 from kchaos.models.storage.at_rest import AtRest
-from kchaos.models.storage.encryption import Encryption, Providers, key_name, new_providers
+from kchaos.models.storage.encryption import OWN_KEY, Encryption, Providers, key_name, new_providers
 from kchaos.models.storage.layout import Unreadable, parsed, path_of
 from kchaos.models.storage.replica import Replica
 
@@ -69,17 +69,17 @@ class Keys:
     def _refusal(self, failures: Sequence[tuple[str, bytes, str]]) -> InvalidScenario:
         assert self._folder is not None
         what, value, why = failures[0]
-        name, more = key_name(value), f" and {len(failures) - 1} more" * (len(failures) > 1)
+        name = key_name(value)
         keys = self.encryption.keys(what.partition(" ")[0]) if self._file else ()
         if not name or any(key is not None and value.startswith(key.prefix) for key in keys):
             why = f"{why}, so the value has been changed, or the key has another secret now"
             hint = f"restore {FILE} or the key from a copy"
         else:
             why = f"the key {name} is " + (f"not among those for it in {self._file}" if self._file else "missing")
-            hint = "put the key back" if self._file != self._own and self._file else ""
-            hint = hint or f"restore {self._own}, or give {OPTION} the file that has the key"
+            hint = "put the key back" if self._file else f"give {OPTION} the file that has it"
+            hint = f"restore {self._own} from a copy" if name == OWN_KEY else hint
         return InvalidScenario(
-            f"can't decrypt {what}{more}: {why}",
+            f"can't decrypt {what}{_and_more(failures)}: {why}",
             location=Location(str(self._folder.path / FILE)),
             hint=f'{hint}; to give an object up, remove it from "encrypted" in {FILE}',
         )
@@ -149,15 +149,18 @@ class Keys:
 
     def _warn_if_unreadable(self) -> None:
         assert self.at_rest is not None
-        for table in self.at_rest.resources():
-            if lost := [key for key, _ in self.at_rest.unreadable(table)]:
-                name = key_name(self.at_rest.value(table, lost[0]) or b"")
-                more = f" and {len(lost) - 1} more" * (len(lost) > 1)
-                self._warn(
-                    f"{self._file}: {table} {lost[0]}{more} can't be read any more (put "
-                    f"{f'the key {name}' if name else 'identity'} back, and run "
-                    f"`kubectl get {table} -A -o json | kubectl replace -f -` before you drop it)"
-                )
+        if lost := [(table, key) for table in self.at_rest.resources() for key, _ in self.at_rest.unreadable(table)]:
+            table, key = min(lost, key=lambda one: one[0] != "secrets")
+            name = key_name(self.at_rest.value(table, key) or b"")
+            self._warn(
+                f"{self._file}: {table} {key}{_and_more(lost)} can't be read any more "
+                f"(put {f'the key {name}' if name else 'identity'} back, and run "
+                f"`kubectl get {table} -A -o json | kubectl replace -f -` before you drop it)"
+            )
+
+
+def _and_more(several: Sequence[object]) -> str:
+    return f" and {len(several) - 1} more" if len(several) > 1 else ""
 
 
 def _path(table: str, key: Key) -> str:

@@ -128,6 +128,18 @@ def test_env_is_redacted_at_any_depth(where: tuple[str, ...]) -> None:
     assert clean(str(found)) and "sha256:" in str(found) and "'args': ['x']" in str(found)
 
 
+@pytest.mark.parametrize("redacted", [True, False])
+def test_a_missing_space_does_not_make_the_value_a_key(redacted: bool) -> None:
+    found = load([Text("secret.yaml", SECRET.replace("{b: ", "{b:").encode("utf-8"))], redacted=redacted)
+    assert list(found.manifests[0].obj["stringData"]) == ["b:..."]
+
+
+def test_a_stand_in_does_not_depend_on_the_value() -> None:
+    other = SECRET.replace(MARK, "another-value").replace(CODED, base64.b64encode(b"another-value").decode())
+    first, second = (load([Text("secret.yaml", text.encode("utf-8"))]).manifests[0].obj for text in (SECRET, other))
+    assert first == second
+
+
 def test_redaction_keeps_what_the_api_server_judges() -> None:
     """Valid base64 stays valid, invalid stays invalid; equal values stay equal, different ones different."""
     secret = {"kind": "Secret", "metadata": {"name": "a"}, "data": {"a": CODED, "b": CODED, "c": "eA==", "d": "%%%"}}
