@@ -9,6 +9,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 SCHEDULER, API, WAITS = "scheduler", "API server", "what pods wait for"
+POLICY_DENIAL = "' denied request: "
+"""In the refusals of admission policies, after the binding's name."""
 
 
 class Remedy(NamedTuple):
@@ -104,9 +106,9 @@ TABLE: tuple[Remedy, ...] = (
     ),
     Remedy(
         "refused by a policy",
-        "change the pod template so that this admission policy accepts it, or leave it out in the policy's binding",
+        "change the pod template so that this admission policy accepts it, or exclude it in the binding",
         API,
-        ("' denied request: ",),
+        (POLICY_DENIAL,),
     ),
     Remedy("over quota", "raise the ResourceQuota, or request less", API, ("exceeded quota",)),
     Remedy(

@@ -19,7 +19,7 @@ from kchaos.properties.advice import (
     scheduling_advice,
     trim_scheduler_message,
 )
-from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
+from kchaos.properties.advice_texts import POLICY_DENIAL, WAITS, advice_for_message, remedy
 from kchaos.properties.common import Obj, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
 from kchaos.properties.drains import Drains
@@ -314,20 +314,28 @@ class _Recovers(BaseMonitor):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._scale_ups = ScaleUps(context)
+        self._failures = CreateFailures(context)
         self._fewer_nodes = False
 
     def marks(self) -> Handlers:
-        return {"event": self._scale_ups.event, "node-scaling": self._node}
+        return {"event": self._event, "node-scaling": self._node}
+
+    def _event(self, mark: Mark) -> Iterable[Violation]:
+        if POLICY_DENIAL in mark.data["message"]:
+            self._failures.event(mark)
+        return self._scale_ups.event(mark)
 
     def _node(self, mark: Mark) -> Iterable[Violation]:
         self._fewer_nodes |= mark.data["state"] == "removed"
         return ()
 
     def finish(self, t: float) -> Iterable[Violation]:
-        return _recovered(self.context, t, self._scale_ups, self._fewer_nodes)
+        return _recovered(self.context, t, self._scale_ups, self._failures, self._fewer_nodes)
 
 
-def _recovered(context: Context, t: float, scale_ups: ScaleUps, fewer_nodes: bool) -> Iterable[Violation]:
+def _recovered(
+    context: Context, t: float, scale_ups: ScaleUps, denials: CreateFailures, fewer_nodes: bool
+) -> Iterable[Violation]:
     """Check that after healing every workload has as many ready pods as before (eventually stable reconciliation)."""
     before: dict[str, int] = context.facts.get("ready_before", {})
     now: dict[str, int] = {}
@@ -342,9 +350,9 @@ def _recovered(context: Context, t: float, scale_ups: ScaleUps, fewer_nodes: boo
         if fewer_nodes and workload.startswith("DaemonSet/"):
             want = min(want, size.replicas(workload))
         if now.get(workload, 0) < want and workload not in stuck and size.was_fully_up(workload):
-            waits = _waits(context, workload)
+            waits, denied = _waits(context, workload), denials.why(workload)
             text = f"{now.get(workload, 0)} of {want} pods are ready after healing" + (
-                f"; still waiting: {waits}" if waits else ""
+                f"; still waiting: {waits}" if waits else f"; no new pod is created: {denied}" if denied else ""
             )
             unschedulable = any(workload_of(context, pod) == workload for pod in _unscheduled(context))
             yield Violation(
@@ -353,7 +361,9 @@ def _recovered(context: Context, t: float, scale_ups: ScaleUps, fewer_nodes: boo
                 summary=text,
                 severity=Severity.ERROR,
                 root=f"recovery {workload}",
-                advice=(scale_ups.advice(workload) or scheduling_advice(waits)) if unschedulable else "",
+                advice=(scale_ups.advice(workload) or scheduling_advice(waits))
+                if unschedulable
+                else rejection_advice(denied),
             )
 
 

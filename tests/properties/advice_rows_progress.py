@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from kchaos.scenario import At, Step
+from tests.models.admission.policy_objects import bound, validating
 from tests.properties.advice_setups import (
     BROKEN,
     DRAIN,
@@ -50,6 +51,8 @@ from tests.properties.advice_setups import (
 )
 from tests.support import step
 
+_NON_ROOT = bound(validating("object.spec.containers.all(c, has(c.securityContext))", on="pods"))
+_DRAIN = step("drain", "node-of(Deployment/default/web)")
 PROGRESS_ROWS = (
     row(
         "hostPort conflict",
@@ -112,6 +115,9 @@ PROGRESS_ROWS = (
         [quota(limits_cpu="9"), limits(default={"cpu": "1"}), app()],
     ),
     row("Pod Security violation", "KC206", [STRICT, app()], [STRICT, app(box={"securityContext": SECURE})]),
+    row(
+        "refused by a policy", "KC069", [app(), *_NON_ROOT], [app(box={"securityContext": SECURE}), *_NON_ROOT], _DRAIN
+    ),
     row(
         "outside LimitRange",
         "KC206",
