@@ -12,6 +12,7 @@ from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER
 from kchaos.models.etcd_controlplane import Etcd, EtcdControlPlane
 from kchaos.models.faults import api_users
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.symbolic_targets import resolve
 from kchaos.nemesis.etcd.catalog import catalog_with_clients
 from kchaos.nemesis.fault import Active, Catalog, Kind, Once
@@ -74,9 +75,12 @@ def own_kinds() -> list[Kind[Cluster]]:
 
 
 def etcd_catalog() -> Catalog[Cluster]:
-    """Return all faults that work on etcd. Corruption does not, because it writes past the API servers."""
+    """Return all faults that work on etcd.
+
+    Corruption does not, because it writes past the API servers. Faults of certificates simulate etcd's members.
+    """
     out: Catalog[Cluster] = Catalog(_resolve)
     for kind in (*catalog(), *own_kinds()):
-        if kind.klass != CORRUPTION:
+        if kind.klass not in (CORRUPTION, CERTIFICATES):
             out.add(kind)
     return out

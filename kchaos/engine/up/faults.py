@@ -31,6 +31,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.jobs import rerunnable_jobs
 from kchaos.models.faults.objects import KLASS, ObjectOperation
 from kchaos.models.load.plan import Plan
@@ -86,9 +87,9 @@ class Faults:
 
     def _kind_on_etcd(self, name: str) -> Any:
         if name in catalog() and name not in self._catalog:
-            raise InvalidScenario(
-                f"{name} writes past the API servers, which etcd rules out", hint="use --store memory"
-            )
+            simulates = catalog().get(name).klass == CERTIFICATES
+            what = "simulates the members of the store" if simulates else "writes past the API servers"
+            raise InvalidScenario(f"{name} {what}, which etcd rules out", hint="use --store memory")
         return self._catalog.get(name)
 
     async def answer(self, method: str, path: str, credential: Any, body: bytes) -> Obj:
