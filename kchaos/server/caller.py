@@ -15,7 +15,7 @@ from kchaos.models.security.authentication import ANONYMOUS, Credential
 from kchaos.models.security.tokens import credential_of
 from kchaos.server.answers import TextError
 from kchaos.server.backend import Backend
-from kchaos.server.exchange import Exchange
+from kchaos.server.exchange import BAD_ESCAPE, Exchange
 
 _UNPROVEN: Identity = ANONYMOUS
 """The credential decides who is asking. Should anything look at the request before that, it finds nobody."""
@@ -83,7 +83,8 @@ def _named(headers: list[tuple[str, str]], prefix: str) -> Impersonation | None:
     extra: dict[str, list[str]] = {}
     for name, value in headers:
         if name.startswith(prefix + "extra-"):
-            extra.setdefault(unquote(name.removeprefix(prefix + "extra-")), []).append(value)
+            key = name.removeprefix(prefix + "extra-")
+            extra.setdefault(key if BAD_ESCAPE.search(key) else unquote(key), []).append(value)
     if not (user or uid or groups or extra):
         return None
     return Impersonation(user, groups, uid, tuple((key, tuple(values)) for key, values in extra.items()))

@@ -158,6 +158,8 @@ def _bound(tables: Tables, account: Obj, ref: Obj) -> Obj:
         raise ApiError("BadRequest", f"cannot bind token to object of type {group}/{version}, Kind={kind}")
     if not name:
         raise ApiError("BadRequest", "Name parameter required.")
+    if "/" in name:
+        raise ApiError("BadRequest", f"Name parameter invalid: \"{name}\": may not contain '/'")
     found = tables(plural).get(name if kind == "Node" else f"{account['metadata']['namespace']}/{name}")
     if found is None:
         raise not_found("", plural, name)
