@@ -57,6 +57,10 @@ class Stage:
         with self.opened(method, path, body, content_type) as response:
             return Answer(response.status, json.load(response), response.headers.get_all("Warning", []))
 
+    def _code(self, path):
+        with self.opened("GET", path) as response:  # an unknown path is answered in plain text
+            return response.status
+
     def must(self, *args):
         answer = self.quietly(*args)
         assert answer.code < 300, answer
@@ -105,7 +109,7 @@ class Stage:
             spec["conversion"] = {"strategy": "Webhook", "webhook": webhook}
         self.must("POST", DEFINITIONS, named(f"{plural}.example.com", spec=spec))
         urls = [f"/apis/example.com/{one}/namespaces/default/{plural}" for one in ("v1", "v2")]
-        eventually(lambda: self.quietly("GET", urls[0]).code == 200)
+        eventually(lambda: self._code(urls[0]) == 200)
         return urls
 
 
