@@ -87,6 +87,9 @@ def _kind_of(path: str) -> str:
     line = first_line(Path(path)) if path != "-" else b""
     if line.startswith(b"{") and f'"format":"{FORMAT}"'.encode() in line[:200]:
         return "run"
+    if line.startswith(b"{") and path.endswith(".scenario.json"):
+        hint = f"give the manifests, or the run that `kchaos replay {path} --save FILE` writes"
+        raise InvalidScenario("a scenario is no input for this command", location=Location(path), hint=hint)
     if line and is_audit_log(Path(path)):
         return "log"
     return "kubeconfig" if line and is_kubeconfig(Path(path)) else "manifests"

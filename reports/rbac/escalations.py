@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 from kchaos.engine.rbac.escalations import ADMIN, VIEWERS, Found, Way
 from kchaos.engine.rbac.policy import Policy, Source, Subject, title
 from kchaos.engine.rbac.rights import Held, Need
 from kchaos.engine.rbac.words import counted, listed, merged, rule_text
-from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.models.security.rules import Rule
 from kchaos.reports.rbac.common import about, at, rule_place, source_json, subject_json
 
@@ -87,13 +87,13 @@ def _ways(policy: Policy, subject: Subject, ways: Sequence[Way], verbose: bool) 
     """Yield the ways that take different edits, and the rest in one line. One edit often closes several."""
     shown: list[tuple[Way, list[Removal]]] = []
     cut: set[tuple[str, str, int, int]] = set()
-    closed = []
+    closed, key = [], partial(_key, policy)
     for way in ways:
-        if not verbose and any(cut.issuperset(map(_key, need)) for need in way.chain[0].step.needs):
+        if not verbose and any(cut.issuperset(map(key, need)) for need in way.chain[0].step.needs):
             closed.append(way)
         else:
-            need = tuple(one for one in _cheapest(way) if verbose or _key(one) not in cut)
-            cut.update(map(_key, need))
+            need = tuple(one for one in _cheapest(way) if verbose or key(one) not in cut)
+            cut.update(map(key, need))
             shown.append((way, _removals(policy, subject, need)))
     gain = None
     for number, (way, removals) in enumerate(shown):
@@ -115,10 +115,10 @@ def _ways(policy: Policy, subject: Subject, ways: Sequence[Way], verbose: bool) 
         yield f"  That also closes {counted(len(closed), 'more way')}: {', '.join(kinds)} (-v)."
 
 
-def _key(one: Held) -> tuple[str, str, int, int]:
+def _key(policy: Policy, one: Held) -> tuple[str, str, int, int]:
     """Return what one edit takes away: a right of a rule, all that a * gives, or a binding to a default role."""
     source = one.source
-    if is_bootstrap(source.holder):
+    if policy.is_default(source.holder):
         return "", "", id(source.binding), 0
     right = ("", "") if _is_wild(source.rule) else (one.verb, one.resource)
     return *right, id(source.holder), source.number
@@ -133,7 +133,11 @@ def _cheapest(way: Way) -> Need:
 
     def cost(need: Need) -> tuple[bool, bool, int]:
         special = need[0].verb in ("escalate", "bind", "approve", "impersonate")
-        return not special, need[0].verb in ("get", "list", "watch"), len({_key(one)[2:] for one in need})
+        return (
+            not special,
+            need[0].verb in ("get", "list", "watch"),
+            len({(id(one.source.holder), one.source.number) for one in need}),
+        )
 
     return min(way.chain[0].step.needs, key=cost)
 
@@ -157,6 +161,6 @@ def _removals(policy: Policy, subject: Subject, need: Need) -> list[Removal]:
 
 def _removal(policy: Policy, subject: Subject, source: Source, rights: str) -> Removal:
     """Return the edit of a rule, or of the binding if the role is Kubernetes' own, which restores it."""
-    if is_bootstrap(source.holder) and subject != VIEWERS:
+    if policy.is_default(source.holder) and subject != VIEWERS:
         return Removal(f"the {title(source.binding)} to the {title(source.role)}", policy.place(source.binding))
     return Removal(f"{rights} in {title(source.holder)}", rule_place(policy, source))

@@ -15,7 +15,6 @@ from kchaos.engine.rbac.smallest import Line, rule_of
 from kchaos.engine.rbac.words import counted, listed, merged, rule_text, rules_text
 from kchaos.models.api.ids import given_namespace
 from kchaos.models.api.tree import Obj
-from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.reports.rbac.common import about, at, rule_place, source_json, subject_json
 
 MAX_LINES = 30
@@ -109,7 +108,7 @@ def _remarks(answer: Answer, proposal: Proposal) -> Iterator[str]:
     if proposal.surplus:
         yield from ("", "Granted now beyond this:")
         yield from _limited([f" {_surplus(policy, one)}" for one in proposal.surplus])
-    if old := [one for one in policy.bound.get(usage.subject, {}).values() if not is_bootstrap(one)]:
+    if old := [one for one in policy.bound.get(usage.subject, {}).values() if not policy.is_default(one)]:
         new = set(map(title, proposal.objects))
         if places := [at(title(one), policy.named(usage.subject, one)) for one in old if title(one) not in new]:
             yield from ("", f"Roles only add rights, so take the subject out of: {listed(places, 8)}.")

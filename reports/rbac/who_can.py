@@ -66,5 +66,7 @@ def _permit(policy: Policy, question: Question, allowed: Allowed, permit: Permit
         if question.verb == "create" and not question.subresource:
             scope += " and only by server-side apply"
     yield f"  {scope}: {at(title(source.binding), policy.named(allowed.subject, source.binding))}"
+    asked = f"{resource.plural}/{question.subresource}".rstrip("/") if resource is not None else ""
+    rule = source.rule._replace(resources=tuple(sorted(source.rule.resources, key=lambda one: one != asked)))
     through = f" → {title(source.holder)}" if source.holder is not source.role else ""
-    yield f"    → {title(source.role)}{through} → {at(rule_text(source.rule, 4), rule_place(policy, source))}"
+    yield f"    → {title(source.role)}{through} → {at(rule_text(rule, 4), rule_place(policy, source))}"

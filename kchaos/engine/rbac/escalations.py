@@ -14,7 +14,6 @@ from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.security.attributes import Attributes
-from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.models.security.rbac import Grant, Rbac
 from kchaos.models.security.rules import FULL_AUTHORITY, Rule, uncovered
 
@@ -81,7 +80,7 @@ def with_viewers(policy: Policy) -> Policy:
     """Add a subject for the role view if manifests add to it: clusters hand it out as harmless."""
     label = "rbac.authorization.k8s.io/aggregate-to-view"
     roles = policy.table("clusterroles").values()
-    adds = any(get(one, "metadata", "labels", label) == "true" and not is_bootstrap(one) for one in roles)
+    adds = any(get(one, "metadata", "labels", label) == "true" and not policy.is_default(one) for one in roles)
     return policy.having([binding_of(VIEWERS, VIEWERS.name, "ClusterRole", "view", "")]) if adds else policy
 
 

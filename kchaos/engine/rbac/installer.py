@@ -32,6 +32,8 @@ def installing(
     again: list[Call] = []
     for one in _in_order(manifests, texts):
         obj = one.obj
+        if one.file in charts and one.hook and not any(word in one.hook for word in ("install", "upgrade")):
+            continue
         group, name = obj["apiVersion"].rpartition("/")[0], given_name(obj)
         if (kind := kinds.get((group, obj["kind"]))) is None:
             guessed[str(kind := _guess(group, obj["kind"]))] = None
@@ -52,7 +54,9 @@ def installing(
     tool = "helm upgrade --install" if charts else "kubectl apply"
     usage.notes.append(f"It covers `{tool}`, also of changed objects, but not deleting them or waiting for them.")
     if charts:
-        usage.notes.append("What the chart has in crds/, and its hooks for upgrades and tests, are not covered.")
+        usage.notes.append(
+            "Hooks for tests, rollbacks and deletions are not covered, nor what a template reads by lookup."
+        )
     if guessed:
         usage.notes.append(f"No definition is in the input, so plural and scope are guessed: {listed([*guessed], 5)}.")
     return usage
@@ -65,6 +69,8 @@ def _verbs(one: Manifest, there: bool, by_helm: bool) -> Iterator[str]:
     yield "get"
     if one.hook and by_helm:  # it deletes the hook of the last install, and waits for the new one
         yield from ("delete", "list", "watch")
+    elif by_helm and "/crds/" in one.file:
+        yield from ("list", "watch")
     if not there:
         yield "create"
     yield "patch"
@@ -83,7 +89,7 @@ def _in_order(manifests: Sequence[Manifest], texts: Sequence[Text]) -> list[Mani
         if files.get(one.file) != -1:
             return files.get(one.file, 0), one.line
         weight = str(get(one.obj, "metadata", "annotations", "helm.sh/hook-weight", default="0")).strip()
-        phase = 0 if not one.hook else -1 if "pre-install" in one.hook else 1
+        phase = 0 if not one.hook else -1 if "pre-" in one.hook else 1
         return -1, phase, int(weight) if one.hook and weight.removeprefix("-").isdecimal() else 0, by_helm[id(one.obj)]
 
     return sorted(manifests, key=place)

@@ -12,7 +12,6 @@ from kchaos.engine.rbac.smallest import Line, Usage, objects_of
 from kchaos.errors import HarnessError
 from kchaos.models.api.ids import given_namespace
 from kchaos.models.api.tree import Obj
-from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.models.security.rules import Rule, uncovered
 
 Trial = Callable[[Sequence[Line], str], str]
@@ -62,7 +61,7 @@ def _surplus(policy: Policy, subject: Subject, lines: Sequence[Line]) -> Iterato
         space = given_namespace(grant.binding)
         needed = [one.rule for one in lines if one.namespace in ("", space)]
         anywhere = [one.rule for one in lines if not space or one.namespace in ("", space)]
-        for number, rule in enumerate(() if is_bootstrap(grant.binding) else grant.rules):
+        for number, rule in enumerate(() if policy.is_default(grant.binding) else grant.rules):
             if unused := uncovered(needed, (rule,)):
                 whole = uncovered((rule,), anywhere) == uncovered((), anywhere)
                 yield Surplus(policy.source(grant, number), unused, whole)

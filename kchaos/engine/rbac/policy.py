@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import cached_property
+from functools import cache, cached_property
 from pathlib import Path
 from typing import NamedTuple
 
@@ -201,7 +201,15 @@ class Policy:
     def is_own(self, subject: Subject, binding: Obj) -> bool:
         """Return whether a binding is one by which Kubernetes or kubeadm gives rights to one of its own parts."""
         system = subject.namespace == "kube-system" if subject.kind == ACCOUNT else subject.name.startswith("system:")
-        return system and (is_bootstrap(binding) or given_name(binding).startswith("kubeadm:"))
+        usual = _default_subjects().get(object_id(binding))
+        if usual is not None:  # somebody may have been added to it
+            return subject in usual
+        return system and (self.is_default(binding) or given_name(binding).startswith("kubeadm:"))
+
+    def is_default(self, obj: Obj) -> bool:
+        """Return whether the API server has made a role or binding. Some manifests copy the label that says so."""
+        written = object_id(obj) in self._places and not get(obj, "metadata", "resourceVersion")
+        return is_bootstrap(obj) and not written
 
     def sources(self, attrs: Attributes, rbac: Rbac | None = None) -> list[Source]:
         """Return everything that allows a request."""
@@ -257,6 +265,11 @@ def selects(role: Obj, labels: Mapping[str, str]) -> bool:
 
 def _defaults() -> list[Obj]:
     return [obj for _, obj in bootstrap_objects() if not is_add_on(obj)]
+
+
+@cache
+def _default_subjects() -> dict[str, list[Subject]]:
+    return {object_id(obj): subjects_of(obj) for obj in _defaults() if "roleRef" in obj}
 
 
 def _aggregate(roles: dict[str, Obj]) -> None:

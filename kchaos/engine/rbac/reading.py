@@ -16,7 +16,6 @@ from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.validation import status_error, validate_create
 from kchaos.models.manifests.load import Manifest, Text, load
 from kchaos.models.manifests.notes import Note
-from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.models.security.rbac import GROUP
 
 TOKEN = "kubernetes.io/service-account-token"
@@ -73,7 +72,7 @@ def read_policy(
     around, own = ([_placed(one, namespace, whole) for one in part] for part in (around, own))
     policy = Policy([*objects, *(one.obj for one in (*around, *own))], [*around, *own], live=client is not None)
     for binding in policy.bindings():
-        if policy.role_of(binding) is None and not is_bootstrap(binding) and policy.place(binding):
+        if policy.role_of(binding) is None and not policy.is_default(binding) and policy.place(binding):
             ref = binding["roleRef"]
             text = f"{policy.place(binding, 'roleRef')}: {title(binding)} names the {ref['kind']} {ref['name']}"
             if policy.live:
@@ -101,7 +100,7 @@ def _misplaced(policy: Policy, namespace: str) -> list[str]:
 def _manifests(
     texts: Sequence[Text], namespace: str, gaps: list[str], remarks: list[str], left_out: list[str]
 ) -> list[Manifest]:
-    loaded = load(texts, namespace)
+    loaded = load(texts, namespace, all_hooks=True)
     if texts and not loaded.manifests and not loaded.custom:
         raise NoObjects(loaded.notes, texts)
     for note in loaded.notes:

@@ -106,6 +106,12 @@ def test_what_is_aggregated_into_view_is_judged():
     assert ways([role("part", "", "get pods/exec", labels=labels)], "view")[0][1] == "exec"
 
 
+def test_a_hook_for_upgrades_counts(rbac, tmp_path):
+    hook = binding("migrate", "", ME, "ClusterRole/cluster-admin")
+    hook["metadata"]["annotations"] = {"helm.sh/hook": "pre-upgrade"}
+    assert "is cluster-admin already" in rbac("escalations", write(tmp_path / "app.yaml", [hook]))
+
+
 def test_it_says_what_to_remove_and_removing_it_is_enough(rbac, tmp_path):
     rules = ["get pods", "create pods", "patch deployments.apps"]
     app = write(tmp_path / "app.yaml", [*grant(ME, "shop", *rules), *SAFE, *grant("shop/db", "", "list secrets")])

@@ -103,12 +103,13 @@ def test_kubectl_installs_and_updates_with_the_role_and_not_with_less(rbac, tmp_
 
 @pytest.mark.soak
 @pytest.mark.needs("helm", "kubectl")
-def test_helm_installs_and_upgrades_with_the_role(rbac, tmp_path, monkeypatch):
+@pytest.mark.parametrize("name", ["shop", "widgets"])
+def test_helm_installs_and_upgrades_with_the_role(rbac, tmp_path, monkeypatch, name):
     monkeypatch.setenv("PATH", str(Path(tool("helm")).parent), prepend=":")
-    chart = ROOT / "tests" / "clients" / "charts" / "shop"
+    chart = ROOT / "tests" / "clients" / "charts" / name
     (tmp_path / "roles.yaml").write_text(rbac("least-privilege", "--install", chart), encoding="utf-8")
     with running("--speed=10") as up:
         _runner(up.kubeconfig, tmp_path)("kubectl", "apply", "-f", tmp_path / "roles.yaml", check=True)
-        installer = _as_account(up, tmp_path, "default", "shop-installer")
+        installer = _as_account(up, tmp_path, "default", f"{name}-installer")
         for _ in range(3):
             installer("helm", "upgrade", "--install", "release", chart, "--history-max=2", "--timeout=90s", check=True)

@@ -22,6 +22,7 @@ TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 ADMISSION = "admissionregistration.k8s.io"
 CSRS = "certificatesigningrequests.certificates.k8s.io"
 CASES = {}
+QUICK = ("own_role", "new_binding", "as_master", "new_token", "client_certificate", "new_pod", "relabelled")
 _numbers = itertools.count()
 
 
@@ -333,7 +334,7 @@ def deleted_guard(t):
     t.admin.create(service)
 
 
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", [one if one in QUICK else pytest.param(one, marks=pytest.mark.soak) for one in CASES])
 def test_a_step_works_and_is_reported_only_with_all_of_its_rights(up, hooks, name):
     kind, rights, level, setup, perform = CASES[name]
     admin = Actor.administrator(up.kubeconfig)

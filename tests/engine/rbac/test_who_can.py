@@ -73,6 +73,13 @@ def test_kubernetes_itself_takes_one_line_unless_asked_for(rbac, app):
     assert "Node authoriser" in text
 
 
+@pytest.mark.parametrize("name", ["cluster-admin", "system:mine"])
+def test_nobody_hides_in_a_binding_that_looks_like_a_default_one(rbac, tmp_path, name):
+    added = binding(name, "", "kube-system/tiller", "ClusterRole/cluster-admin")
+    added["metadata"]["labels"] = {"kubernetes.io/bootstrapping": "rbac-defaults"}
+    assert "ServiceAccount kube-system/tiller" in rbac("who-can", "get", "pods", write(tmp_path / "app.yaml", [added]))
+
+
 @pytest.mark.parametrize(
     ("words", "said"),
     [
