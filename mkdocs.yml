@@ -35,6 +35,7 @@ nav:
       - fault.md
       - network.md
       - etcd.md
+      - etcd-auth.md
       - upgrades.md
       - wal.md
       - power-cuts.md
@@ -47,6 +48,15 @@ nav:
   - Real clients:
       - up.md
       - api.md
+      - webhooks.md
+  - Security:
+      - rbac.md
+      - certificates.md
+      - authentication.md
+      - admission.md
+      - audit.md
+      - secrets.md
+      - security.md
   - Output:
       - report.md
       - result.md
@@ -86,3 +96,4 @@ nav:
           - adr/0011-operations-on-etcd.md
           - adr/0012-load-as-a-fluid.md
           - adr/0013-served-cluster.md
+          - adr/0014-security-layer.md
