@@ -83,7 +83,7 @@ def _denials(write: Write, invocation: Invocation, violations: list[_Violation])
         if "Warn" in actions:
             warn(write.request, f"Validation failed for {title}: {one.message}")
         if "Audit" in actions:
-            facts = {"message": one.message, "policy": invocation.name, "binding": binding}
+            facts: Obj = {"message": one.message, "policy": invocation.name, "binding": binding}
             facts |= {"expressionIndex": one.position, "validationActions": actions}
             members = ",".join(f'"{key}":{marshal(value)}' for key, value in facts.items())
             annotate(write.request, _FAILURE, f"[{{{members}}}]")

@@ -60,7 +60,7 @@ def type_checking(spec: Obj, kinds: Sequence[Kind]) -> Obj | None:
 
     wanted = (get(spec, "paramKind", "apiVersion"), get(spec, "paramKind", "kind"))
     params = next((one for one in kinds if (one.api_version, one.resource.kind) == wanted), None)
-    checked = {key: spec[key] for key in ("paramKind", "variables", "validations") if key in spec}
+    checked: Obj = {key: spec[key] for key in ("paramKind", "variables", "validations") if key in spec}
     found: dict[str, list[str]] = {path: [] for path, _ in Expressions(checked).all() if path.startswith("validations")}
     matched = _named_kinds(spec, kinds)
     for kind in matched:
@@ -97,7 +97,7 @@ def _types(kind: Kind, params: Kind | None, source: str) -> dict[str, Shape]:
 
     def shape(one: Kind) -> Shape:
         if one.definition is None:
-            schema = {"$ref": definition_name(one.api_version, one.resource.kind)}
+            schema: Obj = {"$ref": definition_name(one.api_version, one.resource.kind)}
         else:
             own = get(one.version_spec, "schema", "openAPIV3Schema", default={})
             schema = {**own, "properties": {**own.get("properties", {}), **_RESOURCE_FIELDS}}

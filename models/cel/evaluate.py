@@ -188,7 +188,7 @@ def _logic(left: Run, right: Run, decisive: bool) -> Run:
         failure = None
         for part in both:
             try:
-                value = part(scope, meter)
+                value: object = part(scope, meter)
                 if value is decisive:
                     return decisive
                 if value is not neutral:

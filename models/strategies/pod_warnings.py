@@ -215,6 +215,8 @@ def pod_warnings(pod: Obj, prefix: str = "") -> list[str]:
         out += _pod_affinity(spec, path)
     if "dnsConfig" in spec or "hostAliases" in spec:
         out += about_ips(spec, "dnsConfig.nameservers.*", "hostAliases.*.ip", path=path)
+    if notes and not prefix:  # a pod gets these earlier, when its annotations are copied into fields
+        out.sort(key=lambda text: not text.startswith(f"metadata.annotations[{APPARMOR_KEY}"))
     return out
 
 
