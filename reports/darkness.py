@@ -45,6 +45,8 @@ def _effects(finding: Finding) -> str:
     figures = finding.figures
     parts = {"at once": figures["dark_first"], "later": figures["dark_later"]}
     text = "; ".join(f"{when}: {', '.join(in_short(some))}" for when, some in parts.items() if some) or "nothing stops"
+    if _label(finding) == "etcd-peer" and not any(parts.values()):
+        text += " with one master"
     return text if figures["application"] == KEPT_SERVING else f"{text}. The application {figures['application']}"
 
 

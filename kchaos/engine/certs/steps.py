@@ -162,13 +162,13 @@ class _Kubeadm:
             )
 
     def _for_leaves(self) -> Iterator[Step]:
-        yield from self._for_own_kubelets()
         if external := [name for name in self._due if name in self._external]:
             yield Step(
                 f"The CA is external (its key is not here), so kubeadm can't renew {', '.join(external)}. On each node "
                 "make new keys and requests, and have the CA sign them. Put them in place as the next steps come.",
                 ("kubeadm certs generate-csr --config KUBEADM.yaml --cert-dir NEW/pki --kubeconfig-dir NEW",),
             )
+        yield from self._for_own_kubelets()
         if self._at_once:
             where = _where(self._due["apiserver"], "each control-plane node")
             yield Step(f"On {where}, write the new certificates:", ("kubeadm certs renew all",))
@@ -179,7 +179,7 @@ class _Kubeadm:
             elif entries:
                 yield from self._for_program(program, entries)
         embedded = [one.machine for one, _ in self._kubelets if one.renewer is not Renewer.KUBELET]
-        if machines := [*embedded, *self._broken_kubelets()]:
+        if _KUBELET not in self._external and (machines := [*embedded, *self._broken_kubelets()]):
             yield Step(
                 f"On {_where(machines, 'this node')}, a certificate that is embedded in kubelet.conf does not rotate. "
                 "Once /var/lib/kubelet/pki/kubelet-client-current.pem is there, point kubelet.conf at that:",
@@ -222,7 +222,8 @@ class _Kubeadm:
             yield f"kubeadm certs renew {entry.name}"
 
     def _broken_kubelets(self) -> list[str]:
-        broken = [one.machine for one, state in self._kubelets if state is not State.DUE]
+        """Return the machines whose kubelet can't rotate any more. None can without the key of the CA."""
+        broken = [one.machine for one, state in self._kubelets if state is not State.DUE or _KUBELET in self._external]
         return broken + [one.machine for one in self._problems if one.name == _KUBELET and one.flaw in _REMADE]
 
     def _new_kubelet_conf(self, made: str, file: str) -> tuple[str, ...]:
@@ -243,11 +244,11 @@ class _Kubeadm:
         if workers or _MANAGER in self._expired:
             which = f"{_where(workers, 'This node')}, and any" if workers else "Kubelets rotate by themselves. But any"
             before = " Do it before the controller manager, which would else remove their pods from all Services."
-            made = "kubeadm kubeconfig user --org system:nodes --client-name system:node:NODE > NODE.conf"
+            made = "kubeadm kubeconfig user --config KUBEADM.yaml --org system:nodes --client-name system:node:NODE"
             yield Step(
                 f"{which} node whose kubelet logs `Unauthorized` or that its certificate is expired, needs a new "
                 f"kubeconfig.{before * (_MANAGER in self._due)} Make it on a control-plane node, install it on NODE:",
-                self._new_kubelet_conf(made, "NODE.conf"),
+                self._new_kubelet_conf(f"{made} > NODE.conf", "NODE.conf"),
                 KUBELET,
                 (_KUBELET,),
             )
@@ -288,7 +289,13 @@ def _others(failing: Sequence[Found]) -> Iterator[Step]:
         copies = _files(one for one in by[Renewer.COPY] if one.name == name)
         text = f"{copies} is a copy of {name}. Copy {HOME}/{name} again from a control-plane node; if that is as old:"
         yield Step(text, (f"kubeadm certs renew {name}",))
-    if found := by.get(Renewer.ISSUER, []):
+    roots = [one for one in by.get(Renewer.ISSUER, ()) if one.certificate.subject == one.certificate.issuer]
+    if roots := [one for one in roots if is_authority(one.certificate)]:
+        yield Step(
+            f"A CA is not renewed like the others. Have the owner of {_files(roots)} sign it again with the same key, "
+            "so that all it has signed stays valid, and give it to all who trust it."
+        )
+    if found := [one for one in by.get(Renewer.ISSUER, ()) if one not in roots]:
         yield Step(f"Get new certificates from their issuer for {_files(found)}, and restart what uses them.")
 
 

@@ -203,6 +203,7 @@ def test_single_files(home: Path) -> None:
     assert "kubeadm certs renew apiserver\n" in commands(check(home / "pki/apiserver.crt", 360))
     assert "renew all" not in commands(check(home / "pki/apiserver.crt", 360))
     assert unsound(check(home / "admin.conf", 400)) == {"admin.conf": "expired"}
+    assert "same key" in check(home / "pki/ca.crt", 3640).steps[0].text
     copy = Path(shutil.copy(home / "admin.conf", home.with_name("config")))
     assert "is a copy of admin.conf" in check(copy, 400).steps[0].text
     for wrong in (home / "pki/ca.key", home / "absent", home / "empty"):

@@ -32,10 +32,12 @@ def test_only_what_is_due_is_renewed(tmp_path: Path) -> None:
 
 
 def test_kubeadm_renews_nothing_of_an_external_authority_or_etcd(tmp_path: Path) -> None:
+    pki = cluster(tmp_path) / "pki"
     for name in ("ca.key", "etcd/ca.key", "etcd/server.crt", "etcd/peer.crt", "etcd/healthcheck-client.crt"):
-        (cluster(tmp_path) if name == "ca.key" else tmp_path).joinpath("pki", name).unlink()
+        (pki / name).unlink()
     checked = check(tmp_path, 360)
     lines = commands(checked).splitlines()
     assert [line for line in lines if "certs renew" in line] == ["kubeadm certs renew front-proxy-client"]
     assert "generate-csr" in commands(checked) and "m=etcd" not in commands(checked)
+    assert "kubelet-finalize" not in commands(checked) and "sign a kubelet.conf" in commands(checked)
     assert "issuer for pki/apiserver-etcd-client.crt" in checked.steps[-1].text
