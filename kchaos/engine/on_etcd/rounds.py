@@ -24,6 +24,7 @@ from kchaos.engine.simulation.targets import targets_of
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import CORRUPTION
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.etcd import KLASS, PREFIX, etcd_catalog
 from kchaos.nemesis.etcd.catalog import catalog_with_clients
 from kchaos.nemesis.etcd.target import SYMBOLS
@@ -67,7 +68,7 @@ def choose_faults(names: str | None, options: EtcdOptions) -> list[str]:
     given = [name.strip() for name in (names if names is not None else ",".join((KLASS, *CRASHES))).split(",")]
     given = [PREFIX + name if name not in kinds and PREFIX + name in kinds else name for name in given]
     for name in given:
-        if name == CORRUPTION or (name in catalog() and name not in kinds):
+        if name in (CORRUPTION, CERTIFICATES) or (name in catalog() and name not in kinds):
             raise InvalidScenario(f"{name} works only in memory", hint="leave it out, or leave out --store etcd")
     chosen = parse_faults(",".join(given), kinds)
     for name in chosen:
