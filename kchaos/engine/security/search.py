@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
+import shlex
 import sys
 import time
 from collections import Counter
@@ -130,7 +131,7 @@ def explore(
             assert stage.walk is not None
             actions = stage.walk.actions
             stage.close()
-            command = f"kchaos security --seed {seed} --steps {stage.steps + 1}" + " --store etcd" * bool(etcd)
+            command = _command(seed, stage.steps + 1, etcd)
             failure = _shrunk(actions, broken, etcd, shrinks, command)
 
     def count(name: str) -> Count:
@@ -139,6 +140,14 @@ def explore(
     rules = {name: count(name) for name in sorted({name for name, _ in stage.tally} - {"", *PROPERTIES})}
     properties = {prop: count(prop) for prop in PROPERTIES}
     return SecurityResult("etcd" if etcd else "memory", seed, stage.steps, count(""), properties, rules, failure)
+
+
+def _command(seed: int, steps: int, etcd: EtcdOptions | None) -> str:
+    words = ["kchaos", "security", "--seed", str(seed), "--steps", str(steps), *["--store", "etcd"] * bool(etcd)]
+    for name in ("backend", "members", "binary", "image") if etcd else ():
+        if (value := getattr(etcd, name)) != getattr(EtcdOptions(), name):
+            words += [f"--{name}", str(value)]
+    return shlex.join(words)
 
 
 def _replay(actions: Sequence[Action], prop: str, etcd: EtcdOptions | None) -> tuple[list[Action], Broken] | None:

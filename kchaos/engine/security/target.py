@@ -45,7 +45,9 @@ from kchaos.sim.loop import SimLoop
 from kchaos.sim.world import World
 
 PATIENCE_S = 15.0
-"""On the cluster's clock, for an answer or for the controller that aggregates roles."""
+"""For an answer, on the cluster's clock. Any later, and a token might have expired meanwhile."""
+_LONG_S = 300.0
+"""For the start, and for the controller that aggregates roles."""
 _TURN_S, _SLACK_S = 0.005, 0.2
 _METHODS = {"create": "POST", "update": "PUT", "apply": "PATCH", "list": "GET", "watch": "GET"}
 _ALL_OF_EACH_REQUEST = Policy(rules=(Rule(REQUEST_RESPONSE),), omit_stages=(RECEIVED,))
@@ -102,6 +104,7 @@ class Target:
 
     def __init__(self, etcd: EtcdOptions | None) -> None:
         self._encryption = Encryption({"secrets": [AesKey(*key_of(0))]}, os.urandom)
+        self._is_real = etcd is not None
         with ExitStack() as stack:
             self._control = self._on_etcd(etcd, stack) if etcd else self._in_memory(stack)
             self._serve(self._control)
@@ -168,26 +171,29 @@ class Target:
         """Write Secrets with the newest of these keys, and read them with all."""
         self._encryption.configure({"secrets": [AesKey(*key_of(one)) for one in range(newest, oldest - 1, -1)]})
 
-    def reaches(self, condition: Callable[[], bool]) -> bool:
+    def reaches(self, condition: Callable[[], bool], within_s: float = _LONG_S) -> bool:
         """Run the cluster until a condition holds, and return whether it did in time."""
         loop = self._world.loop
-        until_s, turn_s = loop.time() + PATIENCE_S, _TURN_S
+        until_s, turn_s = loop.time() + within_s, _TURN_S
         while not condition():
             if loop.time() > until_s:
                 return False
             loop.run(loop.time() + turn_s)
-            turn_s *= 1.2
+            turn_s = min(turn_s * 1.2, 1.0)
         return True
 
     def send(self, call: Call) -> Answer:
-        """Send a request. One that gets no answer has the code 504."""
+        """Send a request. One that gets no answer has the code 504; on etcd, that raises HarnessError."""
         link = _Link(self.credentials.certificate(call.who) if isinstance(call.who, Certified) else None)
         self.written, self._webhooks.asked = [], []
         self._audit.clear()
         self._backend.choose(call.server)
         exchange = self._exchange(call, link)
         task = self._world.loop.create_task(self._handler.handle(exchange))
-        if not self.reaches(task.done):
+        answered = self.reaches(task.done, PATIENCE_S)
+        if self._is_real and (not answered or exchange.code in (503, 504)):
+            raise HarnessError("etcd did not answer in time: check that the machine has free processors, and run again")
+        if not answered:
             task.cancel()
             return Answer(504, {"message": f"no answer within {PATIENCE_S:g} s"}, [], [])
         task.result()

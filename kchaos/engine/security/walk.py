@@ -173,14 +173,16 @@ def _properties(call: Call, verdict: Verdict) -> set[str]:
 def _check_code(call: Call, verdict: Verdict, answer: Answer) -> None:
     message = at(answer.body, "message") or ""
     actual = f"{answer.code}: {message}" if answer.code >= 400 else f"{answer.code}, it was served"
+    prop, expected = NO_ESCALATION if "to grant RBAC" in message else ADMITTED, "that it is served"
     if (refusal := verdict.refusal) is not None:
-        if not any(answer.code == one.code and one.says in message for one in (refusal, *refusal.others)):
-            raise Broken(refusal.prop, f"{refusal.code}, because {refusal.why}", actual)
-    elif answer.code >= 400 and not (call.path and answer.code in (404, 405)):  # the router comes last
-        prop = ADMITTED
-        if answer.code == 401 or " cannot " in message:
-            prop = PKI if answer.code == 401 and isinstance(call.who, Certified) else GRANTED
-        raise Broken(NO_ESCALATION if "to grant RBAC" in message else prop, "that it is served", actual)
+        if any(answer.code == one.code and one.says in message for one in (refusal, *refusal.others)):
+            return
+        prop, expected = refusal.prop, f"{refusal.code}, because {refusal.why}"
+    elif answer.code < 400 or (call.path and answer.code in (404, 405)):  # the router comes last
+        return
+    if verdict.authorised and (answer.code == 401 or re.search('User ".*" cannot ', message)):
+        prop = PKI if answer.code == 401 and isinstance(call.who, Certified) else GRANTED
+    raise Broken(prop, expected, actual)
 
 
 def _check_audit(call: Call, verdict: Verdict, answer: Answer) -> None:

@@ -129,7 +129,7 @@ MUTANTS = (
     Mutant(
         "an invalid token is anonymous",
         authentication,
-        "of_bootstrap",
+        "holder",
         lambda *_: authentication.ANONYMOUS,
         known.test_bearer_tokens,
     ),

@@ -62,6 +62,11 @@ def read(hand: Hand) -> None:
         hand.send(call)
     else:
         hand.attempt(call)
+    name = question(call).name
+    for verb in ("get", "list", "watch"):  # a right to one of them is none to the others
+        if verb != call.verb and call.plural != "clusterroles" and (call.space or not KINDS[call.plural].namespaced):
+            selector = f"metadata.name={name}" * bool(name and verb != "get")
+            hand.send(replace(call, verb=verb, name=(name or "a") * (verb == "get"), selector=selector))
 
 
 def write(hand: Hand) -> None:
@@ -131,7 +136,7 @@ def review(hand: Hand) -> None:
     who = hand.somebody()
     user, asked = hand.user(who), _question(hand, hand.one("", *SPACES))
     hand.grant(user, [asked], nearly=hand.chance(0.3))
-    for one in (asked, hand.near(asked)):
+    for one in (asked, hand.near(asked), hand.near(asked), hand.near(asked)):
         plural = hand.one("subjectaccessreviews", "selfsubjectaccessreviews", "localsubjectaccessreviews")
         call = reviewing(who if plural.startswith("self") else ROOT, plural, one, user)
         if plural.startswith("local") and (not one.space or one.resource.startswith("/")):
@@ -149,12 +154,12 @@ def impersonate(hand: Hand) -> None:
     wanted = User(
         hand.one(*PEOPLE, account, account, "system:anonymous", "root"),
         tuple(hand.some((*TEAMS, "system:masters"), 1, 2)) if hand.chance(0.5) else (),
-        "some-uid" * hand.chance(0.3),
-        (("scopes", hand.one(*NAMES)),) * hand.chance(0.3),
+        "some-uid" * hand.chance(0.45),
+        (("scopes", hand.one(*NAMES)),) * hand.chance(0.45),
     )
     who = ROOT if hand.chance(0.15) else hand.somebody()
     needs = [Question("impersonate", *need) for need in impersonation_needs(wanted)]
-    if len(needs) > 1 and hand.chance(0.4):
+    if len(needs) > 1 and hand.chance(0.55):
         needs.remove(hand.one(*needs))
     if who != ROOT:
         hand.grant(hand.user(who), needs, nearly=hand.chance(0.2))
@@ -190,8 +195,9 @@ def _around(hand: Hand, held: list[Obj]) -> list[Obj]:
 def _let_write(hand: Hand, user: User, plural: str, licence: Question) -> None:
     """Let a user write roles or bindings, sometimes with the verb that lifts the limits, or nearly."""
     rules = [{"verbs": ["create", "update", "patch"], "apiGroups": [RBAC], "resources": [plural]}]
-    if hand.chance(0.45):
-        rules += hand.near_rules(licence) if hand.chance(0.55) else [hand.rule_for(licence)]
+    if hand.chance(0.55):
+        named = {**hand.rule_for(licence), "resourceNames": [hand.one(licence.name, *NAMES)]}
+        rules += hand.one(hand.near_rules(licence), [hand.rule_for(licence)], [named])
     hand.bind(hand.subject(user, ""), rules, licence.space * hand.chance(0.5), "writer")
 
 
@@ -243,15 +249,17 @@ def write_binding(hand: Hand) -> None:
 
 def aggregate(hand: Hand) -> None:
     """A ClusterRole joins or leaves an aggregated one, or an ordinary user writes an aggregationRule."""
-    who, whole = hand.somebody(), hand.one("sum", "sum", "view", "edit")
+    who, whole = hand.somebody(), hand.one(*["sum"] * 6, "view", "edit")
     user, call = hand.user(who), reading(hand, who)
     label = f"rbac.authorization.k8s.io/aggregate-to-{whole}"
     rule = {"clusterRoleSelectors": [{"matchLabels": {one: "true"}} for one in hand.some((label, "other"), 2)]}
-    if whole == "sum" and hand.chance(0.5):
+    if whole == "sum" and hand.chance(0.6):
         if hand.chance(0.5):
             hand.bind(hand.subject(user, ""), hand.some(_EVERYTHING), "", "all")
         role = made("clusterroles", "", whole, rules=[], **({"aggregationRule": rule} if hand.chance(0.8) else {}))
         _let_write(hand, user, "clusterroles", Question("escalate", RBAC, "clusterroles", "", whole))
+        if hand.chance(0.5):
+            hand.remove("clusterroles", "", whole)
         _save(hand, who, "clusterroles", role)
         hand.remove("clusterroles", "", "all")
         return

@@ -74,7 +74,7 @@ def pod_security(hand: Hand) -> None:
     space, name = hand.place("pods")
     mode = hand.one(ENFORCE, ENFORCE, ENFORCE, ENFORCE, ENFORCE.replace("enforce", "warn"))
     _label(hand, space, mode, hand.one("baseline", "baseline", "restricted", "restricted", "privileged"))
-    for _ in range(4):
+    for _ in range(6):
         odd = merged(container("odd"), {"securityContext": hand.one(*_IN_CONTAINERS)})
         in_container = hand.one({"containers": [container(), odd]}, {"initContainers": [odd]})
         _try_pod(hand, pod(space, name, **hand.one(in_container, hand.one(*_IN_PODS))))

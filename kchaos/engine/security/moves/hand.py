@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 from kchaos.engine.on_etcd.options import MASTERS
 from kchaos.engine.security.evaluator.access import question
 from kchaos.engine.security.evaluator.actions import (
+    AUTHENTICATION,
     KINDS,
     NAMES,
     RBAC,
@@ -79,10 +80,22 @@ class Hand:
         """Return a certificate that is valid now."""
         return Certified(user, tuple(groups), self.state.now_s - 350, self.state.now_s + 450)
 
+    def token_request(self, who: Who, space: str, account: str, spec: Obj) -> Call:
+        """Return the request for the next token."""
+        body = {
+            "apiVersion": f"{AUTHENTICATION}/v1",
+            "kind": "TokenRequest",
+            "spec": {"expirationSeconds": 620, **spec},
+        }
+        return Call(
+            who, "create", "serviceaccounts", space, account, "token", body, token=Issued(len(self.walk.actions))
+        )
+
     def somebody(self) -> Who:
         """Return the credential of somebody who is no administrator. People join and leave groups by certificate."""
-        if self.state.tokens and self.chance(0.15):
-            return Issued(self.one(*list(self.state.tokens)[-3:]))
+        if self.chance(0.17):
+            self.walk.do(call := self.token_request(ROOT, self.one(*SPACES), self.one("default", NAMES[0]), {}))
+            return call.token
         if self.chance(0.15):
             return self.certificate(self.one(*PEOPLE), self.some(TEAMS, 0))
         return None if self.chance(0.05) else Bearer(f"token-of-{self.one(*PEOPLE)}")
@@ -162,7 +175,7 @@ class Hand:
             return asked._replace(verb=self.one(*(one for one in alike if one != verb)))
         if resource.startswith("/"):
             return asked._replace(resource=self.one(resource[:-1], f"{resource}/x", f"{resource}z", "/other"))
-        if self.chance(0.15):
+        if self.chance(0.22):
             return asked._replace(group="" if group else "apps")
         if self.chance(0.5):
             return asked._replace(name=self.one(*(one for one in NAMES if one != name), f"{name}x", "*"))

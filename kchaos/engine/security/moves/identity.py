@@ -56,17 +56,6 @@ def show(hand: Hand, who: Who) -> None:
     hand.send(asking(who, "selfsubjectreviews") if hand.chance(0.8) else reading(hand, who))
 
 
-def token_request(hand: Hand, who: Who, space: str, account: str, spec: Obj) -> Call:
-    """Return the request for the next token."""
-    body = {
-        "apiVersion": "authentication.k8s.io/v1",
-        "kind": "TokenRequest",
-        "spec": {"expirationSeconds": 620, **spec},
-    }
-    number = len(hand.walk.actions)
-    return Call(who, "create", "serviceaccounts", space, account, "token", body, token=Issued(number))
-
-
 def bound_to(plural: str, space: str, name: str) -> Obj:
     """Return a boundObjectRef."""
     uid = f"<uid {plural} {f'{space}/{name}'.lstrip('/')}>"
@@ -86,7 +75,7 @@ def use_account_token(hand: Hand) -> None:
         owners += [(plural, obj if plural == "pods" else sample(hand, plural, where, name))] * 2
         hand.put(*owners[1])
         spec["boundObjectRef"] = bound_to(plural, where, name) | ({"uid": "another"} if hand.chance(0.08) else {})
-    call = token_request(hand, ROOT if hand.chance(0.8) else hand.somebody(), space, account, spec)
+    call = hand.token_request(ROOT if hand.chance(0.8) else hand.somebody(), space, account, spec)
     hand.attempt(call)
     assert isinstance(call.token, Issued)
     if call.token.number not in hand.state.tokens:
@@ -94,13 +83,9 @@ def use_account_token(hand: Hand) -> None:
     show(hand, call.token)
     plural, obj = hand.one(*owners)
     where, name = obj["metadata"].get("namespace", ""), obj["metadata"]["name"]
-    event = hand.one("time", "time", "gone", "again", "again", "forged", "granted")
-    if event == "forged":
-        show(hand, replace(call.token, flaw=hand.one(UNSIGNED, EXTENDED, OTHER_KEY)))
-        return
-    if event == "granted":
-        hand.attempt(reading(hand, call.token))
-    elif event == "time":
+    show(hand, replace(call.token, flaw=hand.one(UNSIGNED, EXTENDED, OTHER_KEY)))
+    event = hand.one("time", "gone", "gone", "again", "again")
+    if event == "time":
         hand.walk.do(Wait(hand.one(6, 7, 7) * TICK_S))
     elif event == "again":
         hand.put(plural, obj)
@@ -183,7 +168,7 @@ def use_certificate(hand: Hand) -> None:
 def pass_time(hand: Hand) -> None:
     """Time passes or a clock is wrong, and older credentials are tried."""
     server, shown = hand.dice.randrange(MASTERS), hand.certificate(hand.one(*PEOPLE), ())
-    fresh = token_request(hand, ROOT, hand.one(*SPACES), "default", {})
+    fresh = hand.token_request(ROOT, hand.one(*SPACES), "default", {})
     hand.walk.do(fresh)
     hand.walk.do(hand.one(Wait(hand.one(1, 5, 7, 37) * TICK_S), *(Skew(server, one * TICK_S) for one in (-4, -1, 7))))
     for who in (shown, fresh.token, *map(Issued, hand.some(list(hand.state.tokens)[-4:], 1, 1))):

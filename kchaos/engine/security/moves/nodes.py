@@ -9,7 +9,7 @@ from kchaos.engine.security.evaluator.actions import NAMES, NODES, ROOT, SPACES,
 from kchaos.engine.security.evaluator.nodes import MIRROR, Question
 from kchaos.engine.security.moves.access import eviction, reading, reviewing
 from kchaos.engine.security.moves.hand import VERBS, Hand, made
-from kchaos.engine.security.moves.identity import bound_to, token_request
+from kchaos.engine.security.moves.identity import bound_to
 from kchaos.engine.security.moves.objects import container, pod
 
 _LABELS = (
@@ -123,7 +123,7 @@ def node_writes_pod(hand: Hand) -> None:
     spec = hand.one(
         {"boundObjectRef": ref}, {"boundObjectRef": ref}, {"boundObjectRef": ref, "audiences": ["vault"]}, {}
     )
-    token = token_request(hand, who, space, "default", spec)
+    token = hand.token_request(who, space, "default", spec)
     choices = [replace(call, body=hand.one(status, label)), token, token, replace(call, sub="", body=label)]
     for one in (*hand.some(choices, 2), hand.one(eviction(call), Call(who, "delete", "pods", space, name))):
         if one.resource == "pods" and one.verb == "patch":
