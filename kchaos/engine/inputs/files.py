@@ -39,6 +39,8 @@ class HelmOptions(NamedTuple):
     """Like ``sets``, but passed with ``--set-string``."""
     inline: bytes = b""
     """More values, as JSON."""
+    flags: tuple[str, ...] = ()
+    """More arguments, which the commands in reports leave out."""
 
 
 def check_namespace(name: str) -> None:
@@ -239,7 +241,7 @@ def _chart(folder: Path, helm: HelmOptions, home: str = "") -> Iterator[Text]:
         options += ["--set", one]
     for one in helm.strings:
         options += ["--set-string", one]
-    rendered = _run([*command, "--kube-version", f"{helm.kubernetes}.0", *options], "helm template", helm)
+    rendered = _run([*command, "--kube-version", f"{helm.kubernetes}.0", *helm.flags, *options], "helm template", helm)
     texts = list(split_sources(rendered, folder))
     commands = _shell_commands(command, options, helm, texts)
     yield from (text._replace(commands=commands, home=home) for text in texts)

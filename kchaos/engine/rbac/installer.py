@@ -48,7 +48,7 @@ def installing(
                 Call(attrs, body if verb in ("create", "patch") else None)
             )
     for space in dict.fromkeys(charts.values()):  # helm keeps its releases in Secrets
-        verbs = ("list", "create", "update", "delete")
+        verbs = ("get", "list", "create", "update", "delete")
         usage.calls += (Call(Attributes(who, verb, "", "secrets", "", space)) for verb in verbs)
     usage.calls += again
     tool = "helm upgrade --install" if charts else "kubectl apply"
