@@ -138,9 +138,12 @@ class AuthMachine(RuleBasedStateMachine):
         trial, sent = self._trial, self._search.sent
 
         def kind(request: Request) -> tuple[object, ...]:
-            unmet = trial.policy.unmet(user, trial.needs(request))
+            wanted = trial.needs(request)
+            unmet = trial.policy.unmet(user, wanted)
             partly = any(covers(trial.policy.spans(user, one.right), Span(one.span.key)) for one in unmet)
-            return (path_of(request), partly, *sorted({one.check for one in unmet}))
+            grants = (*trial.policy.spans(user, READ), *trial.policy.spans(user, WRITE))
+            to_edge = not unmet and any(one.span.end and one.span in grants for one in wanted)
+            return (path_of(request), partly or to_edge, *sorted({one.check for one in unmet}))
 
         drawn = {kind(one): one for one in (make(user) for _ in range(CANDIDATES))}
         best = min(drawn, key=lambda its: (len(its) > 3, sent[its]))
@@ -152,7 +155,9 @@ class AuthMachine(RuleBasedStateMachine):
         spans = self._random.choice(SPANS)
         policy, luck = self._trial.policy, self._random.random()
         granted = policy.spans(user, right)
-        if luck < 0.6:
+        if luck < 0.2:
+            near = granted  # up to the very edge, where a server may take one key too many
+        elif luck < 0.6:
             near = [one for one in spans if covers(granted, one)] or granted
         else:
             near = [one for one in spans if covers(granted, Span(one.key))] if luck < 0.8 else []
@@ -270,8 +275,9 @@ class AuthMachine(RuleBasedStateMachine):
 
     @_asked
     def delete(self, user: str, place: int) -> None:
-        """Delete a span."""
-        self._rarest(self._delete, user, place)
+        """Delete two spans."""
+        for _ in range(2):
+            self._rarest(self._delete, user, place)
 
     @_asked
     def txn(self, user: str, place: int) -> None:

@@ -53,7 +53,7 @@ def searched(bench: Bench, steps: int, *faults: Fault) -> set[str]:
 
 def test_one_fault_on_each_path_is_found_and_none_hides_another(bench: Bench) -> None:
     names = {"range", "put-prev-kv", "delete-prev-kv", "nested-txn", "watch", "lease-revoke", "lease-keys", "password"}
-    assert searched(bench, 700, *(SKIPPED[name] for name in sorted(names))) - IN_ANY_TXN == names
+    assert searched(bench, 500, *(SKIPPED[name] for name in sorted(names))) - IN_ANY_TXN == names
 
 
 def test_a_new_defect_is_shrunk_and_fails(bench: Bench) -> None:
