@@ -6,8 +6,8 @@ not give equal runs.
 
 from __future__ import annotations
 
-import os
 import math
+import os
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
 from functools import partial
