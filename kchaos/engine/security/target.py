@@ -198,12 +198,13 @@ class Target:
             return Answer(504, {"message": f"no answer within {PATIENCE_S:g} s"}, [], [])
         task.result()
         head, _, data = b"".join(link.written).partition(b"\r\n\r\n")
-        code, body = int(head.split()[1]), None
+        code = int(head.split()[1])
+        body: Any = None
         if call.verb == "watch" and code == 200:
             body = {"items": [msgspec.json.decode(line)["object"] for line in data.splitlines()]}
         elif data.startswith(b"{"):
             body = msgspec.json.decode(data)
-        if call.sub == "token" and code == 201 and body and isinstance(call.token, Issued):
+        if call.sub == "token" and code == 201 and isinstance(call.token, Issued):
             self.credentials.tokens[call.token.number] = body["status"]["token"]
         return Answer(code, body, list(self._audit), self._webhooks.asked)
 

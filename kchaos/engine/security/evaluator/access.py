@@ -50,9 +50,11 @@ def authorise(state: State, user: User, asked: Question) -> None:
 
 def check_escalation(state: State, user: User, call: Call, new: Obj, old: Obj | None) -> None:
     """Raise Refused for a role or binding that grants more than its author holds, or for a changed roleRef."""
-    if old is not None and "aggregationRule" in old and new.get("rules") == old["rules"] == []:
-        raise Undocumented  # whether that is a change
-    if not state.rbac.may_write(user.name, user.groups, call.plural, call.space, call.name, new, old):
+    write = (user.name, user.groups, call.plural, call.space, call.name, new)
+    differing = old and {**old, "metadata": {"labels": {"differs": "yes"}}}
+    if not state.rbac.may_write(*write, differing):
+        if state.rbac.may_write(*write, old):
+            raise Undocumented  # whether a write that changes nothing is checked
         if "roleRef" not in new:
             raise Refused(403, NO_ESCALATION, "the role has more than its author, who may not escalate")
         if state.rbac.role(new["roleRef"], call.space) is None:

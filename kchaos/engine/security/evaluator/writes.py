@@ -64,6 +64,8 @@ def save(state: State, user: User, call: Call) -> Changes:
     creates_on_update = call.verb == "update" and (KINDS[call.plural].group == RBAC or call.plural == "leases")
     if old is None and call.verb not in ("create", "apply") and not creates_on_update:
         raise missing()
+    if call.plural == "pods" and call.verb == "apply" and old is not None:
+        raise Undocumented  # what may change in a pod is validation's matter
     if call.sub == "ephemeralcontainers" and at(old, "spec.ephemeralContainers"):
         raise Undocumented
     try:

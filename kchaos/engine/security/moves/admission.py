@@ -250,6 +250,7 @@ def rotate_key(hand: Hand) -> None:
     hand.walk.do(Rotate(drop=False))
     if hand.chance(0.6):
         for key in list(hand.state.objects["secrets"]):
-            hand.walk.do(Call(ROOT, "patch", "secrets", *key.split("/"), body={}))
+            space, _, name = key.partition("/")
+            hand.walk.do(Call(ROOT, "patch", "secrets", space, name, body={}))
         hand.walk.do(Rotate(drop=True))
     hand.send(Call(ROOT, "get", "secrets", *hand.place("secrets", 1)))

@@ -30,6 +30,7 @@ from kchaos.engine.security.evaluator.actions import (
     START_S,
     TICK_S,
     UNSIGNED,
+    Action,
     Bearer,
     Call,
     Certified,
@@ -45,7 +46,7 @@ from kchaos.engine.security.moves.hand import PEOPLE, TEAMS, Hand, made
 from kchaos.engine.security.moves.objects import pod, sample
 from kchaos.pki.authority import new_key
 
-_AUDIENCES = ([], [], [], [API_AUDIENCE], ["vault"], ["vault", API_AUDIENCE])
+_AUDIENCES: tuple[list[str], ...] = ([], [], [], [API_AUDIENCE], ["vault"], ["vault", API_AUDIENCE])
 _REQUESTS = "certificatesigningrequests"
 
 
@@ -170,7 +171,8 @@ def pass_time(hand: Hand) -> None:
     server, shown = hand.dice.randrange(MASTERS), hand.certificate(hand.one(*PEOPLE), ())
     fresh = hand.token_request(ROOT, hand.one(*SPACES), "default", {})
     hand.walk.do(fresh)
-    hand.walk.do(hand.one(Wait(hand.one(1, 5, 7, 37) * TICK_S), *(Skew(server, one * TICK_S) for one in (-4, -1, 7))))
+    skews: list[Action] = [Skew(server, one * TICK_S) for one in (-4, -1, 7)]
+    hand.walk.do(hand.one(Wait(hand.one(1, 5, 7, 37) * TICK_S), *skews))
     for who in (shown, fresh.token, *map(Issued, hand.some(list(hand.state.tokens)[-4:], 1, 1))):
         hand.send(asking(who, "selfsubjectreviews"), server)
     if hand.state.skew_s.get(server) and hand.chance(0.9):

@@ -36,7 +36,7 @@ def container(name: str = "main") -> Obj:
     return {"name": name, "image": "app:1", "resources": resources, "securityContext": _LOCKED_DOWN}
 
 
-def pod(space: str, name: str, meta: Obj | None = None, **spec: object) -> Obj:
+def pod(space: str, name: str, meta: Obj | None = None, /, **spec: object) -> Obj:
     """Return a pod that is restricted, but for what ``spec`` changes."""
     context = {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
     plain = {"containers": [container()], "securityContext": context, "terminationGracePeriodSeconds": 10}
