@@ -13,13 +13,13 @@ from kchaos import __version__
 from kchaos.engine.support.output import discard_stdout
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
-from kchaos.options.application import application_options, store_options
+from kchaos.options.application import application_options
 from kchaos.options.certs import certs
 from kchaos.options.conform import conform
 from kchaos.options.etcd import etcd
 from kchaos.options.rbac import rbac
 from kchaos.options.security import security
-from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option
+from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option, store_options
 from kchaos.options.up import inject, up
 from kchaos.reports.formats import FORMATS
 

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
 import click
 
-from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
+from kchaos.options.shared import PATH, together
 
 NODES = click.option(
     "--nodes", type=click.IntRange(1, 5000), help="Number of worker nodes. Default: enough for the requests."
@@ -53,31 +50,6 @@ CHART = (
     click.option("--release-name", default="release", show_default=True, help="Release name for a Helm chart."),
 )
 LAYOUT = (ZONES, NODE_SIZE, AUTOSCALE, NODE_DELAY, TOPOLOGY)
-
-Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
-
-
-def together(*options: Decorator) -> Decorator:
-    """Return a decorator that declares the options in this order."""
-
-    def declare(command: Callable[..., Any]) -> Callable[..., Any]:
-        for option in reversed(options):
-            command = option(command)
-        return command
-
-    return declare
-
-
-def store_options(meaning: str) -> Decorator:
-    """Return a decorator that declares --store, with this help, and the options of its etcd."""
-    stores = click.Choice(["memory", "etcd"])
-    return together(
-        click.option("--store", type=stores, default="memory", show_default=True, help=meaning),
-        click.option("--backend", type=BACKENDS, help="With --store etcd: how to run the members. Default: process."),
-        click.option("--members", type=MEMBERS, help="With --store etcd: members of the cluster. Default: 3."),
-        binary_option,
-        image_option,
-    )
 
 
 application_options = together(NODES, *LAYOUT, CONTEXT, CONFIG, PROPERTIES, KUBERNETES, NAMESPACE, *CHART)

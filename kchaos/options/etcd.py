@@ -10,21 +10,12 @@ import click
 from kchaos.options.etcd_auth import auth
 from kchaos.options.etcd_crash import crash
 from kchaos.options.etcd_wal import wal
-from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
+from kchaos.options.shared import PATH, cluster_options
 
 
 @click.group(invoke_without_command=True)
 @click.pass_context
-@click.option(
-    "--backend",
-    type=BACKENDS,
-    default="process",
-    show_default=True,
-    help="Local processes (etcd and toxiproxy-server on PATH), or containers (Docker).",
-)
-@click.option("--members", type=MEMBERS, default="3", show_default=True, help="Members of the cluster.")
-@binary_option
-@image_option
+@cluster_options
 @click.option(
     "--upgrade",
     metavar="OLD..NEW",

@@ -6,22 +6,13 @@ from typing import Any
 
 import click
 
-from kchaos.options.shared import BACKENDS, MEMBERS, binary_option, image_option
+from kchaos.options.shared import cluster_options
 
 
 @click.command()
 @click.option("--steps", type=click.IntRange(1), default=2000, show_default=True, help="How many random steps to play.")
 @click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for the steps.")
-@click.option(
-    "--backend",
-    type=BACKENDS,
-    default="process",
-    show_default=True,
-    help="Local processes (etcd and toxiproxy-server on PATH), or containers (Docker).",
-)
-@click.option("--members", type=MEMBERS, default="3", show_default=True, help="Members of the cluster.")
-@binary_option
-@image_option
+@cluster_options
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd-auth.md).")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def auth(**options: Any) -> int:

@@ -6,8 +6,8 @@ from typing import Any
 
 import click
 
-from kchaos.options.application import CHART, TOPOLOGY, Decorator, together
-from kchaos.options.shared import PATH
+from kchaos.options.application import CHART, TOPOLOGY
+from kchaos.options.shared import PATH, Decorator, together
 
 _inputs = together(
     click.option("--kubeconfig", type=PATH, metavar="FILE", help="Read this cluster. kchaos only sends GET to it."),

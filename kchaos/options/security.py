@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from kchaos.options.application import store_options
+from kchaos.options.shared import store_options
 
 
 @click.command()

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import click
+
+Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 
 class _NonEmptyPath(click.Path):
@@ -28,3 +31,41 @@ binary_option = click.option(
 image_option = click.option(
     "--image", metavar="NAME", help="The etcd image to run in containers. Default: the official one."
 )
+
+
+def together(*options: Decorator) -> Decorator:
+    """Return a decorator that declares the options in this order."""
+
+    def declare(command: Callable[..., Any]) -> Callable[..., Any]:
+        for option in reversed(options):
+            command = option(command)
+        return command
+
+    return declare
+
+
+def store_options(meaning: str) -> Decorator:
+    """Return a decorator that declares --store, with this help, and the options of its etcd."""
+    stores = click.Choice(["memory", "etcd"])
+    return together(
+        click.option("--store", type=stores, default="memory", show_default=True, help=meaning),
+        click.option("--backend", type=BACKENDS, help="With --store etcd: how to run the members. Default: process."),
+        click.option("--members", type=MEMBERS, help="With --store etcd: members of the cluster. Default: 3."),
+        binary_option,
+        image_option,
+    )
+
+
+cluster_options = together(
+    click.option(
+        "--backend",
+        type=BACKENDS,
+        default="process",
+        show_default=True,
+        help="Local processes (etcd and toxiproxy-server on PATH), or containers (Docker).",
+    ),
+    click.option("--members", type=MEMBERS, default="3", show_default=True, help="Members of the cluster."),
+    binary_option,
+    image_option,
+)
+"""For the commands that test an etcd itself."""

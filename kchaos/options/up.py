@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
-from kchaos.options.application import CHART, LAYOUT, NAMESPACE, store_options, together
-from kchaos.options.shared import PATH
+from kchaos.options.application import CHART, LAYOUT, NAMESPACE
+from kchaos.options.shared import PATH, store_options, together
 
 
 @click.command()
