@@ -8,10 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from kchaos import SecurityMachine
 from kchaos.cli import run_cli
 from kchaos.models.security.request_stages import Security
 from tests.conftest import tool
 
+pytest_plugins = ["pytester"]
 Capture = pytest.CaptureFixture[str]
 USERS_TEST = """
 import kchaos
@@ -63,6 +65,7 @@ def test_on_etcd_its_own_users_are_checked_too(capsys: Capture) -> None:
 
 
 def test_under_pytest(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert SecurityMachine.store == "memory"  # imported here: pytester unloads what its runs import
     pytester.makepyfile(USERS_TEST)
     plain = ("-p", "no:cacheprovider", "-p", "no:xdist", "-p", "no:asyncio")
     pytester.runpytest_inprocess(*plain).assert_outcomes(passed=1)

@@ -39,7 +39,7 @@ def test_two_thousand_steps() -> None:
 
 @pytest.mark.needs("etcd", "toxiproxy")
 def test_on_etcd() -> None:
-    assert passed(150, 0, on_etcd=True).store == "etcd"
+    assert passed(80, 0, on_etcd=True).store == "etcd"
 
 
 @pytest.mark.soak

@@ -74,6 +74,9 @@ def write(hand: Hand) -> None:
     plural = hand.one("configmaps", "secrets", "pods", "deployments")
     call = Call(hand.somebody(), "", plural, *hand.place(plural, 0.5))
     hand.attempt(writing(hand, replace(call, verb="deletecollection")) if hand.chance(0.1) else any_write(hand, call))
+    if hand.chance(0.4):  # an apply that creates needs both verbs
+        hand.remove("configmaps", call.space, call.name)
+        hand.attempt(writing(hand, replace(call, verb="apply", plural="configmaps")))
 
 
 def use_subresource(hand: Hand) -> None:
@@ -102,7 +105,9 @@ def visit(hand: Hand) -> None:
     """Somebody, often anonymous, asks for a path that is not that of a resource."""
     who = None if hand.chance(0.3) else hand.somebody()
     hand.send(Call(who, "get", "", path=hand.one(*_PATHS, "/apis/apps/v1")))
-    hand.attempt(Call(who, hand.one("get", "get", "post"), "", path=hand.one("/metrics", "/healthz/ping", "/logs/x")))
+    call = Call(who, "get", "", path=hand.one("/metrics", "/healthz/ping", "/logs/x"))
+    hand.attempt(call)
+    hand.send(replace(call, verb="post"))
 
 
 def _question(hand: Hand, space: str, paths: bool = True) -> Question:

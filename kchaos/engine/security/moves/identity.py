@@ -121,7 +121,7 @@ def use_other_token(hand: Hand) -> None:
     """Somebody shows a bootstrap token, one of the token file, or one that is nearly that."""
     wrong = ("token-of-an", "token-of-ANN", "token-of-root2", "a.b.c", "abcdef.", "ghijkl.0123456789abcdef")
     show(hand, Bearer(hand.one(*wrong, "token-of-ann", "token-of-system:node:n1")))
-    ends = datetime.fromtimestamp(START_S + hand.state.now_s + hand.one(50, 150, 950), UTC)
+    ends = datetime.fromtimestamp(START_S + hand.state.now_s + hand.one(50, 50, 150), UTC)
     data = {
         "token-id": "abcdef",
         "token-secret": "0123456789abcdef",
@@ -143,7 +143,7 @@ def use_other_token(hand: Hand) -> None:
     hand.put("secrets", secret)
     who = Bearer("abcdef.0123456789abcdef")
     show(hand, who)
-    hand.walk.do(Wait(TICK_S)) if hand.chance(0.6) else hand.remove("secrets", "kube-system", "bootstrap-token-abcdef")
+    hand.walk.do(Wait(TICK_S)) if hand.chance(0.75) else hand.remove("secrets", "kube-system", "bootstrap-token-abcdef")
     show(hand, who)
 
 
