@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 
 from kchaos.engine.certs.result import SOUND, Checked, Flaw, Outage, Problem, Row, State
+from kchaos.engine.support.words import counted, line_width, wrapped
 from kchaos.models.certificates.kubeadm import MEANS, Part
 from kchaos.properties.darkness import in_short
 
-WIDTH = 118
+NARROWEST_COLUMN = 36
 MOST_SOUND = 50
 """The table leaves out the later ones of more sound certificates than this."""
 _UNITS = (("year", 365 * 86400, 2), ("day", 86400, 2), ("hour", 3600, 2), ("minute", 60, 0))
@@ -18,11 +18,13 @@ _UNITS = (("year", 365 * 86400, 2), ("day", 86400, 2), ("hour", 3600, 2), ("minu
 
 def report(checked: Checked) -> str:
     """Return the text."""
+    # Beside what is wrong now, the outage of next year would only mislead.
+    ending = not checked.steps or any(row.state in (State.EXPIRED, State.DUE) for row in checked.certificates)
     blocks = (
         [_headline(checked)],
         [line for one in checked.problems for line in _wrapped(_problem(one), f"  {one.flaw}: ")],
         list(_table(checked)),
-        [line for one in checked.outages for line in _outage(one, checked.at)],
+        [line for one in checked.outages if ending for line in _outage(one, checked.at)],
         list(_steps(checked)),
         [line for note in checked.notes for line in _wrapped(note, "note: ")],
     )
@@ -30,24 +32,17 @@ def report(checked: Checked) -> str:
 
 
 def _wrapped(text: str, start: str) -> list[str]:
-    indent = " " * min(len(start), 6)
-    return textwrap.wrap(
-        text, WIDTH, initial_indent=start, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
-    )
+    return wrapped(text, start, min(len(start), 6))
 
 
 def _problem(problem: Problem) -> str:
     return problem.text if "://" in problem.file and problem.file in problem.text else f"{problem.file}: {problem.text}"
 
 
-def _count(count: int, noun: str) -> str:
-    return f"{count} {noun}{'s' * (count != 1)}"
-
-
 def _from_now(when: datetime, at: datetime) -> str:
     seconds = (when - at).total_seconds()
     unit, size, _ = next(one for one in _UNITS if abs(seconds) >= one[1] * one[2])
-    span = _count(int(abs(seconds) // size), unit)
+    span = counted(int(abs(seconds) // size), unit)
     return f"in {span}" if seconds >= 0 else f"{span} ago"
 
 
@@ -58,13 +53,13 @@ def _headline(checked: Checked) -> str:
             first = min(row.not_before if state is State.EARLY else row.not_after for row in some)
             said.append(f"{len(some)} {state} ({'the first ' * (len(some) > 1)}{_from_now(first, checked.at)})")
     unreadable = sum(one.flaw is Flaw.UNREADABLE for one in checked.problems)
-    said += [_count(others, "problem")] if (others := len(checked.problems) - unreadable) else []
+    said += [counted(others, "problem")] if (others := len(checked.problems) - unreadable) else []
     said += [f"{unreadable} could not be read"] if unreadable else []
     ends = [row.not_after for row in rows if row.state is State.OK]
     if not said and ends:
         said.append(f"the first ends {_from_now(min(ends), checked.at)}")
-    counted = f"{checked.verdict.upper()}: {_count(len(rows), 'certificate')} in {checked.source}"
-    return f"{counted} on {checked.at:%Y-%m-%d %H:%M} UTC" + f"; {', '.join(said)}" * bool(said)
+    start = f"{checked.verdict.upper()}: {counted(len(rows), 'certificate')} in {checked.source}"
+    return f"{start} on {checked.at:%Y-%m-%d %H:%M} UTC" + f"; {', '.join(said)}" * bool(said)
 
 
 def _stops(row: Row) -> str:
@@ -82,11 +77,16 @@ def _table(checked: Checked) -> Iterator[str]:
         ends = f"{row.not_after:%Y-%m-%d %H:%M}"
         state = row.state.value if row.state in SOUND else row.state.upper()
         cells.append(
-            (state, ends, _from_now(row.not_after, checked.at), label, stops or "all it has signed" * row.is_ca)
+            (state, ends, _from_now(row.not_after, checked.at), label, stops or "all that trusts it" * row.is_ca)
         )
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    for line in cells:
-        yield "  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip()
+    for number, (*first, last) in enumerate(cells):
+        start = "".join(f"{cell.ljust(width)}  " for cell, width in zip(first, widths, strict=False))
+        if len(start) + min(NARROWEST_COLUMN, widths[-1]) <= line_width():
+            yield from wrapped(last, start, len(start))
+        else:
+            yield start.rstrip()
+            yield from wrapped(last, " " * widths[0] + "  stops: ", widths[0] + 9) if last and number else ()
     if len(sound) > MOST_SOUND:
         yield f"… and {len(sound) - MOST_SOUND} more that end later (--json lists them)"
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from itertools import groupby
 
 from rich.console import Console
-from rich.table import Table
 from rich.text import Text
 
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import OF
 from kchaos.engine.results.result import Result
+from kchaos.engine.support.words import line_width, wrapped
 from kchaos.models.faults.certificates import EXPIRY, TARGETS
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.darkness import KEPT_SERVING, in_short
@@ -27,16 +27,15 @@ def show(result: Result, console: Console) -> None:
     if not rows:
         return
     console.print("\nWhat goes dark when a certificate ends or is renewed", style="bold", highlight=False)
-    console.print(Text(_LEGEND, style="dim"), soft_wrap=True)
+    console.print(Text("\n".join(wrapped(_LEGEND, "", 0)), style="dim"), soft_wrap=True)
+    longest = max(len(_label(one)) for one in rows)
     for kept_serving, group in groupby(rows, key=lambda one: one.figures["kept_serving"]):
         title = "The application keeps serving:" if kept_serving else "The application's users notice:"
         console.print(Text(title, style="green" if kept_serving else "yellow"))
-        table = Table.grid(padding=(0, 0, 0, 2), pad_edge=True)
-        table.add_column(no_wrap=True, min_width=max(len(_label(one)) for one in rows))
-        table.add_column(overflow="fold")
         for one in group:
-            table.add_row(Text(_label(one)), Text(_effects(one)))
-        console.print(table)
+            start = f"  {_label(one).ljust(longest)}  "
+            for line in wrapped(_effects(one), start, len(start), max(line_width(), len(start) + 30)):
+                console.print(Text(line), soft_wrap=True)
     for advice in dict.fromkeys(one.advice for one in rows if one.advice):
         console.print(Text(f"  → {advice}"), soft_wrap=True)
 

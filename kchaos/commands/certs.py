@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 import warnings
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -19,18 +20,19 @@ from kchaos.reports.certs import report
 
 
 def check(
-    path: Path | None, context: str | None, kubeconfig: Path | None, at: str | None, warn_days: float, as_json: bool
+    paths: Sequence[Path], context: str | None, kubeconfig: Path | None, at: str | None, warn_days: float, as_json: bool
 ) -> int:
     """Run `kchaos certs check` and return the exit code."""
-    if (path is None) == (context is None and kubeconfig is None):
+    if bool(paths) != (context is None and kubeconfig is None):
         hint = "write `kchaos certs check /etc/kubernetes`, or `kchaos certs check --context NAME`"
         raise InvalidScenario("name either a folder or a cluster", hint=hint)
     if not math.isfinite(warn_days):
         raise InvalidScenario("--warn-days is not a number of days", hint="write for example --warn-days 30")
+    paths = [Path("/dev/stdin") if path == Path("-") else path for path in paths]
     now = datetime.now(UTC).replace(microsecond=0)
     instant = now if at is None else _instant(at)
     with warnings.catch_warnings(action="ignore"):  # of oddities that Go accepts too, such as long names
-        inventory = outside.inventory_of(kubeconfig, context) if path is None else folder.inventory_of(path)
+        inventory = folder.inventory_of(*paths) if paths else outside.inventory_of(kubeconfig, context)
         checked = judge(inventory, instant, now, warn_days)
     click.echo(json.dumps(msgspec.to_builtins(checked), indent=2) if as_json else terminal_safe(report(checked)))
     return checked.exit_code

@@ -47,3 +47,15 @@ def test_wrong_usage(
     monkeypatch.chdir(tmp_path)
     code, text = _check(capfd, *words)
     assert code == 2 and message in text
+
+
+@pytest.mark.parametrize("width", [80, 118])
+def test_what_is_wrong_now_is_said_in_lines_that_fit(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, width: int
+) -> None:
+    monkeypatch.setattr("kchaos.engine.support.words.WIDTH", width)
+    monkeypatch.chdir(cluster(tmp_path))
+    (tmp_path / "pki/apiserver.key").unlink()
+    table, _, steps = _check(capfd, ".", "--at", "2030-01-02")[1].partition("What to do")
+    assert max(map(len, table.splitlines())) <= width and "kube-proxy" in table
+    assert "stops at once" not in table and "renew apiserver" in steps

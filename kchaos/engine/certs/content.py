@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.x509.oid import NameOID
 
 from kchaos.models.security.signing_requests import EXTENDED_USAGES
@@ -15,6 +17,10 @@ from kchaos.models.security.signing_requests import EXTENDED_USAGES
 _BEGIN = re.compile(rb"^[ \t]*-----BEGIN CERTIFICATE-----", re.MULTILINE)
 _MALFORMED = (ValueError, TypeError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType)
 _DER = b"\x30"
+_ENCODED = re.compile(
+    base64.b64encode(b"-----BEGIN CERTIFICATE-----") + rb"(?:[\w+/]{4}|\n(?=[\w+/=]+$))*[\w+/=]{,4}", re.M
+)
+_PUBLIC_KEY = re.compile(rb"-----BEGIN [A-Z ]*PUBLIC KEY-----.*?-----END [A-Z ]*PUBLIC KEY-----", re.DOTALL)
 
 
 def _plain(data: bytes) -> bytes:
@@ -41,22 +47,40 @@ def certificates_in(data: bytes) -> list[x509.Certificate]:
     return found
 
 
+def decoded(data: bytes) -> bytes:
+    """Return the PEM that a text has in base64, as a Secret does; the text itself if there is none."""
+    found = dict.fromkeys(one.replace(b"\n", b"") for one in _ENCODED.findall(_plain(data)))
+    return b"\n".join(base64.b64decode(one[: len(one) // 4 * 4]) for one in found) or data
+
+
 def has_pem(data: bytes, label: bytes = b"") -> bool:
     """Return whether there is a block of PEM whose label ends so."""
     return re.search(rb"-----BEGIN [A-Z0-9 ]*" + label + b"-----", _plain(data)) is not None
 
 
-def public_key(certificate: x509.Certificate) -> bytes:
-    """Return a certificate's key, to compare it."""
-    try:
-        key = certificate.public_key()
-    except (ValueError, UnsupportedAlgorithm):
-        return certificate.tbs_certificate_bytes
+def _spelled(key: PublicKeyTypes) -> bytes:
     return key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
-def key_fits(data: bytes, certificates: Sequence[x509.Certificate]) -> bool | None:
-    """Return whether a private key is that of one of the certificates; None if it has a password.
+def public_key(certificate: x509.Certificate) -> bytes:
+    """Return a certificate's key, to compare it."""
+    try:
+        return _spelled(certificate.public_key())
+    except (ValueError, UnsupportedAlgorithm):
+        return certificate.tbs_certificate_bytes
+
+
+def public_keys_in(data: bytes) -> set[bytes]:
+    """Return the public keys of PEM, to compare them; none if one is damaged."""
+    try:
+        keys = {_spelled(serialization.load_pem_public_key(one)) for one in _PUBLIC_KEY.findall(_plain(data))}
+        return keys | set(map(public_key, certificates_in(data)))
+    except (ValueError, UnsupportedAlgorithm):
+        return set()
+
+
+def key_fits(data: bytes, public_keys: Iterable[bytes]) -> bool | None:
+    """Return whether a private key is that of one of the public keys; None if it has a password.
 
     Raises ValueError if there is no key.
     """
@@ -69,8 +93,7 @@ def key_fits(data: bytes, certificates: Sequence[x509.Certificate]) -> bool | No
         return None
     except (ValueError, UnsupportedAlgorithm):
         raise ValueError("it holds no private key") from None
-    own = key.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-    return own in map(public_key, certificates)
+    return _spelled(key.public_key()) in public_keys
 
 
 def has_signed(issuer: x509.Certificate, certificate: x509.Certificate) -> bool:

@@ -1,4 +1,4 @@
-"""Takes the inventory of a folder or a single file. It only reads.
+"""Takes the inventory of folders and files. It only reads.
 
 Sources: cmd/kubeadm/app/phases/certs/certs.go (UsingExternalCA, SharedCertificateExists), phases/kubelet.
 """
@@ -7,17 +7,28 @@ from __future__ import annotations
 
 import os
 import stat
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from cryptography import x509
 
-from kchaos.engine.certs.content import certificates_in, common_name, has_pem, is_authority, public_key
+from kchaos.engine.certs.content import (
+    certificates_in,
+    common_name,
+    decoded,
+    has_pem,
+    is_authority,
+    key_fits,
+    public_key,
+    public_keys_in,
+)
 from kchaos.engine.certs.files import Place, list_files, places_of
-from kchaos.engine.certs.inventory import Found, Inventory, Renewer, distribution_of, role_of, signer_of
+from kchaos.engine.certs.inventory import TOKEN_KEYS, Found, Inventory, Renewer, distribution_of, role_of, signer_of
 from kchaos.engine.certs.kubeconfigs import add_user, field_certificates, user_of
 from kchaos.engine.certs.result import Flaw, Problem
 from kchaos.engine.support import kubeconfig
+from kchaos.engine.support.words import listed
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.certificates.kubeadm import AUTHORITIES, BY_NAME, ETCD, KUBELET, RENEWABLE, TABLE, Entry
 from kchaos.pki.served import OLD_AUTHORITY_FILE, OWN_MARK
@@ -30,6 +41,7 @@ _DOCUMENTS = (".yaml", ".yml", ".json", ".md", ".go", ".py", ".sh")
 _ROTATED, _KUBELET_DIR, _REAL_HOME = "kubelet-client-current.pem", "/var/lib/kubelet/", Path("/etc/kubernetes")
 _MEMBER = ("etcd-server", "etcd-peer", "etcd-healthcheck-client")
 _OPTIONAL = ("super-admin.conf", "kubelet.conf")
+_CLOSED_KEYS = "Some keys can't be read, so they were not compared. Run it with sudo for that."
 _HINT = "name /etc/kubernetes, its folder pki, a certificate or a kubeconfig"
 
 
@@ -41,6 +53,8 @@ class _Machine:
     name: str = ""
     files: dict[str, Path] = field(default_factory=dict)
     roots: dict[str, list[x509.Certificate]] = field(default_factory=dict)
+    whole: bool = True
+    """Whether its folder was read, and not only some files."""
 
     @property
     def serves(self) -> bool:
@@ -53,21 +67,29 @@ class _Machine:
         return bool(self.files.keys() & _MEMBER) or _exists(self.home / "manifests" / f"{ETCD}.yaml")
 
 
-def inventory_of(path: Path) -> Inventory:
-    """Return the certificates in a folder or file. Raises InvalidScenario if there is none."""
-    where = Location(str(path))
+def inventory_of(*paths: Path) -> Inventory:
+    """Return the certificates in folders and files. Raises InvalidScenario if there is none."""
+    folders = [path for path in paths if _is_folder(path)]
+    inventory = _Reader(paths, folders).read()
+    if not inventory.found and not (folders and inventory.problems):
+        why = inventory.problems[0].text if inventory.problems else "there is no certificate in it"
+        raise InvalidScenario(why, location=Location(inventory.source), hint=_HINT)
+    return inventory
+
+
+def _is_folder(path: Path) -> bool:
+    """Raises InvalidScenario if it can't be read."""
     try:
-        is_folder = stat.S_ISDIR(path.stat().st_mode)
-        if is_folder:
+        if is_folder := stat.S_ISDIR(path.stat().st_mode):
             next(path.iterdir(), None)
     except OSError as error:
         hint = "run it with sudo, or on a copy" if isinstance(error, PermissionError) else _HINT
-        raise InvalidScenario(f"can't read it: {error.strerror}", location=where, hint=hint) from error
-    inventory = _Reader(path, is_folder).read()
-    if not inventory.found and not (is_folder and inventory.problems):
-        why = inventory.problems[0].text if inventory.problems else "there is no certificate in it"
-        raise InvalidScenario(why, location=where, hint=_HINT)
-    return inventory
+        raise InvalidScenario(f"can't read it: {error.strerror}", location=Location(str(path)), hint=hint) from error
+    return is_folder
+
+
+def _absolute(path: Path) -> Path:
+    return Path(os.path.abspath(path))  # noqa: PTH100  # resolve() would follow links, and lose kubeadm's names
 
 
 def _exists(path: Path) -> bool:
@@ -75,18 +97,23 @@ def _exists(path: Path) -> bool:
 
 
 class _Reader:
-    def __init__(self, path: Path, is_folder: bool) -> None:
-        self._inventory = Inventory(str(path))
-        path = Path(os.path.abspath(path))  # noqa: PTH100  # resolve() would follow links, and lose kubeadm's names
-        self._top, self._whole = (path if is_folder else path.parent), is_folder
-        self._files, copies = list_files(path, self._unreadable) if is_folder else ([path], [])
-        if copies:
-            names = ", ".join(map(self._label, copies[:3])) + f" and {len(copies) - 3} more" * (len(copies) > 3)
-            self._inventory.note(f"Left out as old copies: {names}.")
+    def __init__(self, paths: Sequence[Path], folders: Sequence[Path]) -> None:
+        self._inventory = Inventory(listed(paths, 2))
+        tops = list(map(_absolute, folders))
+        self._named = {_absolute(path): None for path in paths if path not in folders}
+        """The files that were named themselves. What lies beside them is not looked at."""
+        self._alone = len(paths) == len(self._named) == 1
+        self._top = Path(os.path.commonpath([*tops, *(file.parent for file in self._named)]))
+        listings = [list_files(top, self._unreadable) for top in tops]
+        self._files = list(dict.fromkeys([*(file for files, _ in listings for file in files), *self._named]))
+        if copies := [self._label(copy) for _, some in listings for copy in some]:
+            self._inventory.note(f"Left out as old copies: {listed(copies, 3)}.")
         self._places = places_of(dict.fromkeys(self._files))
         self._machines: dict[Path, _Machine] = {}
         for file, place in self._places.items():
             self._machines.setdefault(place.home, _Machine(place.home)).files[place.entry.name] = file
+        for machine in self._machines.values():
+            machine.whole = self._named.keys().isdisjoint(machine.files.values())
         self._ours = _exists(self._top / OWN_MARK) or _exists(self._top.parent / OWN_MARK)
         self._read: set[str] = set()
 
@@ -113,25 +140,27 @@ class _Reader:
     def _bytes(self, path: Path) -> bytes:
         """Return the content of a small file. A pipe or a device is empty, unless it was named. Raises OSError."""
         mode = path.stat().st_mode
-        if not (stat.S_ISREG(mode) or stat.S_ISDIR(mode) or (stat.S_ISFIFO(mode) and not self._whole)):
+        if not (stat.S_ISREG(mode) or stat.S_ISDIR(mode) or (stat.S_ISFIFO(mode) and path in self._named)):
             return b""
         with path.open("rb") as file:
             return file.read(MAX_BYTES)
 
     def _content(self, path: Path, place: Place | None = None) -> tuple[bytes, list[x509.Certificate]]:
         """Return a file and its certificates. Having none is a problem if its name promises one."""
-        promised = place is not None or path.suffix.lower() in _SUFFIXES or not self._whole
+        promised = place is not None or path.suffix.lower() in _SUFFIXES or self._alone
         try:
             data = self._bytes(path)
+            if place is None and path in self._named and not has_pem(data, b"CERTIFICATE"):
+                data = decoded(data)
             found = certificates_in(data)
         except OSError as error:
-            if promised or path.suffix in (".conf", ".kubeconfig"):
+            if promised or path.suffix in (".conf", ".kubeconfig") or (path in self._named and "key" not in path.name):
                 self._unreadable(path, error, place)
             return b"", []
         except ValueError as error:
             self._inventory.problems.append(self._problem(Flaw.DAMAGED, path, str(error), place))
             return b"", []
-        is_other = place is None and self._whole and (has_pem(data) or "key" in path.name)
+        is_other = place is None and not self._alone and (has_pem(data) or "key" in path.name)
         if promised and not found and not is_other:
             text = "it holds no certificate" if data.strip() else "it is empty"
             self._inventory.problems.append(self._problem(Flaw.DAMAGED, path, text, place))
@@ -141,7 +170,7 @@ class _Reader:
 
     def _read_machine(self, machine: _Machine) -> None:
         certificates = [file for name, file in machine.files.items() if not BY_NAME[name].in_kubeconfig]
-        has_keys = self._whole and any(_exists(file.with_suffix(".key")) for file in certificates)
+        has_keys = machine.whole and any(_exists(file.with_suffix(".key")) for file in certificates)
         for entry in TABLE:
             if (file := machine.files.get(entry.name)) is None:
                 continue
@@ -149,7 +178,7 @@ class _Reader:
                 self._read_kubeconfig(file, machine, self._renewer(entry, machine, has_keys))
             else:
                 self._read_pair(file, machine, self._renewer(entry, machine, has_keys), has_keys)
-        if not (self._whole and machine.serves):
+        if not (machine.whole and machine.serves):
             return
         if not has_keys:
             self._inventory.note(
@@ -158,11 +187,13 @@ class _Reader:
         if not machine.has_etcd:
             self._inventory.note("etcd is external: check its certificates on its own hosts.")
         self._find_missing(machine)
+        if has_keys and "apiserver" in machine.files:
+            self._check_token_keys(machine.files["apiserver"].with_name(f"{TOKEN_KEYS}.key"), machine)
 
     def _renewer(self, entry: Entry, machine: _Machine, has_keys: bool) -> Renewer:
         if self._ours:
             return Renewer.KCHAOS
-        if "etcd-ca" in (entry.authority, entry.name) and self._whole and machine.serves and not machine.has_etcd:
+        if "etcd-ca" in (entry.authority, entry.name) and machine.whole and machine.serves and not machine.has_etcd:
             return Renewer.ISSUER
         authority = machine.files.get(entry.authority or entry.name)
         external = has_keys and authority is not None and not _exists(authority.with_suffix(".key"))
@@ -188,7 +219,7 @@ class _Reader:
             inventory.check_usage(one, entry.usages[:1] if entry.name == "etcd-server" else entry.usages)
             self._check_signer(one, found[1:], machine)
         key = file.with_suffix(".key")
-        if self._whole and _exists(key):
+        if (machine.whole and _exists(key)) or key in self._named:
             self._check_key(one, key, () if entry.authority else found)
         elif has_keys and entry.authority:
             inventory.wrong(Flaw.KEY, one, f"its key {self._label(key)} is missing")
@@ -204,9 +235,32 @@ class _Reader:
         try:
             self._inventory.check_key(one, self._bytes(key), self._label(key), others)
         except PermissionError:
-            self._inventory.note("Some keys can't be read, so they were not compared. Run it with sudo for that.")
+            self._inventory.note(_CLOSED_KEYS)
         except OSError as error:
             self._inventory.wrong(Flaw.KEY, one, f"can't read its key {self._label(key)}: {error.strerror}")
+
+    def _check_token_keys(self, key: Path, machine: _Machine) -> None:
+        public, inventory = key.with_suffix(".pub"), self._inventory
+        if not (_exists(key) or _exists(public)):
+            inventory.note("sa.key and sa.pub are not here. The API server does not start without them.")
+            return
+        try:
+            keys = public_keys_in(self._bytes(public))
+            if not keys:
+                flaw, file, text = Flaw.DAMAGED, public, "it holds no public key"
+            elif key_fits(self._bytes(key), keys) is False:
+                flaw, file, text = Flaw.KEY, key, "it does not match sa.pub"
+            else:
+                return
+        except PermissionError:
+            inventory.note(_CLOSED_KEYS)
+            return
+        except OSError as error:
+            flaw, file, text = Flaw.MISSING, Path(error.filename), f"can't read it: {error.strerror}"
+        except ValueError as error:
+            flaw, file, text = Flaw.DAMAGED, key, str(error)
+        text += " (the API server needs it for the tokens of service accounts)"
+        inventory.problems.append(Problem(flaw, self._label(file), text, TOKEN_KEYS, machine.name))
 
     def _find_missing(self, machine: _Machine) -> None:
         some = next(file for name, file in machine.files.items() if name.startswith(("apiserver", "front-proxy")))
@@ -326,7 +380,7 @@ class _Reader:
                 inventory.note(f"{self._label(file)} was not read: export its certificates as PEM.")
             elif file not in configs and os.path.realpath(file) not in self._read:
                 self._read.add(os.path.realpath(file))
-                chains += self._read_other(file) if not self._whole or file.suffix not in _DOCUMENTS else ()
+                chains += self._read_other(file) if file in self._named or file.suffix not in _DOCUMENTS else ()
         roots = [one.certificate for one in inventory.found if is_authority(one.certificate)]
         for one, chain in chains:
             if named := [root for root in roots if root.subject == one.certificate.issuer]:
@@ -352,6 +406,6 @@ class _Reader:
         keys = (file.with_suffix(".key"), file.with_name(f"{file.stem}-key{file.suffix}")) if found else ()
         if found and has_pem(data, b"PRIVATE KEY"):
             self._inventory.check_key(all_[0], data, "the key in it", found)
-        elif key := next((one for one in keys if self._whole and one != file and _exists(one)), None):
+        elif key := next((one for one in keys if one != file and one in self._files), None):
             self._check_key(all_[0], key, found)
         return [(one, found) for one in all_ if not is_authority(one.certificate)]

@@ -8,7 +8,7 @@ from enum import StrEnum
 
 from cryptography import x509
 
-from kchaos.engine.certs.content import allows, common_name, has_signed, is_authority, key_fits
+from kchaos.engine.certs.content import allows, common_name, has_signed, is_authority, key_fits, public_key
 from kchaos.engine.certs.result import Flaw, Problem
 from kchaos.models.certificates.kubeadm import BY_NAME, NODE, TABLE, Entry
 
@@ -23,6 +23,8 @@ _BY_SUBJECT = {
     "etcd-server": "etcd-server",
 }
 _LONGEST_CHAIN = 8
+TOKEN_KEYS = "sa"
+"""The name of the pair of keys that signs service accounts' tokens. It has no certificate."""
 
 
 class Renewer(StrEnum):
@@ -91,7 +93,7 @@ class Inventory:
     def check_key(self, one: Found, key: bytes, where: str, others: Sequence[x509.Certificate] = ()) -> None:
         """Add a problem if a key is not that of a certificate, or of the others in its file."""
         try:
-            fits = key_fits(key, [one.certificate, *others])
+            fits = key_fits(key, map(public_key, [one.certificate, *others]))
         except ValueError as error:
             self.wrong(Flaw.KEY, one, f"{where} is damaged: {error}")
             return

@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from kchaos.engine.certs.content import is_authority
-from kchaos.engine.certs.inventory import Found, Renewer
+from kchaos.engine.certs.inventory import TOKEN_KEYS, Found, Renewer
 from kchaos.engine.certs.result import SOUND, Flaw, Problem, State, Step
+from kchaos.engine.support.words import listed
 from kchaos.models.certificates.kubeadm import (
     BY_NAME,
     KUBECTL,
@@ -37,7 +38,10 @@ def steps_for(judged: Judged, problems: Sequence[Problem], unseen: Sequence[str]
     outliving = {one.file for one in problems if one.flaw is Flaw.OUTLIVES}
     failing = [(one, state) for one, state in judged if state not in SOUND or one.file in outliving]
     if early := [one for one, state in failing if state is State.EARLY]:
-        text = f"Check the clocks, here and where {_files(early)} came from. If one was wrong, set it and go on."
+        text = (
+            "If this machine's clock is behind, set it and check again: nothing needs renewing for that. If it is "
+            f"right, set the clock where {_files(early)} came from, and only then go on."
+        )
         yield Step(text, ("timedatectl",))
     if any(one.renewer is Renewer.KCHAOS for one, _ in judged):
         if failing or problems:
@@ -49,6 +53,11 @@ def steps_for(judged: Judged, problems: Sequence[Problem], unseen: Sequence[str]
             f"control-plane node or a backup, and check again. If it is new on purpose, follow {NEW_KEY}"
         )
         return
+    if files := [one.file for one in problems if one.name == TOKEN_KEYS]:
+        yield Step(
+            f"Restore {listed(files, _LISTED)} from another control-plane node or a backup: all need the same sa.key "
+            "and sa.pub. A new pair would make every service account's token invalid."
+        )
     yield from _Kubeadm(judged, failing, problems, unseen).steps()
     yield from _others([one for one, _ in failing])
     for problem in problems:
@@ -73,8 +82,7 @@ def _swapped(judged: Judged, problems: Sequence[Problem]) -> list[Found]:
 
 
 def _files(found: Iterable[Found]) -> str:
-    names = list(dict.fromkeys(one.file for one in found))
-    return ", ".join(names[:_LISTED]) + f" and {len(names) - _LISTED} more" * (len(names) > _LISTED)
+    return listed(list(dict.fromkeys(one.file for one in found)), _LISTED)
 
 
 def _restart(program: str) -> str:
@@ -129,7 +137,10 @@ class _Kubeadm:
         if self._due or self._authorities or self._broken_kubelets():
             text = "Work as root on the nodes. On each, first keep a copy:"
             if any("KUBEADM.yaml" in command for step in steps for command in step.commands):
-                text = f"KUBEADM.yaml is a node's configuration for `kubeadm init`: its name, address and SANs. {text}"
+                text = (
+                    "KUBEADM.yaml below is a node's configuration for `kubeadm init`, with its name, address and SANs; "
+                    f"the ConfigMap kube-system/kubeadm-config has the cluster's part. {text}"
+                )
             yield Step(text, (f"cp -a {HOME} {HOME}.$(date +%F-%H%M).bak",))
         yield from steps
 
@@ -292,8 +303,8 @@ def _others(failing: Sequence[Found]) -> Iterator[Step]:
     roots = [one for one in by.get(Renewer.ISSUER, ()) if one.certificate.subject == one.certificate.issuer]
     if roots := [one for one in roots if is_authority(one.certificate)]:
         yield Step(
-            f"A CA is not renewed like the others. Have the owner of {_files(roots)} sign it again with the same key, "
-            "so that all it has signed stays valid, and give it to all who trust it."
+            f"Self-signed: {_files(roots)}. If one has signed others, have its owner sign it again with the same key, "
+            "so that they stay valid. If only a server shows it, make a new one. Then give it to all who trust it."
         )
     if found := [one for one in by.get(Renewer.ISSUER, ()) if one not in roots]:
         yield Step(f"Get new certificates from their issuer for {_files(found)}, and restart what uses them.")

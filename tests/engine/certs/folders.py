@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -33,9 +34,9 @@ def reissue(folder: Path, *names: str, day: float = 0, days: float = 365, signed
     write_files(folder, leaf_files(signers, MADE_S + day * DAY_S, days * DAY_S, entries=entries))
 
 
-def check(path: Path, day: float = 1, today: float | None = None) -> Checked:
+def check(path: Path | Iterable[Path], day: float = 1, today: float | None = None) -> Checked:
     at, now = (MADE + timedelta(days=one) for one in (day, day if today is None else today))
-    return judge(inventory_of(path), at, now, 30)
+    return judge(inventory_of(*([path] if isinstance(path, Path) else path)), at, now, 30)
 
 
 def unsound(checked: Checked) -> dict[str, str]:

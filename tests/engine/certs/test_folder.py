@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import os
 import re
 import shutil
@@ -242,3 +243,41 @@ def test_k3s_gets_its_own_commands(tmp_path: Path) -> None:
     checked = check(tmp_path, 360)
     assert checked.outages[0].stops == ("the scheduler",)
     assert "k3s certificate rotate" in commands(checked) and "kubeadm" not in str(checked.steps)
+
+
+@pytest.mark.parametrize(
+    ("damage", "found"),
+    [
+        (lambda pki: _remove(pki, "sa.key"), {"pki/sa.key": "missing"}),
+        (lambda pki: _remove(pki, "sa.pub"), {"pki/sa.pub": "missing"}),
+        (lambda pki: _cut_off(pki / "sa.key"), {"pki/sa.key": "damaged"}),
+        (lambda pki: _cut_off(pki / "sa.pub"), {"pki/sa.pub": "damaged"}),
+        (lambda pki: shutil.copy(pki / "ca.key", pki / "sa.key"), {"pki/sa.key": "wrong key"}),
+        (lambda pki: _remove(pki, "sa.*"), {}),
+    ],
+)
+def test_the_keys_of_tokens_are_restored(home: Path, damage: Callable[[Path], object], found: dict[str, str]) -> None:
+    damage(home / "pki")
+    checked = check(home)
+    assert flaws(checked) == found and not commands(checked)
+    assert "Restore" in checked.steps[0].text if found else "sa.key and sa.pub are not here" in checked.notes[0]
+
+
+def test_several_paths(home: Path) -> None:
+    for pattern in ("pki/*", "pki/*.crt", "*", "*.conf"):
+        assert check(sorted(home.glob(pattern))).exit_code == 0
+    other = Path(shutil.copytree(home, home.with_name("cp2")))
+    reissue(other, "apiserver", days=20)
+    assert unsound(check([home, other])) == {"cp2/pki/apiserver.crt": "due"}
+    shutil.copy(home / "pki/ca.key", home / "pki/apiserver.key")
+    assert flaws(check(sorted(home.glob("pki/apiserver.*")))) == {"apiserver.crt": "wrong key"}
+
+
+@pytest.mark.parametrize(
+    "form", ["{lines}", "data:\n  tls.crt: {crt}\n  tls.key: {key}\ntype: tls\n", '{{"a": "{crt}", "b": "{crt}"}}']
+)
+def test_a_secret_or_its_base64(tmp_path: Path, form: str) -> None:
+    crt, key = (one.encode() for one in Authority.new("shop", MADE_S).issue("web", now_s=MADE_S, life_s=9 * DAY_S).pem)
+    encoded = {"crt": base64.b64encode(crt), "key": base64.b64encode(key), "lines": base64.encodebytes(crt)}
+    (tmp_path / "secret.yaml").write_text(form.format(**{name: one.decode() for name, one in encoded.items()}))
+    assert [(row.subject, row.state) for row in check(tmp_path / "secret.yaml").certificates] == [("web", State.DUE)]

@@ -1,0 +1,40 @@
+"""Counts, lists and lines that fit a terminal."""
+
+from __future__ import annotations
+
+import shutil
+import sys
+import textwrap
+from collections.abc import Sequence
+
+WIDTH, NARROWEST = 118, 60
+
+
+def counted(number: int, noun: str) -> str:
+    """Return ``1 rule`` or ``2 rules``."""
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
+def listed(items: Sequence[object], limit: int, between: str = ", ") -> str:
+    """Return the first items, and how many more there are."""
+    if len(items) <= limit + 1:
+        return between.join(map(str, items))
+    return f"{between.join(map(str, items[:limit]))} and {len(items) - limit} more"
+
+
+def line_width() -> int:
+    """Return how long a line may be: less in a narrow terminal."""
+    return max(NARROWEST, min(WIDTH, shutil.get_terminal_size().columns)) if sys.stdout.isatty() else WIDTH
+
+
+def wrapped(text: str, start: str, indent: int, width: int | None = None) -> list[str]:
+    """Return ``start`` and a text as lines, all but the first indented. No path or name is broken."""
+    lines = textwrap.wrap(
+        text,
+        width or line_width(),
+        initial_indent=start,
+        subsequent_indent=" " * indent,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+    return lines or [start.rstrip()]
