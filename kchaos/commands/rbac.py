@@ -10,12 +10,13 @@ from kchaos.commands.rbac_inputs import chosen, inputs_of, show, warn
 from kchaos.engine.inputs.files import SUFFIXES
 from kchaos.engine.rbac import escalations as search
 from kchaos.engine.rbac import who_can as asking
-from kchaos.engine.rbac.policy import ACCOUNT, title
+from kchaos.engine.rbac.policy import title
 from kchaos.engine.rbac.resources import ask
-from kchaos.engine.rbac.words import listed
+from kchaos.engine.support.words import listed
 from kchaos.errors import ExitCode, InvalidScenario
 from kchaos.reports.rbac import escalations as ways
 from kchaos.reports.rbac import who_can as permits
+from kchaos.reports.rbac.common import fitted
 
 
 def who_can(verb: str, resource: str, words: Sequence[str], options: Mapping[str, Any]) -> int:
@@ -37,8 +38,10 @@ def who_can(verb: str, resource: str, words: Sequence[str], options: Mapping[str
     if space and space not in (*read.policy.namespaces(), "default"):
         warn(f"nothing is in the namespace {space}; there are: {listed(read.policy.namespaces(), 8)}")
     found = asking.who_can(read.policy, question)
-    document = {**permits.document(read.policy, question, found), "unknown": read.gaps}
-    show(options["as_json"], document, permits.lines(read.policy, question, found, options["system"]))
+    listing = asking.who_can_list_instead(read.policy, question, found)
+    document = {**permits.document(read.policy, question, found, listing), "unknown": read.gaps}
+    lines = permits.lines(read.policy, question, found, listing, options["system"])
+    show(options["as_json"], document, fitted(lines))
     return int(ExitCode.PASS)
 
 
@@ -59,7 +62,7 @@ def escalations(paths: Sequence[str], options: Mapping[str, Any]) -> int:
     roles = (one.obj for one in read.manifests if one.obj["kind"] in ("Role", "ClusterRole"))
     unbound = [title(one) for one in roles if id(one) not in used and not only and not search.is_part(policy, one)]
     document = {**ways.document(policy, found), "unbound": unbound, "unknown": read.gaps}
-    show(options["as_json"], document, ways.lines(policy, found, unbound, options["verbose"]))
-    if found.escalations or any(one.kind == ACCOUNT or one.is_crowd for one in found.admins):
+    show(options["as_json"], document, fitted(ways.lines(policy, found, unbound, options["verbose"])))
+    if found.escalations or not all(one.is_named_people for one in found.admins):
         return int(ExitCode.VIOLATION)
     return int(ExitCode.UNKNOWN if read.gaps else ExitCode.PASS)

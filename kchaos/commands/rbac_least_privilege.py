@@ -17,10 +17,10 @@ from kchaos.engine.rbac.reading import Read
 from kchaos.engine.rbac.recorded import Recording, run_events
 from kchaos.engine.rbac.simulated import Simulation, stated_calls
 from kchaos.engine.rbac.smallest import Replay, Usage, smallest
-from kchaos.engine.rbac.words import listed
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.system import build
 from kchaos.engine.support.output import output_name
+from kchaos.engine.support.words import listed
 from kchaos.errors import ExitCode, InvalidScenario
 from kchaos.history import record
 from kchaos.models.api.ids import given_name
@@ -119,9 +119,9 @@ def _simulated(inputs: Inputs, read: Read, options: Mapping[str, Any]) -> Answer
     silent = [f"{one.namespace}/{one.name}" for one in running if one not in usages]
     unknown = f"No container runs in a simulation, and nothing says what the pods of {listed(silent, 6)} ask for."
     if not usages:
-        for text in options["subjects"]:
-            if any(one == subject_named(text) or one.name == text for one in running):
-                raise InvalidScenario(f"--as {text}: nothing says what its pods ask the API server for", hint=_HOW)
+        if options["subjects"]:  # an installer's role would be far too large for a program or a person
+            hint = f"{_HOW} If it is to install these files, add --install."
+            raise InvalidScenario(f"--as {options['subjects'][0]}: nothing says what it asks for", hint=hint)
         if silent:
             warn("nothing says what the pods ask the API server for, so this is the role of whoever installs them")
         notes = [f"{unknown} So this is NOT their role, but that of whoever installs them.", _HOW] if silent else []

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from kchaos.engine.rbac.policy import ALL_ACCOUNTS, Policy, Source, Subject, title
-from kchaos.engine.rbac.words import listed
+from kchaos.engine.support.words import listed, wrapped
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj
-from kchaos.models.security.authentication import AUTHENTICATED, UNAUTHENTICATED
+from kchaos.models.security.authentication import ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED
 
 _CROWDS = {
     AUTHENTICATED: "every user and every service account",
     UNAUTHENTICATED: "anybody who reaches the API server",
+    ANONYMOUS.user: "anybody who reaches the API server",
     ALL_ACCOUNTS: "every service account",
 }
 
@@ -20,6 +22,13 @@ _CROWDS = {
 def at(text: str, place: str) -> str:
     """Return a text with its place, if it has one."""
     return f"{text} ({place})" if place else text
+
+
+def fitted(lines: Iterable[str]) -> Iterator[str]:
+    """Yield indented lines, the long ones wrapped."""
+    for line in lines:
+        indent = len(line) - len(line.lstrip())
+        yield from wrapped(line[indent:], line[:indent], indent + 4)
 
 
 def rule_place(policy: Policy, source: Source) -> str:

@@ -7,9 +7,10 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from kchaos.engine.rbac.escalations import ADMIN, VIEWERS, Found, Way
-from kchaos.engine.rbac.policy import Policy, Source, Subject, title
+from kchaos.engine.rbac.policy import ACCOUNT, Policy, Source, Subject, title
 from kchaos.engine.rbac.rights import Held, Need
-from kchaos.engine.rbac.words import counted, listed, merged, rule_text
+from kchaos.engine.rbac.words import merged, rule_text
+from kchaos.engine.support.words import counted, listed
 from kchaos.models.security.rules import Rule
 from kchaos.reports.rbac.common import about, at, rule_place, source_json, subject_json
 
@@ -58,8 +59,11 @@ def lines(policy: Policy, found: Found, unbound: Sequence[str], verbose: bool) -
     yield _headline(found)
     for subject, sources in found.admins.items():
         yield from ("", about(policy, subject), f"  is {ADMIN} already")
-        edits = (_removal(policy, subject, one, "* on * in every API group") for one in sources)
-        yield from (f"    replace {at(*one)}" for one in dict.fromkeys(edits))
+        edits = dict.fromkeys(_removal(policy, subject, one, "* on * in every API group") for one in sources)
+        # To take it from people could lock out the administrators, such as kubeadm's.
+        yield from (f"    {'by' if subject.is_named_people else 'remove'} {at(*one)}" for one in edits)
+        if subject.kind == ACCOUNT:
+            yield "    and give it what it needs instead (`kchaos rbac least-privilege`)"
     groups: dict[tuple[str, ...], list[Subject]] = {}
     for subject, ways in found.escalations:
         groups.setdefault(tuple(_ways(policy, subject, ways, verbose)), []).append(subject)

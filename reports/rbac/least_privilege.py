@@ -12,7 +12,8 @@ import yaml
 from kchaos.engine.rbac.least_privilege import Proposal, Surplus
 from kchaos.engine.rbac.policy import Policy, title
 from kchaos.engine.rbac.smallest import Line, rule_of
-from kchaos.engine.rbac.words import counted, listed, merged, rule_text, rules_text
+from kchaos.engine.rbac.words import merged, rule_text, rules_text
+from kchaos.engine.support.words import counted, listed
 from kchaos.models.api.ids import given_namespace
 from kchaos.models.api.tree import Obj
 from kchaos.reports.rbac.common import about, at, rule_place, source_json, subject_json

@@ -5,16 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from kchaos.engine.rbac.policy import Policy, title
+from kchaos.engine.rbac.policy import Policy, Subject, title
 from kchaos.engine.rbac.resources import Question
 from kchaos.engine.rbac.who_can import Allowed, Permit
-from kchaos.engine.rbac.words import counted, listed, rule_text
+from kchaos.engine.rbac.words import rule_text
+from kchaos.engine.support.words import counted, listed
 from kchaos.reports.rbac.common import about, at, rule_place, source_json, subject_json
 
 MAX_MEMBERS = 8
 
 
-def document(policy: Policy, question: Question, found: Sequence[Allowed]) -> dict[str, Any]:
+def document(
+    policy: Policy, question: Question, found: Sequence[Allowed], listing: Sequence[Subject]
+) -> dict[str, Any]:
     """Return the answer as JSON."""
     resource = question.resource
     asked = {"group": resource.group if resource else "", "resource": resource.plural if resource else ""}
@@ -31,10 +34,13 @@ def document(policy: Policy, question: Question, found: Sequence[Allowed]) -> di
         }
         for one in found
     ]
-    return {"question": {**question._asdict(), **asked}, "subjects": subjects}
+    instead = [subject_json(policy, one) for one in listing]
+    return {"question": {**question._asdict(), **asked}, "subjects": subjects, "list_instead": instead}
 
 
-def lines(policy: Policy, question: Question, found: Sequence[Allowed], system: bool) -> Iterator[str]:
+def lines(
+    policy: Policy, question: Question, found: Sequence[Allowed], listing: Sequence[Subject], system: bool
+) -> Iterator[str]:
     """Yield the answer as text. Without ``system``, the parts of Kubernetes share one line."""
     others = [one for one in found if not one.own]
     count = counted(len({one.subject for one in others}), "subject") if others else "Nobody"
@@ -51,6 +57,8 @@ def lines(policy: Policy, question: Question, found: Sequence[Allowed], system: 
         yield from (f"  includes {about(policy, member)}" for member in members[:MAX_MEMBERS])
         if len(members) > MAX_MEMBERS:
             yield f"  and {len(members) - MAX_MEMBERS} more accounts"
+    if listing:
+        yield from ("", f"These may list or watch them, which shows their content too: {listed(listing, 5)}.")
     if not system:
         own = sorted((one for one in found if one.own), key=lambda one: not one.why)
         names = list(dict.fromkeys(one.subject.name for one in own))
@@ -63,8 +71,8 @@ def _permit(policy: Policy, question: Question, allowed: Allowed, permit: Permit
     scope = f"in namespace {permit.namespace}" if permit.namespace else everywhere
     if permit.names:
         scope += f", only for {listed(permit.names, 5)}"
-        if question.verb == "create" and not question.subresource:
-            scope += " and only by server-side apply"
+    if source.rule.names and question.verb == "create" and not question.subresource:  # a POST has no name
+        scope += f"{' and' if permit.names else ','} only by server-side apply"
     yield f"  {scope}: {at(title(source.binding), policy.named(allowed.subject, source.binding))}"
     asked = f"{resource.plural}/{question.subresource}".rstrip("/") if resource is not None else ""
     rule = source.rule._replace(resources=tuple(sorted(source.rule.resources, key=lambda one: one != asked)))

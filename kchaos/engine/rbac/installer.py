@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from kchaos.engine.rbac.policy import Policy, Subject
 from kchaos.engine.rbac.resources import Known, defined
 from kchaos.engine.rbac.smallest import Call, Usage
-from kchaos.engine.rbac.words import listed
 from kchaos.engine.simulation.boot import install_order
+from kchaos.engine.support.words import listed
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.admission import IMMORTAL

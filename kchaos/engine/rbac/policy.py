@@ -52,9 +52,16 @@ class Subject(NamedTuple):
 
     @property
     def is_crowd(self) -> bool:
-        """Return whether it is a group that the API server itself puts every user or account into."""
+        """Return whether the API server itself takes every user, account or stranger for it."""
+        if self.kind == USER:
+            return self.name == ANONYMOUS.user
         crowds = (AUTHENTICATED, UNAUTHENTICATED, ALL_ACCOUNTS)
         return self.kind == GROUPS and (self.name in crowds or self.name.startswith(f"{ALL_ACCOUNTS}:"))
+
+    @property
+    def is_named_people(self) -> bool:
+        """Return whether it is a user or group that somebody has chosen. Some of those have to be cluster-admin."""
+        return self.kind != ACCOUNT and not self.is_crowd
 
     def in_binding(self) -> Obj:
         """Return it as an entry of a binding's subjects."""

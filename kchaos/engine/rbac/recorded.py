@@ -17,7 +17,7 @@ from kchaos.engine.rbac.audit_events import Event, Reference, Status, User
 from kchaos.engine.rbac.policy import BINDINGS, Policy, Subject, user_named
 from kchaos.engine.rbac.reading import is_valid
 from kchaos.engine.rbac.smallest import MAX_NAMES, Call, Usage
-from kchaos.engine.rbac.words import listed
+from kchaos.engine.support.words import listed
 from kchaos.history.record import Run
 from kchaos.models.api.request import Identity, Impersonation
 from kchaos.models.api.tree import Obj, get

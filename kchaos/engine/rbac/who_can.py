@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -45,6 +45,16 @@ def who_can(policy: Policy, question: Question) -> list[Allowed]:
             own = not subject.is_crowd and all(policy.is_own(subject, one.source.binding) for one in permits)
             found.append(Allowed(subject, permits, own, _members(policy, subject) if subject.is_crowd else ()))
     return sorted(found, key=_order)
+
+
+def who_can_list_instead(policy: Policy, question: Question, found: Sequence[Allowed]) -> list[Subject]:
+    """Return who may not get Secrets, but list or watch them: both return their content too."""
+    resource = question.resource
+    if resource is None or (question.verb, resource.group, resource.plural) != ("get", "", "secrets"):
+        return []
+    known = {one.subject for one in found}
+    others = (one for verb in ("list", "watch") for one in who_can(policy, question._replace(verb=verb)))
+    return list(dict.fromkeys(one.subject for one in others if not one.own and one.subject not in known))
 
 
 def _order(one: Allowed) -> tuple[object, ...]:

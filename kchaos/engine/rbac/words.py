@@ -2,23 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
+from kchaos.engine.support.words import listed
 from kchaos.models.security.rules import Rule, broken_down
 
 _READS = {"get", "list", "watch"}
-
-
-def counted(number: int, noun: str) -> str:
-    """Return ``1 rule`` or ``2 rules``."""
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
-
-
-def listed(items: Sequence[object], limit: int, between: str = ", ") -> str:
-    """Return the first items, and how many more there are."""
-    if len(items) <= limit + 1:
-        return between.join(map(str, items))
-    return f"{between.join(map(str, items[:limit]))} and {len(items) - limit} more"
 
 
 def merged(rules: Iterable[Rule]) -> list[Rule]:

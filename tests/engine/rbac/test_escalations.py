@@ -146,3 +146,12 @@ def test_a_default_role_is_mended_at_its_binding_and_equal_subjects_share_a_para
 def test_exit_codes(rbac, tmp_path, who, ref, code):
     text = rbac("escalations", write(tmp_path / "app.yaml", [binding("b", "", who, f"ClusterRole/{ref}")]))
     assert (rbac.code, "is cluster-admin already" in text) == (code, ref == "cluster-admin")
+
+
+@pytest.mark.parametrize(
+    ("who", "code", "word"),
+    [("system:anonymous", 1, "remove"), (ME, 1, "remove"), ("group:kubeadm:cluster-admins", 0, "by")],
+)
+def test_cluster_admin_is_taken_from_strangers_and_programs_but_not_from_people(rbac, tmp_path, who, code, word):
+    text = rbac("escalations", write(tmp_path / "app.yaml", [binding("b", "", who, "ClusterRole/cluster-admin")]))
+    assert (rbac.code, f"\n    {word} the ClusterRoleBinding b " in text) == (code, True)

@@ -85,6 +85,7 @@ def test_without_calls_the_pods_get_no_role(rbac, tmp_path):
     assert [one["name"] for one in found["subjects"]] == ["app-installer"]
     assert "state `calls`" in found["notes"][1]
     assert "state `calls`" in rbac.refusal("least-privilege", app, "--as", "shop/web")
+    assert "add --install" in rbac.refusal("least-privilege", app, "--as", "alice")
 
 
 # -- installing --------------------------------------------------------------------------------------------------------

@@ -107,3 +107,20 @@ def test_what_is_unknown_or_misplaced_is_said(rbac, tmp_path):
     found = rbac.json("who-can", "get", "pods", write(tmp_path / "app.yaml", objects))
     assert ["refuses it" in found["unknown"][0], "ClusterRole gone" in found["unknown"][1]] == [True, True]
     assert "add -n shop" in rbac.errors
+
+
+def test_whoever_lists_secrets_reads_them(rbac, tmp_path):
+    app = write(tmp_path / "app.yaml", [*OBJECTS, *grant("carol", "bank", "watch secrets", "list pods")])
+    assert "content too: User carol." in rbac("who-can", "get", "secrets", app)
+    assert rbac.json("who-can", "get", "secrets", app, "-n", "shop")["list_instead"] == []
+    assert "carol" not in rbac("who-can", "get", "pods", app)
+
+
+@pytest.mark.parametrize("name", [(), ("db",)])
+def test_a_rule_with_names_allows_no_post(rbac, tmp_path, name):
+    app = write(tmp_path / "app.yaml", grant("carol", "bank", "create secrets db"))
+    assert "only by server-side apply" in rbac("who-can", "create", "secrets", *name, app)
+
+
+def test_long_lines_are_wrapped(rbac, app):
+    assert max(map(len, rbac("who-can", "create", "secrets", app).splitlines())) <= 118
