@@ -39,6 +39,10 @@ class ApiCall(NamedTuple):
         return f"{self.verb} {resource}{f' {self.name}' if self.name else ''}{where}"
 
 
+def _call_in(data: Obj) -> ApiCall:
+    return ApiCall(data["verb"], data["group"], data["resource"], data["namespace"], data["name"])
+
+
 class Bound(NamedTuple):
     """A binding of a service account, and the role it refers to (None if that does not exist)."""
 
@@ -65,6 +69,8 @@ class _Answered(UnderFaults):
         self._pending: dict[tuple[str, int], tuple[str, ApiCall, float]] = {}
         self._longest: dict[str, tuple[float, ApiCall, float]] = {}
         """Workload -> (seconds, call, since when)."""
+        for t, data in context.facts.get("forbidden_calls", ()):  # of Jobs that ended before the run began
+            self._refuse(t, data["workload"], data)
 
     def marks(self) -> Handlers:
         if not self._enabled:
@@ -91,7 +97,7 @@ class _Answered(UnderFaults):
 
     def _call(self, mark: Mark) -> Iterable[Violation]:
         data, key = mark.data, (mark.data["uid"], mark.data["call"])
-        call = ApiCall(data["verb"], data["group"], data["resource"], data["namespace"], data["name"])
+        call = _call_in(data)
         if data["state"] != "unanswered" and key in self._pending:
             self._close(key, mark.t)
         if data["state"] == "answered":
@@ -103,9 +109,12 @@ class _Answered(UnderFaults):
         elif data["state"] == "unauthorized":
             self._unauthorized.setdefault((data["pod"], data["uid"]), (mark.t, data["account"], workload, call))
         elif data["state"] != "missing" or data["needed"]:
-            table = self._refused.setdefault(data["account"], {})
-            table.setdefault((workload, call), (mark.t, data["state"], data.get("message", "")))
+            self._refuse(mark.t, workload, data)
         return ()
+
+    def _refuse(self, t: float, workload: str, data: Obj) -> None:
+        table = self._refused.setdefault(data["account"], {})
+        table.setdefault((workload, _call_in(data)), (t, data["state"], data.get("message", "")))
 
     def _close(self, key: tuple[str, int], t: float) -> None:
         workload, call, since = self._pending.pop(key)

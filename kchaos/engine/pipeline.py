@@ -195,7 +195,7 @@ def input_notes(request: RunRequest, prepared: Prepared, done: CampaignRun) -> l
     woken = [key for key, one in system.load.targets.items() if one.autoscaled and key not in booted.workloads]
     notes += (one for one in idle_notes(loaded, booted) if one.level != "info" or one.object not in woken)
     notes += mismatched_webhooks(request.settings, [*loaded.manifests, *context.manifests])
-    notes += unknown_workloads(request.settings, booted)
+    notes += unknown_workloads(request.settings, booted, loaded)
     notes += load_notes(request.settings, system, booted)
     notes += unknown_namespaces(request.settings, [*system.objects, *system.context])
     violated = dict.fromkeys(name for one in done.examples for _, v in one.violations for name in (v.object, v.root))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -14,7 +15,7 @@ from kchaos.properties.api_calls import ApiCall, cause, rules_for
 from tests.engine.lint.test_manifests import APP
 from tests.properties.objects import obj, pod
 from tests.properties.planted import Case, Cases, Found, History, Obj, about
-from tests.support import one, step, system_of
+from tests.support import ask, one, step, system_of
 
 CASES = Cases()
 RBAC = "rbac.authorization.k8s.io/v1"
@@ -59,6 +60,22 @@ def settings(**more: Any) -> Settings:
 def a_role_without_the_verb(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Through the engine."""
     return one(system_of(APP + RIGHTS % ("get" if bad else "list"), settings=settings())).violations
+
+
+JOB = """\
+apiVersion: batch/v1
+kind: Job
+metadata: {name: web}
+spec:
+  ttlSecondsAfterFinished: 0
+  template: {spec: {restartPolicy: Never, containers: [{name: app, image: "app:1"}]}}
+"""
+
+
+@CASES.bug("KC207", "calls default/default")
+def a_job_that_ends_during_the_boot(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """Through the engine."""
+    return one(system_of(JOB + RIGHTS % ("get" if bad else "list"), settings=settings())).violations
 
 
 @CASES.bug("KC207", "no answer Pod/shop/web-0")
@@ -169,3 +186,9 @@ def test_the_smallest_rules() -> None:
         ' and {apiGroups: [""], resources: [configmaps], verbs: [create]};'
         ' a ClusterRole (and a ClusterRoleBinding) with {apiGroups: ["apps"], resources: [deployments], verbs: [list]}'
     )
+
+
+def test_a_job_that_deletes_itself_is_still_in_the_input(tmp_path: Path) -> None:
+    (tmp_path / "job.yaml").write_text(JOB + RIGHTS % "get")
+    findings = ask([tmp_path], settings=settings(), faults="none", budget="1").result.findings
+    assert {found.id for found in findings} & {"KC207", "KC315"} == {"KC207"}

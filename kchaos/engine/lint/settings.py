@@ -16,7 +16,7 @@ from kchaos.models.manifests.notes import Note
 from kchaos.models.node.apicall import ALL
 
 
-def unknown_workloads(settings: Settings, booted: Boot, loaded: Loaded | None = None) -> Iterator[Note]:
+def unknown_workloads(settings: Settings, booted: Boot, loaded: Loaded) -> Iterator[Note]:
     """Report workloads in kchaos.yaml that are not in the input.
 
     A workload may have no pods now: a CronJob, a finished Job, a Deployment scaled to zero. ``loaded`` also covers
@@ -27,7 +27,7 @@ def unknown_workloads(settings: Settings, booted: Boot, loaded: Loaded | None = 
     for obj in (
         *stored,
         *(one.obj for one in booted.refused),
-        *(one.obj for one in (loaded.manifests if loaded is not None else ())),
+        *(one.obj for one in loaded.manifests),
     ):
         if obj["kind"] in (*SCALED, "DaemonSet", "Job", "CronJob", "Pod") and obj["metadata"].get("name"):
             known.add((obj["metadata"].get("namespace", "default"), obj["metadata"]["name"]))

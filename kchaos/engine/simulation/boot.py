@@ -9,6 +9,7 @@ from kchaos.check.property import Property
 from kchaos.engine.environment.static_volumes import pinned_volumes
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
 from kchaos.engine.simulation.policies import bindings_last, start_policies
+from kchaos.history.record import Mark, Write
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, namespace, ready, terminating
 from kchaos.models.api.request import USER, Request
@@ -123,6 +124,8 @@ class Boot(NamedTuple):
     workloads: dict[str, Workload]
     placed: dict[str, None]
     pods_behind: dict[str, int]
+    forbidden_calls: tuple[Mapping[str, Any], ...] = ()
+    """The calls that were forbidden to pods that have ended since, so that no run repeats them."""
 
 
 def install_order(objects: Sequence[Obj]) -> list[Obj]:
@@ -210,7 +213,23 @@ def deploy(cluster: Cluster, system: System) -> Boot:
         workloads[owner] = Workload(before.replicas + 1, before.probed or has_probe(pod))
         if pod["spec"].get("nodeName"):
             placed[pod["spec"]["nodeName"]] = None
-    return Boot(cluster.image(), tuple(refused), at_rest, counts, services, backing, workloads, placed, pods_behind)
+    calls = _forbidden_calls(cluster) if system.assumptions.calls else ()
+    return Boot(
+        cluster.image(), tuple(refused), at_rest, counts, services, backing, workloads, placed, pods_behind, calls
+    )
+
+
+def _forbidden_calls(cluster: Cluster) -> tuple[Mapping[str, Any], ...]:
+    """Return the last mark of each call that stayed forbidden until its Job's pod ended, with the workload."""
+    store, entries = cluster.control.store, cluster.recorder.entries
+    pods = {one.obj["metadata"]["uid"]: one.obj for one in entries if isinstance(one, Write) and one.resource == "pods"}
+    marks = (one.data for one in entries if isinstance(one, Mark) and one.what == "call")
+    last = {(data["uid"], data["call"]): data for data in marks}
+    return tuple(
+        {**data, "workload": workload_id(pod, store.get)}
+        for data in last.values()
+        if data["state"] == "forbidden" and ended(pod := pods[data["uid"]])
+    )
 
 
 def ready_counts(store: Store) -> dict[str, int]:

@@ -143,6 +143,7 @@ class Session:
         return {
             "epoch_s": EPOCH_S,
             "ready_before": self._booted.ready_before,
+            "forbidden_calls": [(self._began_s, call) for call in self._booted.forbidden_calls],
             "noise": self._scenario.noise.get("type", "quiet") != "quiet",
             **(self._load_facts() if self._load is not None else {}),
         }
