@@ -119,5 +119,7 @@ def impersonation_needs(wanted: User) -> list[tuple[str, str, str, str]]:
 
 def impersonated(wanted: User) -> User:
     """Return the user that an impersonation gives. Nothing of the one who asks is left in it."""
-    everybody = ANONYMOUS.groups if wanted.name == ANONYMOUS.name else (AUTHENTICATED,)
+    everybody: tuple[str, ...] = (AUTHENTICATED,)
+    if wanted.name == ANONYMOUS.name or set(ANONYMOUS.groups) & set(wanted.groups):
+        everybody = ANONYMOUS.groups
     return wanted._replace(groups=(*(wanted.groups or account_groups(wanted.name)), *everybody))

@@ -158,7 +158,7 @@ def impersonate(hand: Hand) -> None:
     account = f"{ACCOUNT}{hand.one(*SPACES)}:{hand.one(*NAMES)}"
     wanted = User(
         hand.one(*PEOPLE, account, account, "system:anonymous", "root"),
-        tuple(hand.some((*TEAMS, "system:masters"), 1, 2)) if hand.chance(0.5) else (),
+        tuple(hand.some((*TEAMS, "system:masters", "system:unauthenticated"), 1, 2)) if hand.chance(0.5) else (),
         "some-uid" * hand.chance(0.45),
         (("scopes", hand.one(*NAMES)),) * hand.chance(0.45),
     )
@@ -169,6 +169,7 @@ def impersonate(hand: Hand) -> None:
     if who != ROOT:
         hand.grant(hand.user(who), needs, nearly=hand.chance(0.2))
     hand.send(replace(asking(who, "selfsubjectreviews"), acting=wanted))
+    hand.send(Call(who, "get", "", path="/healthz", acting=wanted))
     plural = hand.one("configmaps", "secrets")
     call = reading(hand, who) if hand.chance(0.7) else any_write(hand, Call(who, "", plural, *hand.place(plural)))
     hand.attempt(replace(call, acting=wanted), user=impersonated(wanted) if hand.chance(0.7) else None)

@@ -101,26 +101,33 @@ def node_writes(hand: Hand) -> None:
     hand.attempt(call) if space in SPACES else hand.send(call)
 
 
+def _mirror_pod(hand: Hand, node: str, space: str, name: str) -> Obj:
+    """Return a mirror pod of a node, or one with a flaw."""
+    owner = {**bound_to("nodes", "", node), "controller": True}
+    other = next(one for one in NODES if one != node)
+    meta: Obj = {"annotations": {MIRROR: "x"}, "ownerReferences": [owner]}
+    spec: Obj = {"nodeName": node}
+    if hand.chance(0.4):
+        plural = hand.one("secrets", "configmaps", "serviceaccounts", "persistentvolumeclaims", "")
+        spec |= uses(hand, plural, "a") if plural else {"nodeName": other}
+    elif hand.chance(0.7):
+        flaws: list[Obj] = [{"uid": "another"}, {"controller": False}, bound_to("nodes", "", other)]
+        wrong: list[Obj] = [{"ownerReferences": [owner | one]} for one in flaws]
+        meta |= hand.one({"annotations": {}}, {"ownerReferences": []}, *wrong)
+    return pod(space, name, meta, **spec)
+
+
 def node_writes_pod(hand: Hand) -> None:
-    """A kubelet makes a mirror pod, changes a pod, or asks for a pod's token."""
+    """A kubelet makes mirror pods, changes a pod, or asks for a pod's token."""
     node, (space, name) = hand.one(*NODES), hand.place("pods")
     who, host = _kubelet(hand, node), hand.one(node, node, *NODES)
-    if hand.chance(0.4):
-        owner = {**bound_to("nodes", "", node), "controller": True}
-        meta: Obj = {"annotations": {MIRROR: "x"}, "ownerReferences": [owner]}
-        spec: Obj = {}
-        if hand.chance(0.3):
-            spec = uses(hand, hand.one("secrets", "configmaps", "serviceaccounts", "persistentvolumeclaims"), "a")
-        elif hand.chance(0.45):
-            flaws = ({"uid": "another"}, {"controller": False}, bound_to("nodes", "", hand.one(*NODES)))
-            meta |= hand.one({"annotations": {}}, {"ownerReferences": hand.one([], [owner | hand.one(*flaws)])})
-        hand.send(Call(who, "create", "pods", space, body=pod(space, name, meta, nodeName=host, **spec), dry_run=True))
-        return
+    for _ in range(2):
+        hand.send(Call(who, "create", "pods", space, body=_mirror_pod(hand, node, space, "mirror"), dry_run=True))
     hand.put("pods", pod(space, name, nodeName=host))
     call, status = Call(who, "patch", "pods", space, name, "status"), {"status": {"message": "seen"}}
     label = {"metadata": {"labels": {"tier": "gold"}}}
     ref = bound_to("pods", space, hand.one(name, name, *NAMES))
-    spec = hand.one(
+    spec: Obj = hand.one(
         {"boundObjectRef": ref}, {"boundObjectRef": ref}, {"boundObjectRef": ref, "audiences": ["vault"]}, {}
     )
     token = hand.token_request(who, space, "default", spec)
