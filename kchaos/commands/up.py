@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import os
 import shlex
 import sys
 from collections.abc import Mapping, Sequence
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
 LAYOUT = ("nodes", "zones", "node_size", "autoscale", "node_delay", "topology")
 OF_ETCD = ("backend", "members", "binary", "image")
+FILES = ("config", "topology", "replay", "kubeconfig", "token_file", "audit_policy_file", "encryption_provider_config")
 SETTINGS = "kchaos.yaml"
 
 
@@ -91,14 +93,25 @@ def _check(paths: Sequence[str], options: Mapping[str, Any]) -> None:
         raise InvalidScenario(text, hint="leave one out")
     if not paths and "namespace" in given_options(options):
         raise InvalidScenario("--namespace is for the objects of files", hint="add a file, or leave it out")
-    if options["audit_policy_file"] and not options["audit_log_path"]:
-        raise InvalidScenario("--audit-policy-file needs a log to write to", hint="add --audit-log-path FILE")
-    if options["as_json"] and str(options["audit_log_path"]) == "-":
-        raise InvalidScenario("--json and the audit log would share standard output", hint="give the log a file")
+    _check_audit_log(paths, options)
     if options["replay"]:
         from kchaos.commands.up_inputs import check_replayable
 
         check_replayable(options["replay"])
+
+
+def _check_audit_log(paths: Sequence[str], options: Mapping[str, Any]) -> None:
+    log, hint = options["audit_log_path"], "give the log a file of its own"
+    if not log:
+        if options["audit_policy_file"]:
+            raise InvalidScenario("--audit-policy-file needs a log to write to", hint="add --audit-log-path FILE")
+    elif str(log) == "-":
+        if options["as_json"]:
+            raise InvalidScenario("--json and the audit log would share standard output", hint=hint)
+    else:
+        for other in filter(None, (*paths, *options["values"], *(options[name] for name in FILES))):
+            if os.path.realpath(other) == os.path.realpath(log):
+                raise InvalidScenario(f"the audit log would be appended to {other}, and damage it", hint=hint)
 
 
 def _etcd(options: Mapping[str, Any]) -> EtcdOptions | None:

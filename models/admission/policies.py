@@ -16,6 +16,7 @@ from kchaos.models.admission.webhook_review import described
 from kchaos.models.api.errors import ApiError, forbidden
 from kchaos.models.api.gotext import marshal
 from kchaos.models.api.request import Request, annotate
+from kchaos.models.api.trail import VALIDATION_FAILURE
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.admission import shown_name
 from kchaos.models.apiserver.store import StoreView
@@ -23,7 +24,6 @@ from kchaos.models.cel.values import Meter, type_name
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.security.request_stages import Security
 
-_FAILURE = "validation.policy.admission.k8s.io/validation_failure"
 _LONGEST_ANNOTATION = 10 * 1024
 
 
@@ -86,7 +86,7 @@ def _denials(write: Write, invocation: Invocation, violations: list[_Violation])
             facts: Obj = {"message": one.message, "policy": invocation.name, "binding": binding}
             facts |= {"expressionIndex": one.position, "validationActions": actions}
             members = ",".join(f'"{key}":{marshal(value)}' for key, value in facts.items())
-            annotate(write.request, _FAILURE, f"[{{{members}}}]")
+            annotate(write.request, VALIDATION_FAILURE, f"[{{{members}}}]")
 
 
 def _verdicts(write: Write, invocation: Invocation, meter: Meter) -> Iterator[_Verdict]:

@@ -9,6 +9,9 @@ from kchaos.models.api.tree import Obj
 if TYPE_CHECKING:
     from kchaos.models.api.request import Identity, Request
 
+VALIDATION_FAILURE = "validation.policy.admission.k8s.io/validation_failure"
+"""The annotation of a policy's action ``Audit``."""
+
 
 class Trail(Protocol):
     """A request has one under the option ``trail`` while an audit log is written (kchaos.models.audit)."""

@@ -5,11 +5,13 @@ Sources: audit/request.go and endpoints/filters/{audit,authn_audit}.go in stagin
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, NamedTuple
 
 from kchaos.models.api.request import Identity, Request
+from kchaos.models.api.trail import VALIDATION_FAILURE
 from kchaos.models.api.tree import Obj, drop
 from kchaos.models.audit.policy import (
     API_VERSION,
@@ -30,8 +32,11 @@ from kchaos.models.security.reviews import user_info
 NOBODY = Identity("")
 CONFIDENTIAL = frozenset({"secrets", "serviceaccounts/token", "tokenreviews"})
 """Their bodies are never logged, whatever the policy says."""
-_WITHOUT_QUOTES = (401, 403, 404)
-"""The errors whose messages quote nothing of the body."""
+REDACTED = "REDACTED"
+_DECISION = "authorization.k8s.io/decision"
+_MESSAGE = re.compile(r'"message":"(?:[^"\\]|\\.)*"')
+_OWN_WORDS = ("authorization.k8s.io/", "mutation.webhook.admission.k8s.io/", "failed-open.")
+"""The annotations in which no policy or webhook has a word."""
 _DELETE_OPTIONS = {"kind": "DeleteOptions", "apiVersion": "meta.k8s.io/__internal"}
 _MAX_AGENT = 1024
 
@@ -82,7 +87,7 @@ class Events:
 
     def decided(self, request: Request, allowed: bool, reason: str) -> None:
         """Note what the authorisers say. Patches and the options of a deletion are logged as they were sent."""
-        self.annotate("authorization.k8s.io/decision", "allow" if allowed else "forbid", METADATA)
+        self.annotate(_DECISION, "allow" if allowed else "forbid", METADATA)
         self.annotate("authorization.k8s.io/reason", reason, METADATA)
         if allowed and request.verb == "patch" and isinstance(request.body, dict | list):
             self._keep("requestObject", request.body, REQUEST)
@@ -92,7 +97,7 @@ class Events:
     def annotate(self, key: str, value: str, level: str) -> None:
         """Add an annotation, if the request is logged at least at this level. The first value of a key stays."""
         if self._logs(level):
-            self._annotations.setdefault(key, value)
+            self._annotations.setdefault(key, _without_quotes(key, value) if self._confidential else value)
 
     def received(self, obj: Obj) -> None:
         """Note the object of a create or update, decoded and with its defaults."""
@@ -146,10 +151,16 @@ class Events:
     def _status(self, code: int, answer: Any) -> Obj:
         status: Obj = {"metadata": {}}
         if isinstance(answer, dict) and (answer.get("kind"), answer.get("apiVersion")) == ("Status", "v1"):
-            quotes = self._confidential and code >= 400 and code not in _WITHOUT_QUOTES
-            keys = ("status", "reason") if quotes else ("status", "message", "reason", "details")
+            hidden = self._confidential and self._may_quote(code, answer)
+            keys = ("status", "reason") if hidden else ("status", "message", "reason", "details")
             status |= {key: answer[key] for key in keys if key in answer}
         return status | {"code": code}
+
+    def _may_quote(self, code: int, status: Obj) -> bool:
+        """Return whether an error may quote the object. Policies and webhooks choose their words and their code."""
+        if code in (401, 403):
+            return self._annotations.get(_DECISION) == "allow"
+        return code >= 400 and (code != 404 or status.get("message", "").startswith("admission webhook"))
 
     def _keep(self, field: str, body: Any, level: str) -> None:
         if self._rule is not None and self._logs(level):
@@ -174,6 +185,13 @@ class Events:
                 **_stated(annotations=dict(sorted(self._annotations.items()))),
             }
         )
+
+
+def _without_quotes(key: str, value: str) -> str:
+    """Return an annotation without the text that a policy or a webhook may have made of the object."""
+    if key == VALIDATION_FAILURE:
+        return _MESSAGE.sub(f'"message":"{REDACTED}"', value)
+    return value if key.startswith(_OWN_WORDS) else REDACTED
 
 
 def _stated(**fields: Any) -> Obj:

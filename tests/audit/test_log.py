@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import os
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -10,6 +11,7 @@ import pytest
 
 from kchaos.cli import run_cli
 from kchaos.engine.up import audit
+from kchaos.models.api.trail import VALIDATION_FAILURE
 from kchaos.real.single import Member
 from tests.audit.story import APPS, MERGE, POLICY, RECORDED, events_in, played, send
 from tests.models.served.harness import deployment
@@ -80,6 +82,30 @@ def test_components_are_logged_and_secrets_are_not(store):
     assert 'ClusterRole "system:controller:replicaset-controller"' in pod["annotations"]["authorization.k8s.io/reason"]
 
 
+@pytest.mark.parametrize("action", ["Audit", "Deny"])
+def test_a_policy_cannot_quote_a_secret_into_the_log(action):
+    rules = [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]}]
+    policy = {
+        "matchConstraints": {"resourceRules": rules},
+        "validations": [
+            {"expression": "false", "messageExpression": "'\"no\" ' + object.data.k", "reason": "Forbidden"}
+        ],
+        "auditAnnotations": [{"key": "value", "valueExpression": "string(object.data.k)"}],
+    }
+    specs = {"policies": policy, "policybindings": {"policyName": "p", "validationActions": [action]}}
+    with running("--api-only", "--token-file", "tokens.csv", "--audit-log-path", "audit.log") as up:
+        port = urlsplit(up.url).port
+        for name, spec in specs.items():
+            path = f"/apis/admissionregistration.k8s.io/v1/validatingadmission{name}"
+            assert send(port, "POST", path, {"metadata": {"name": "p"}, "spec": spec}, {})[0] == 201
+        secret = {"metadata": {"name": "b"}, "data": {"k": CODED}}
+        code, key = send(port, "POST", "/api/v1/namespaces/default/secrets", secret, {})
+    notes = [one for one in events_in(Path("audit.log")) if one["auditID"] == key][-1]["annotations"]
+    assert (code, notes["p/value"]) == (403 if action == "Deny" else 201, "REDACTED")
+    assert notes.get(VALIDATION_FAILURE, "").startswith('[{"message":"REDACTED","policy":"p"') == (action == "Audit")
+    assert CODED not in Path("audit.log").read_text()
+
+
 @pytest.mark.parametrize(
     ("text", "words"),
     [
@@ -109,9 +135,13 @@ def test_a_wrong_policy(capsys, text, words):
         ("--audit-policy-file p.yaml", "add --audit-log-path"),
         ("--audit-log-path missing/audit.log", "can't write the audit log"),
         ("--audit-log-path - --json", "give the log a file"),
+        ("--audit-log-path pipe", "nobody reads this pipe"),
+        ("--audit-log-path k.yaml --encryption-provider-config ./k.yaml", "appended to k.yaml, and damage it"),
+        ("--audit-log-path tokens.csv --token-file tokens.csv", "a file of its own"),
     ],
 )
 def test_wrong_options(capsys, line, words):
+    os.mkfifo("pipe")
     assert run_cli(["up", *line.split()]) == 2
     assert words in capsys.readouterr().err
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import uuid
 from collections.abc import Callable, Iterator
@@ -72,15 +73,25 @@ def opened(path: Path, policy_file: Path | None, warn: Callable[[str], None]) ->
     """Yield the log that appends to a file, or to standard output for ``-``. Raises InvalidScenario."""
     policy = read_policy(policy_file) if policy_file is not None else EVERY_REQUEST
     try:
-        descriptor = os.dup(1) if str(path) == "-" else os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+        descriptor = os.dup(1) if str(path) == "-" else _open(path)
     except OSError as error:
         hint = "give --audit-log-path a file in a folder that you can write to"
         why = f"can't write the audit log: {error.strerror}"
+        if error.errno == errno.ENXIO and path.is_fifo():
+            why, hint = "can't write the audit log: nobody reads this pipe", "start its reader first"
         raise InvalidScenario(why, location=Location(str(path)), hint=hint) from error
     try:
         yield Log(policy, _File(path, descriptor, warn).write, _now)
     finally:
         os.close(descriptor)
+
+
+def _open(path: Path) -> int:
+    at_once = getattr(os, "O_NONBLOCK", 0)  # or else a pipe waits for its reader without a word
+    descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | at_once, 0o600)
+    if at_once:
+        os.set_blocking(descriptor, True)
+    return descriptor
 
 
 def _now() -> str:
