@@ -30,6 +30,8 @@ T = TypeVar("T")
 Recogniser = Callable[[tuple[bytes, ...]], Certificate]
 OLD_AUTHORITY_FILE = "ca.pem"
 """The certificate and key of the only authority that folders of the first format have."""
+ADMIN_AUTHORITY_FILE = "admin-ca.pem"
+"""With ``--pki``, the certificate and key of the authority that vouches for the kubeconfig of kchaos."""
 OWN_MARK = "pki/made-by-kchaos"
 """Tells a folder whose first start was killed from one of kubeadm, which must never be written to."""
 KEPT = ("pki", *(entry.file for entry in LEAVES if entry.in_kubeconfig))
@@ -49,7 +51,7 @@ class Pki:
     admin: Pair
     token_key: TokenKey
     own_roots: Sequence[x509.Certificate] = ()
-    """These vouch for clients too, but only this process knows them."""
+    """These vouch for clients too, but no other cluster knows them."""
     is_new: bool = True
     """Whether no earlier start of the same cluster has had them."""
 
@@ -85,14 +87,17 @@ def make_pki(hosts: Sequence[str] = ()) -> Pki:
     return Pki(authority, [authority.certificate], [proxy.certificate], server, _admin(authority), TokenKey())
 
 
-def given_pki(folder: Path, hosts: Sequence[str] = ()) -> Pki:
-    """Return those of kubeadm's folder, /etc/kubernetes or its pki, which is only read. Raises InvalidScenario."""
+def given_pki(folder: Path, hosts: Sequence[str] = (), state: Path | None = None) -> Pki:
+    """Return those of kubeadm's folder, /etc/kubernetes or its pki, which is only read. Raises InvalidScenario.
+
+    With a ``state`` folder, the kubeconfigs of earlier starts remain valid.
+    """
     hint = "give --pki a copy of /etc/kubernetes or of its folder pki, with ca.crt and ca.key"
     files = _Files(folder / "pki" if _exists(folder / "pki") else folder, hint)
     authority = files.authority("pki/ca.crt", "pki/ca.key")
     proxy = BY_NAME[FRONT_PROXY_CA].file
     # The folder may be that of a real cluster, and the kubeconfig of kchaos must not open that one.
-    own = Authority.new("kchaos", time.time())
+    own = _admin_authority(state)
     return Pki(
         authority,
         files.read("pki/ca.crt", load_certificates),
@@ -104,12 +109,38 @@ def given_pki(folder: Path, hosts: Sequence[str] = ()) -> Pki:
     )
 
 
+def _admin_authority(state: Path | None) -> Authority:
+    if state is not None and (files := _state_files(state)).has(ADMIN_AUTHORITY_FILE):
+        return files.authority(ADMIN_AUTHORITY_FILE, ADMIN_AUTHORITY_FILE)
+    made = Authority.new("kchaos", time.time())
+    if state is not None:
+        _keep(state, {ADMIN_AUTHORITY_FILE: "".join(made.pem)})
+    return made
+
+
+def has_authority(state: Path) -> bool:
+    """Return whether a state folder has the authority of its cluster."""
+    return any(map(_state_files(state).has, (BY_NAME["ca"].file, OLD_AUTHORITY_FILE)))
+
+
+def _state_files(state: Path) -> _Files:
+    return _Files(state / "pki", "restore it from a copy, or delete it to get a new one")
+
+
+def _keep(state: Path, files: dict[str, str]) -> None:
+    try:
+        make.write_files(state, files)
+    except OSError as error:
+        why, where = f"can't keep a cluster here: {error.strerror}", Location(str(state))
+        raise InvalidScenario(why, location=where, hint="give --state a folder that you can write to") from error
+
+
 def stored_pki(folder: Path, hosts: Sequence[str], url: str) -> Pki:
     """Return those that ``folder`` keeps in the layout of /etc/kubernetes. Raises InvalidScenario.
 
     What is missing is made. The authorities stay, so kubeconfigs and tokens of earlier starts remain valid.
     """
-    files = _Files(folder / "pki", "restore it from a copy, or delete it to get a new one")
+    files = _state_files(folder)
     authorities, new = _stored_authorities(files)
     is_new = BY_NAME["ca"].file in new
     if not files.has(make.TOKEN_KEY):
@@ -117,11 +148,7 @@ def stored_pki(folder: Path, hosts: Sequence[str], url: str) -> Pki:
     machine = make.Machine(url=url, hosts=(*make.LOOPBACK, *hosts))
     if new or not _still_good(files, authorities["ca"], machine):
         new |= make.leaf_files(authorities, time.time(), machine=machine)
-    try:
-        make.write_files(folder, {OWN_MARK: "", **new} if is_new else new)
-    except OSError as error:
-        why, where = f"can't keep a cluster here: {error.strerror}", Location(str(folder))
-        raise InvalidScenario(why, location=where, hint="give --state a folder that you can write to") from error
+    _keep(folder, {OWN_MARK: "", **new} if is_new else new)
     roots, proxy_roots = (files.read(BY_NAME[name].file, load_certificates) for name in ("ca", FRONT_PROXY_CA))
     server, admin = files.pair("pki/apiserver.crt", "pki/apiserver.key"), _admin(authorities["ca"])
     return Pki(authorities["ca"], roots, proxy_roots, server, admin, files.token_key(), is_new=is_new)

@@ -28,7 +28,7 @@ from kchaos.models.audit.events import Log
 from kchaos.models.image import Image
 from kchaos.models.served import joining
 from kchaos.models.served.cluster import ServedCluster
-from kchaos.pki.served import Pki, given_pki, make_pki, stored_pki
+from kchaos.pki.served import Pki, given_pki, has_authority, make_pki, stored_pki
 from kchaos.server.serve import new_loop, start
 
 if TYPE_CHECKING:
@@ -117,9 +117,17 @@ class _Run:
         return listen(self._options.address, self._options.port or 0, kept=False)
 
     def _certificates(self, names: list[str]) -> Pki:
+        folder = self._folder.path if self._folder is not None else None
         if self._options.pki is not None:
-            return given_pki(self._options.pki, names)
-        return make_pki(names) if self._folder is None else stored_pki(self._folder.path, names, self._url)
+            return given_pki(self._options.pki, names, folder)
+        if folder is None:
+            return make_pki(names)
+        if self._saved is not None and not has_authority(folder):
+            self._listener.warn(
+                f"{folder} has no certificate authority and gets a new one, so earlier kubeconfigs, certificates and "
+                "tokens do not work (if it ran with --pki, give that again)"
+            )
+        return stored_pki(folder, names, self._url)
 
     def _boot(self) -> Booted:
         options, application = self._options, self._application

@@ -29,7 +29,7 @@ from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.served.clock import Clock
 from kchaos.models.served.timestamps import to_real
 from kchaos.models.topology import Topology
-from kchaos.pki.served import KEPT, OLD_AUTHORITY_FILE, OWN_MARK
+from kchaos.pki.served import ADMIN_AUTHORITY_FILE, KEPT, OLD_AUTHORITY_FILE, OWN_MARK
 from kchaos.scenario import wrong
 
 FORMAT, VERSION = "kchaos-state", 2
@@ -107,6 +107,7 @@ class StateFolder:
         self.path = path
         self.saved = _read(path / FILE) if (path / FILE).exists() else None
         ours = [FILE, f"{FILE}.part", KEY_FILE, f"{KEY_FILE}.part", OLD_AUTHORITY_FILE, "kubeconfig", "lost+found"]
+        ours += [ADMIN_AUTHORITY_FILE, f"{ADMIN_AUTHORITY_FILE}.part"]
         ours += KEPT if (path / OWN_MARK).exists() else ()  # or else it may be /etc/kubernetes
         if self.saved is None and (others := sorted(one.name for one in path.iterdir() if one.name not in ours)):
             raise InvalidScenario(
