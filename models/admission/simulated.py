@@ -68,6 +68,16 @@ def _why_not(store: Tables, policy: Obj | None, ref: Obj | None) -> tuple[str, s
     return None
 
 
+def _named(store: StoreView, policies: str, request: Request) -> bool:
+    """Return whether a policy may be about a request's resource. Most writes are heartbeats, and end here."""
+    for policy in store.table(policies).values():
+        for rule in get(policy, "spec", "matchConstraints", "resourceRules") or ({"resources": ["*"]},):
+            for name in rule.get("resources") or ():
+                if name.startswith(("*", request.resource)):
+                    return True
+    return False
+
+
 class SimulatedPolicies:
     """The ``Policies`` of a simulation."""
 
@@ -95,7 +105,9 @@ class SimulatedPolicies:
         again: Callable[[Obj], Obj],
     ) -> Obj:
         """Return the object after the mutating policies. Raises ApiError."""
-        if not store.table(MUTATING.bindings) or (write := self._write(store, security, request, new, old)) is None:
+        if not _named(store, MUTATING.policies, request):
+            return new
+        if (write := self._write(store, security, request, new, old)) is None:
             return new
         mutations = Mutations(write)
         changed = mutations.apply(new)
@@ -109,8 +121,11 @@ class SimulatedPolicies:
         self, store: StoreView, security: Security, request: Request, new: Obj | None, old: Obj | None
     ) -> None:
         """Raise what the validating policies have against a write, or 422 for a policy that does not compile."""
+        is_policy = request.resource in (MUTATING.policies, VALIDATING.policies)
+        if not is_policy and not _named(store, VALIDATING.policies, request):
+            return
         if (write := self._write(store, security, request, new, old)) is None:
             return
-        if new and request.resource in (MUTATING.policies, VALIDATING.policies) and (errors := expression_errors(new)):
+        if new and is_policy and (errors := expression_errors(new)):
             raise ApiError.from_status(status_error(write.kind.resource, write.request.name, errors))
         enforce(write)

@@ -8,6 +8,7 @@ import pytest
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.system import build
+from kchaos.models.admission import simulated
 from kchaos.models.admission.simulated import unapplied
 from kchaos.models.cel import programs
 from tests.models.admission.policy_objects import bound, mutating, validating
@@ -77,3 +78,11 @@ def test_without_the_library_it_says_what_is_not_checked(monkeypatch):
     assert (
         pods(booted) and said == f"policy p is not checked (spec.validations[0].expression): {programs.NOT_INSTALLED}"
     )
+
+
+@pytest.mark.parametrize(("resource", "looked_at"), [("pods", False), ("*", True)])
+def test_heartbeats_skip_the_policies_that_cannot_be_about_them(monkeypatch, resource, looked_at):
+    seen = set()
+    monkeypatch.setattr(simulated, "enforce", lambda write: seen.add(write.request.resource))
+    booted_after(bound(validating("true", on=resource)))
+    assert "pods" in seen and ("leases" in seen) == looked_at
