@@ -12,6 +12,7 @@ from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story.timeline import Moment
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change, load, recovery
+from kchaos.reports import darkness
 from kchaos.reports import headline as summary
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
 from kchaos.reports.html_page import MAX_PAGE_BYTES, render_page
@@ -76,6 +77,7 @@ def _page(result: Result, share: float) -> str:
         "rows": ranked(result),
         "columns": columns,
         "matrix": table(result.matrix, [one.id for one in result.properties]),
+        "darkness": darkness.table(result),
         "groups": [(name, faults) for name, faults in COLUMNS if any(fault in columns for fault in faults)],
         "causes": summary.by_cause(f for f in open_ if f.severity.value != "info"),
         "remarks": [f for f in open_ if f.severity.value == "info"],

@@ -14,6 +14,7 @@ from kchaos.history.record import Write
 from kchaos.models.certificates.kubeadm import DAY_S, TABLE, Entry
 from kchaos.models.controlplane import APISERVER, MANAGER
 from kchaos.models.metrics import Scrape
+from kchaos.reports.html import html
 from kchaos.reports.terminal import show
 from kchaos.scenario import At, Scenario, Step
 from tests.engine.certs.folders import check, cluster
@@ -137,11 +138,12 @@ def test_the_verifiers_clock_decides(fault: str, target: str, by_s: float, reaso
     assert reasons <= found and bool(found) == bool(reasons) and not outcome.violations
 
 
-def test_the_terminal_tells_what_went_dark(tmp_path: Path) -> None:
+def test_terminal_and_page_tell_what_went_dark(tmp_path: Path) -> None:
     (tmp_path / "web.yaml").write_text(WEB)
     result = ask([tmp_path], faults="cert-skew-master", budget="2", nodes=2, zones=1).result
     out = io.StringIO()
     show(result, Console(file=out, width=200))
     assert result.exit_code == 0 and "remark" not in out.getvalue()
     assert "keeps serving:\n  cert-skew-master  at once: kubectl, controllers" in out.getvalue()
+    assert '>cert-skew-master</th>\n<td class="free">kubectl, controllers' in html(result)
     assert "dark: kubectl" in result.findings[0].story[1] and "admin.conf" in result.findings[0].story[1]
