@@ -11,8 +11,7 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story.timeline import Moment
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change, load, recovery
-from kchaos.reports import darkness
+from kchaos.reports import change, darkness, load, recovery
 from kchaos.reports import headline as summary
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
 from kchaos.reports.html_page import MAX_PAGE_BYTES, render_page
