@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from tests.mutants.planted_unseen import UNSEEN
+
 
 class Fault(NamedTuple):
     """In ``module``, the text ``old`` becomes ``new``."""
@@ -225,4 +227,4 @@ _BY_MODULE: dict[str, list[tuple[str, str, str]]] = {
         ),
     ],
 }
-FAULTS = [Fault(module, *fault) for module, faults in _BY_MODULE.items() for fault in faults]
+FAULTS = [Fault(module, *fault) for module, faults in (*_BY_MODULE.items(), *UNSEEN.items()) for fault in faults]

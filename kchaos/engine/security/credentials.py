@@ -6,17 +6,23 @@ import os
 from functools import cache
 
 import msgspec
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from kchaos.engine.security.evaluator.actions import (
     BELOW_CA,
     BELOW_CLIENT,
     BELOW_EXPIRED,
+    BELOW_SERVERS_CA,
+    BELOW_UNKNOWN,
     EXTENDED,
     FOR_SERVERS,
     OF_PROXIES,
     OTHER_KEY,
     START_S,
+    TOO_DEEP,
     UNSIGNED,
     Bearer,
     Certified,
@@ -30,6 +36,31 @@ from kchaos.pki.served import Pki
 from kchaos.pki.token_key import TokenKey
 
 _DAY_S = 86400
+_LAST_CA = "from a CA that may have none below it"
+_CA = x509.BasicConstraints(ca=True, path_length=None)
+_RESTRICTED: dict[str, list[x509.ExtensionType]] = {
+    _LAST_CA: [x509.BasicConstraints(ca=True, path_length=0)],
+    TOO_DEEP: [_CA],
+    BELOW_SERVERS_CA: [_CA, x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH])],
+    BELOW_UNKNOWN: [_CA, x509.UnrecognizedExtension(x509.ObjectIdentifier("2.999.1"), b"\x05\x00")],
+}
+"""The extensions of intermediate CAs that kchaos itself would not make."""
+
+
+def _restricted(origin: str) -> Authority:
+    above, key = _authority(_LAST_CA if origin == TOO_DEEP else ""), new_key()
+    own = above.certificate
+    builder = x509.CertificateBuilder(
+        own.subject,
+        x509.Name.from_rfc4514_string(f"CN={origin}"),
+        key.public_key(),
+        x509.random_serial_number(),
+        own.not_valid_before_utc.replace(tzinfo=None),
+        own.not_valid_after_utc.replace(tzinfo=None),
+    )
+    for extension in _RESTRICTED[origin]:
+        builder = builder.add_extension(extension, critical=True)
+    return Authority(builder.sign(above.key, hashes.SHA256()), key)
 
 
 @cache
@@ -40,6 +71,8 @@ def _authority(origin: str) -> Authority:
         usages = ("client auth",) if origin == BELOW_CLIENT else ("cert sign",)
         pair = _authority("").issue("between", now_s=START_S - _DAY_S, life_s=life_s, usages=usages)
         return Authority(pair.certificate, pair.key)
+    if origin in _RESTRICTED:
+        return _restricted(origin)
     if origin == FOR_SERVERS:
         return _authority("")
     return Authority.new(FRONT_PROXY_CA if origin == OF_PROXIES else CLUSTER_CA, START_S - _DAY_S)
@@ -69,7 +102,8 @@ class Credentials:
                 usages=("server auth" if who.origin == FOR_SERVERS else "client auth",),
                 key=self._key,
             )
-            self._chains[who] = tuple(one.certificate.public_bytes(Encoding.DER) for one in (pair, issuer))
+            chain = [pair, issuer, *([_authority(_LAST_CA)] if who.origin == TOO_DEEP else [])]
+            self._chains[who] = tuple(one.certificate.public_bytes(Encoding.DER) for one in chain)
         return self._recognise(self._chains[who])
 
     def token(self, who: Bearer | Issued) -> str:

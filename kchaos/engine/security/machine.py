@@ -16,7 +16,7 @@ from hypothesis import reject
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
-from kchaos.engine.security.moves import access, admission, identity, nodes
+from kchaos.engine.security.moves import access, admission, guards, identity, nodes
 from kchaos.engine.security.moves.hand import Hand, Move
 from kchaos.engine.security.result import describe
 from kchaos.engine.security.search import Stage, explore
@@ -114,6 +114,7 @@ class SecurityMachine(RuleBasedStateMachine):
     impersonate = _rule(access.impersonate)
     write_role = _rule(access.write_role)
     write_binding = _rule(access.write_binding)
+    overreach = _rule(access.overreach)
     aggregate = _rule(access.aggregate)
     use_account_token = _rule(identity.use_account_token)
     use_token_of_secret = _rule(identity.use_token_of_secret)
@@ -130,4 +131,5 @@ class SecurityMachine(RuleBasedStateMachine):
     namespace_lifecycle = _rule(admission.namespace_lifecycle)
     webhooks = _rule(admission.webhooks)
     policy = _rule(admission.policy)
+    guard = _rule(guards.guard)
     rotate_key = _rule(admission.rotate_key)

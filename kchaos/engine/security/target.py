@@ -16,6 +16,7 @@ import msgspec
 
 from kchaos.engine.on_etcd.options import MASTERS, EtcdOptions
 from kchaos.engine.security.credentials import Credentials
+from kchaos.engine.security.evaluator import audit
 from kchaos.engine.security.evaluator.actions import START_S, STATIC, Bearer, Call, Certified, Issued, User
 from kchaos.engine.security.evaluator.at_rest import key_of
 from kchaos.engine.security.webhooks import Webhooks
@@ -27,7 +28,7 @@ from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
 from kchaos.models.audit.events import Log
-from kchaos.models.audit.policy import RECEIVED, REQUEST_RESPONSE, Policy, Rule
+from kchaos.models.audit.policy import RECEIVED, Policy
 from kchaos.models.containers.access import Containers
 from kchaos.models.controllers.clusterroles import ClusterRoleAggregation
 from kchaos.models.controllers.manager import ControllerManager
@@ -38,6 +39,7 @@ from kchaos.models.security.tokens import with_legacy_token
 from kchaos.models.served.clock import Clock
 from kchaos.models.storage.at_rest import AtRest
 from kchaos.models.storage.encryption import AesKey, Encryption
+from kchaos.models.storage.layout import Codec, Unreadable, path_of
 from kchaos.server.exchange import Exchange, Link
 from kchaos.server.handler import Handler
 from kchaos.server.limits import Limits
@@ -50,7 +52,7 @@ _LONG_S = 300.0
 """For the start, and for the controller that aggregates roles."""
 _TURN_S, _SLACK_S = 0.005, 0.2
 _METHODS = {"create": "POST", "update": "PUT", "apply": "PATCH", "list": "GET", "watch": "GET"}
-_ALL_OF_EACH_REQUEST = Policy(rules=(Rule(REQUEST_RESPONSE),), omit_stages=(RECEIVED,))
+_AUDIT_POLICY = msgspec.convert({"rules": audit.RULES, "omitStages": [RECEIVED]}, Policy)
 
 
 class Answer(NamedTuple):
@@ -117,7 +119,6 @@ class Target:
     def _on_etcd(self, options: EtcdOptions, stack: ExitStack) -> ControlPlane:
         from kchaos.engine.on_etcd.etcd import RealEtcd  # its libraries are optional
         from kchaos.models.etcd_controlplane import EtcdControlPlane
-        from kchaos.models.storage.layout import Codec
         from kchaos.sim.paced import PacedLoop
 
         etcd = stack.enter_context(closing(RealEtcd(options, judged=False)))
@@ -148,7 +149,7 @@ class Target:
         containers = Containers(self.store.table, lambda _: None, None, rt.wall, self.credentials.signer)
         self._backend = _Backend(control, cast("Pump", _SamePump(world.loop)), Clock(0, 0), containers)
         self._audit: list[Obj] = []
-        log = Log(_ALL_OF_EACH_REQUEST, self._audit.append, lambda: "")
+        log = Log(_AUDIT_POLICY, self._audit.append, lambda: "")
         self._handler = Handler(self._backend, "kchaos.invalid", True, None, Limits(), log)
         self.written: list[tuple[str, str]] = []
         """Plural and key of each write to the store since the last request began."""
@@ -170,6 +171,14 @@ class Target:
     def use_keys(self, newest: int, oldest: int) -> None:
         """Write Secrets with the newest of these keys, and read them with all."""
         self._encryption.configure({"secrets": [AesKey(*key_of(one)) for one in range(newest, oldest - 1, -1)]})
+
+    def would_read(self, key: str, value: bytes) -> bool:
+        """Return whether the servers would accept these bytes for a Secret, had somebody put them in the store."""
+        try:
+            self._encryption.read(path_of("secrets", key), value)
+        except Unreadable:
+            return False
+        return True
 
     def reaches(self, condition: Callable[[], bool], within_s: float = _LONG_S) -> bool:
         """Run the cluster until a condition holds, and return whether it did in time."""

@@ -9,12 +9,14 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from kchaos.engine.security.evaluator import at_rest
-from kchaos.engine.security.evaluator.access import aggregate, question
+from kchaos.engine.security.evaluator import at_rest, audit
+from kchaos.engine.security.evaluator.access import aggregate, may, question
 from kchaos.engine.security.evaluator.actions import (
     KINDS,
+    NAMES,
     RBAC,
     ROOT,
+    SPACES,
     Action,
     Call,
     Certified,
@@ -24,6 +26,7 @@ from kchaos.engine.security.evaluator.actions import (
     User,
     Wait,
 )
+from kchaos.engine.security.evaluator.nodes import node_of
 from kchaos.engine.security.evaluator.state import (
     ADMITTED,
     AT_REST,
@@ -88,7 +91,15 @@ class Walk:
                 state.key, self._oldest_key = (state.key, state.key) if drop else (state.key + 1, self._oldest_key)
                 self.target.use_keys(state.key, self._oldest_key)
         self.actions.append(action)
+        if isinstance(action, Rotate):
+            self._check_forgeries()
         return True
+
+    def _check_forgeries(self) -> None:
+        key = f"{SPACES[0]}/{NAMES[0]}"
+        for flaw, value in at_rest.forgeries(key, self.state.key, self._oldest_key).items():
+            if self.target.would_read(key, value):
+                raise Broken(AT_REST, f"that a stored value which {flaw} is refused", "it is read")
 
     def _request(self, planned: Call) -> bool:
         state, call = self.state, planned
@@ -122,6 +133,13 @@ class Walk:
             raise Broken(
                 GRANTED, f"that it is {'' if authorised else 'not '}authorised in a simulation too", "the opposite"
             )
+        # A remembered yes must not spill over. The documentation does not list all that kubelets may do.
+        for near, who in _neighbours(call, user) if authorised and not node_of(user) else ():
+            allowed = may(self.state, who, question(near))
+            if self.target.authorises_inside(near, who) != allowed:
+                what = f"{who.name} in the groups {list(who.groups)} {'may' if allowed else 'may not'}"
+                shown = f"{near.verb} {near.resource} {near.key}".rstrip()
+                raise Broken(GRANTED, f"that in a simulation {what} then {shown}", "the opposite")
 
     def _check_writes(self, call: Call, verdict: Verdict) -> None:
         """Check that the store has changed as the evaluator says, and in nothing else."""
@@ -156,6 +174,18 @@ class Walk:
                 raise Broken(AT_REST, f"the store holds Secret {key} encrypted with key{number}", flaw)
 
 
+def _neighbours(call: Call, user: User) -> Iterator[tuple[Call, User]]:
+    """Yield requests and users that differ from these in one respect."""
+    yield call, user._replace(groups=())
+    yield call, user._replace(name="somebody-else")
+    yield replace(call, verb="deletecollection"), user
+    yield replace(call, sub="" if call.sub else "status"), user
+    yield replace(call, name="another", selector=""), user
+    if call.space:
+        yield replace(call, space=SPACES[call.space == SPACES[0]]), user
+        yield replace(call, plural="configmaps" if call.plural == "secrets" else "secrets"), user
+
+
 def _properties(call: Call, verdict: Verdict) -> set[str]:
     """Return the properties that have had a say."""
     if verdict.refusal is not None:
@@ -186,11 +216,17 @@ def _check_code(call: Call, verdict: Verdict, answer: Answer) -> None:
 
 
 def _check_audit(call: Call, verdict: Verdict, answer: Answer) -> None:
+    asked = question(call)
+    if (level := audit.level_of(verdict.user, asked)) == "None":
+        if answer.audit:
+            raise Broken(IN_ORDER, "no audit event, as the policy says", str(len(answer.audit)))
+        return
     last = [event for event in answer.audit if event["stage"] == "ResponseComplete" or verdict.user is None]
     if len(last) != 1:
         raise Broken(IN_ORDER, "one audit event for the end of the request", str(len(last)))
-    asked = question(call)
     wanted: Obj = {
+        "level": level,
+        **dict.fromkeys(audit.LEFT_OUT[level]),
         "verb": asked.verb,
         "responseStatus": {"code": answer.code},
         "user": {"username": verdict.user and verdict.user.name},
@@ -201,10 +237,10 @@ def _check_audit(call: Call, verdict: Verdict, answer: Answer) -> None:
         wanted["objectRef"] |= {key: value for key, value in (("namespace", call.space), ("name", call.name)) if value}
     if verdict.user is not None and (call.acting is None or verdict.acting is not None):
         wanted["annotations"] = {"authorization.k8s.io/decision": "allow" if verdict.authorised else "forbid"}
-    if differs := next(_differences(wanted, last[0], "audit event"), None):
-        raise Broken(IN_ORDER, *differs)
     if call.plural == "secrets" and at_rest.leaks(repr(answer.audit).encode()):
         raise Broken(AT_REST, "an audit event without the Secret's value", "its plain text")
+    if differs := next(_differences(wanted, last[0], "audit event"), None):
+        raise Broken(IN_ORDER, *differs)
 
 
 def _check_reviews(verdict: Verdict, answer: Answer) -> None:

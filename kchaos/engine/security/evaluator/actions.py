@@ -119,6 +119,8 @@ Who = Bearer | Issued | Certified | None
 ROOT = Bearer("token-of-root")
 FOREIGN, FOR_SERVERS, OF_PROXIES = "from another CA", "for servers only", "from the front proxy's CA"
 BELOW_CA, BELOW_EXPIRED, BELOW_CLIENT = "from an intermediate CA", "from an expired CA", "signed by a client"
+TOO_DEEP, BELOW_SERVERS_CA = "from a CA beyond the allowed path length", "from a CA for servers only"
+BELOW_UNKNOWN = "from a CA with an unknown critical extension"
 UNSIGNED, EXTENDED, OTHER_KEY = "signature removed", "expiry rewritten", "signed with another key"
 
 

@@ -26,6 +26,24 @@ def leaks(data: bytes) -> bool:
     return PLAIN in data or base64.b64encode(PLAIN[:9]) in data
 
 
+def forgeries(key: str, newest: int, oldest: int) -> dict[str, bytes]:
+    """Return values that no server may accept for a Secret while it has these keys, by what is wrong with them."""
+    data, nonce = b'{"apiVersion":"v1","kind":"Secret"}', bytes(_NONCE_BYTES)
+
+    def sealed(number: int, place: str) -> bytes:
+        name, material = key_of(number)
+        value = AESGCM(material).encrypt(nonce, data, f"/registry/secrets/{place}".encode())
+        return f"k8s:enc:aesgcm:v1:{name}:".encode() + nonce + value
+
+    good = sealed(newest, key)
+    return {
+        "is not encrypted": data,
+        "is another Secret's": sealed(newest, f"{key}-other"),
+        "has a dropped key": sealed(oldest - 1, key),
+        "was changed": good[:-1] + bytes([good[-1] ^ 1]),
+    }
+
+
 def flaw_of(value: bytes, key: str, secret: Obj, number: int, nonces: dict[bytes, bytes]) -> str:
     """Return what is wrong with the stored bytes of a Secret, if anything. ``nonces`` collects those seen so far."""
     name, material = key_of(number)

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from kchaos.engine.security.evaluator.actions import KINDS, Call, Obj, User
-from kchaos.engine.security.evaluator.state import ADMITTED, Refused, State, at, merged, selects
+from kchaos.engine.security.evaluator.state import ADMITTED, Refused, State, Undocumented, at, merged, selects
 
 ALLOWS, DENIES, STAMPS, WANTS_STAMP, SHARES_PID = "allows", "denies", "stamps", "wants-stamp", "shares-pid"
 FAILING = ("is-down", "hangs", "answers-500", "answers-for-another-uid")
@@ -36,29 +36,41 @@ def _is_gold(write: Write) -> bool | None:
     return None if tier is None else bool(tier == "gold")
 
 
+IS_GOLD = "object.metadata.labels['tier'] == 'gold'"
 EXPRESSIONS: dict[str, Callable[[Write], bool | None]] = {
     "request.userInfo.username != 'ann'": lambda write: write.user.name != "ann",
     "'system:masters' in request.userInfo.groups": lambda write: "system:masters" in write.user.groups,
     "oldObject == null": lambda write: write.old is None,
-    "object.metadata.labels['tier'] == 'gold'": _is_gold,
+    IS_GOLD: _is_gold,
     "false": lambda _: False,
 }
 """CEL, and what it means. None stands for an error."""
+OF_PARAMS = "params.data.setting == 'on'"
+"""What a policy with a paramKind checks. Its parameter is a ConfigMap."""
 GILDING = 'Object{metadata: Object.metadata{labels: {"tier": "gold"}}}'
 """What the only MutatingAdmissionPolicy applies."""
+
+
+def _names(rule: Obj, write: Write) -> bool:
+    call = write.call
+    if "resourceNames" in rule and call.verb == "deletecollection":
+        raise Undocumented
+    return bool(
+        ({call.resource} if call.sub else {call.plural, "*"}) & set(rule["resources"])
+        and {write.operation, "*"} & set(rule["operations"])
+        and {"", "*"} & set(rule["apiGroups"])
+        and rule["scope"] != "Cluster"
+        and call.target in rule.get("resourceNames", (call.target,))
+    )
 
 
 def _matches(state: State, scope: Obj, rules: list[Obj], write: Write) -> bool:
     call = write.call
     if KINDS[call.plural].group or not call.space:  # no rule names another group, or matches outside namespaces
         return False
-    names = {call.resource} if call.sub else {call.plural, "*"}
     return (
-        any(
-            names & set(one["resources"]) and {write.operation, "*"} & set(one["operations"])
-            for one in rules
-            if {"", "*"} & set(one["apiGroups"]) and one["scope"] != "Cluster"
-        )
+        any(_names(one, write) for one in rules)
+        and not any(_names(one, write) for one in scope.get("excludeResourceRules", ()))
         and selects(scope.get("namespaceSelector"), state.objects["namespaces"][call.space])
         and any(one is not None and selects(scope.get("objectSelector"), one) for one in (write.new, write.old))
     )
@@ -131,20 +143,20 @@ def check_webhooks(state: State, write: Write) -> None:
     _raise_any(refusals)
 
 
-def _bound(state: State, sort: str, write: Write) -> Iterator[Obj]:
-    """Yield the ``mutating`` or ``validating`` policies that apply, and do more than warn."""
+def _bound(state: State, sort: str, write: Write) -> Iterator[tuple[Obj, Obj]]:
+    """Yield the ``mutating`` or ``validating`` policies that apply and do more than warn, each with its binding."""
     for binding in (one["spec"] for one in state.within(f"{sort}admissionpolicybindings", "")):
         policy = at(state.objects[f"{sort}admissionpolicies"].get(binding["policyName"]), "spec")
         if policy is not None and "Deny" in binding.get("validationActions", ("Deny",)):
             rules = policy["matchConstraints"]["resourceRules"]
             scopes = (policy["matchConstraints"], binding.get("matchResources", {}))
             if all(_matches(state, scope, rules, write) for scope in scopes):
-                yield policy
+                yield policy, binding
 
 
 def with_policy(state: State, write: Write) -> Obj | None:
     """Return the object after the MutatingAdmissionPolicy, which comes before the webhooks."""
-    for policy in _bound(state, "mutating", write):
+    for policy, _ in _bound(state, "mutating", write):
         if _holds(policy, write, 403):
             return dict(merged(write.new, {"metadata": {"labels": {"tier": "gold"}}}))
     return write.new
@@ -152,8 +164,16 @@ def with_policy(state: State, write: Write) -> Obj | None:
 
 def check_policies(state: State, write: Write) -> None:
     """Raise Refused if a policy that is bound with Deny does not hold."""
-    for policy in (one for one in _bound(state, "validating", write) if _holds(one, write, 422)):
-        for result in (EXPRESSIONS[one["expression"]](write) for one in policy["validations"]):
+    for policy, binding in _bound(state, "validating", write):
+        params = None
+        if "paramKind" in policy and (ref := binding.get("paramRef")):
+            params = state.objects["configmaps"].get(f"{ref['namespace']}/{ref['name']}")
+            if params is None:
+                if ref["parameterNotFoundAction"] == "Deny":
+                    _fails(policy, 422, "a policy's parameter is missing", "ValidatingAdmissionPolicy")
+                continue
+        for text in (one["expression"] for one in policy["validations"]) if _holds(policy, write, 422) else ():
+            result = (params and params["data"]["setting"] == "on") if text == OF_PARAMS else EXPRESSIONS[text](write)
             if result is None:
                 _fails(policy, 422, "a policy's expression has an error", "ValidatingAdmissionPolicy")
             elif not result:

@@ -19,13 +19,15 @@ from kchaos.engine.security.evaluator.actions import (
     Bearer,
     Certified,
     Issued,
+    Obj,
     User,
     Who,
 )
-from kchaos.engine.security.evaluator.state import GRANTED, PKI, Refused, State
+from kchaos.engine.security.evaluator.state import GRANTED, PKI, Refused, State, at
 
 ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 AUTHENTICATED, ACCOUNT = "system:authenticated", "system:serviceaccount:"
+INVALID_SINCE = "kubernetes.io/legacy-token-invalid-since"
 LEEWAY_S = 60
 """For a token's times, and after the deletion of what it is bound to."""
 
@@ -80,12 +82,22 @@ def _issued(state: State, who: Issued, now_s: int, audiences: tuple[str, ...]) -
             raise Refused(401, GRANTED, f"the token is bound to one of the {plural} that was made again")
         if now_s > state.terminating_since_s.get(uid, now_s) + LEEWAY_S:
             raise Refused(401, GRANTED, "the token is bound to an object that has long been terminating")
+        if plural == "secrets" and not token.life_s:
+            _check_holder(state.objects[plural][key])
         if plural in ("pods", "nodes"):
             prefix = f"authentication.kubernetes.io/{plural[:-1]}"
             extra += [(f"{prefix}-name", key.rpartition("/")[2]), (f"{prefix}-uid", uid)]
     _, key, uid = token.owners[0]
     name = ACCOUNT + key.replace("/", ":")
     return User(name, account_groups(name), uid, tuple(extra))
+
+
+def _check_holder(secret: Obj) -> None:
+    """Raise Refused unless a Secret still vouches for the token that it got. Only a later one is in the state."""
+    if at(secret, "data.token"):
+        raise Refused(401, GRANTED, "the token's Secret holds another one now")
+    if INVALID_SINCE in (at(secret, "metadata.labels") or ()):
+        raise Refused(401, GRANTED, "the token's Secret is marked as invalid")
 
 
 def _bootstrap(state: State, who: Bearer, now_s: int) -> User:

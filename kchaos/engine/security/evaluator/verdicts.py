@@ -104,7 +104,7 @@ def _selected(state: State, call: Call) -> list[str]:
 
 
 def _described(user: User) -> Obj:
-    extra = {key: [value] for key, value in user.extra}
+    extra = {key: [value for own, value in user.extra if own == key] for key, _ in user.extra}
     return {"username": user.name, "groups": set(user.groups), "uid": user.uid, "extra": extra}
 
 

@@ -13,6 +13,7 @@ from kchaos.engine.security.evaluator.actions import (
     RBAC,
     ROOT,
     SPACES,
+    Bearer,
     Call,
     Obj,
     User,
@@ -36,6 +37,10 @@ _PATHS = (
 )
 _READ = ("secrets", "secrets", "configmaps", "pods", "serviceaccounts", "roles", "clusterroles", "nodes", "namespaces")
 _PLACES = ("secrets", "pods", "pods/log", "pods/exec", "deployments", "deployments/scale", "roles", "nodes/proxy")
+_BEYOND: list[Obj] = [
+    {"verbs": ["delete"], "apiGroups": [""], "resources": ["endpoints"]},
+    {"verbs": ["put"], "nonResourceURLs": ["/debug/flags/v"]},
+]
 _EVERYTHING = [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}, {"verbs": ["*"], "nonResourceURLs": ["*"]}]
 
 
@@ -74,6 +79,10 @@ def write(hand: Hand) -> None:
     plural = hand.one("configmaps", "secrets", "pods", "deployments")
     call = Call(hand.somebody(), "", plural, *hand.place(plural, 0.5))
     hand.attempt(writing(hand, replace(call, verb="deletecollection")) if hand.chance(0.1) else any_write(hand, call))
+    if hand.chance(0.25):  # a selector gives a name only to a list or a watch
+        named = Question("deletecollection", KINDS[plural].group, plural, call.space, call.name)
+        hand.bind(hand.subject(hand.user(call.who), ""), [_exactly(named)], call.space)
+        hand.send(replace(call, verb=named.verb, name="", selector=f"metadata.name={call.name}"))
     if hand.chance(0.4):  # an apply that creates needs both verbs
         hand.remove("configmaps", call.space, call.name)
         hand.attempt(writing(hand, replace(call, verb="apply", plural="configmaps")))
@@ -146,11 +155,20 @@ def review(hand: Hand) -> None:
         call = reviewing(who if plural.startswith("self") else ROOT, plural, one, user)
         if plural.startswith("local") and (not one.space or one.resource.startswith("/")):
             call = reviewing(hand.somebody(), "subjectaccessreviews", one, user)
-        elif plural.startswith("local") and hand.chance(0.2):
+        elif plural.startswith("local") and hand.chance(0.5):
             call = replace(call, space=hand.one(*SPACES))
         hand.send(call)
     if hand.chance(0.3):
         hand.send(asking(who, "selfsubjectrulesreviews", {"namespace": hand.one(*SPACES)}))
+
+
+def _exactly(asked: Question) -> Obj:
+    return {
+        "verbs": [asked.verb],
+        "apiGroups": [asked.group],
+        "resources": [asked.resource],
+        "resourceNames": [asked.name],
+    }
 
 
 def impersonate(hand: Hand) -> None:
@@ -160,12 +178,16 @@ def impersonate(hand: Hand) -> None:
         hand.one(*PEOPLE, account, account, "system:anonymous", "root"),
         tuple(hand.some((*TEAMS, "system:masters", "system:unauthenticated"), 1, 2)) if hand.chance(0.5) else (),
         "some-uid" * hand.chance(0.45),
-        (("scopes", hand.one(*NAMES)),) * hand.chance(0.45),
+        tuple(("scopes", one) for one in hand.some(NAMES, 0)),
     )
     who = ROOT if hand.chance(0.15) else hand.somebody()
     needs = [Question("impersonate", *need) for need in impersonation_needs(wanted)]
-    if len(needs) > 1 and hand.chance(0.55):
-        needs.remove(hand.one(*needs))
+    if who != ROOT and len(needs) > 1:
+        for lacking in hand.some(needs, 3, 3):  # each part needs its own right
+            rules = [_exactly(one) for one in needs if one != lacking]
+            revoke = hand.bind(hand.subject(hand.user(who), ""), rules, "", "actor")
+            hand.send(replace(asking(who, "selfsubjectreviews"), acting=wanted))
+        hand.walk.do(revoke)
     if who != ROOT:
         hand.grant(hand.user(who), needs, nearly=hand.chance(0.2))
     hand.send(replace(asking(who, "selfsubjectreviews"), acting=wanted))
@@ -251,6 +273,34 @@ def write_binding(hand: Hand) -> None:
         _save(hand, who, plural, made(plural, space, name, roleRef=ref, subjects=subjects))
     if hand.chance(0.3):
         _save(hand, ROOT, plural, made(plural, space, name, roleRef=reference("c", ""), subjects=subjects))
+
+
+def overreach(hand: Hand) -> None:
+    """Somebody grants what they do not hold, with each licence that nearly allows it, and with the right one."""
+    who, space = Bearer(f"token-of-{hand.one(*PEOPLE)}"), hand.one("", *SPACES)
+    own, name = space * hand.chance(0.5), "strong"
+    roles, other = ("roles", "clusterroles") if own else ("clusterroles", "roles")
+    rule = hand.one(*_BEYOND[: 1 if own else 2])
+    role = made(roles, own, name, rules=[rule])
+    if hand.chance(0.35):
+        plural, space, verbs, new = roles, own, ("escalate", "bind"), role
+        old = {**role, "rules": []}
+    else:
+        plural, verbs = "rolebindings" if space else "clusterrolebindings", ("bind", "escalate")
+        old = made(plural, space, name, roleRef=reference(name, own), subjects=[hand.subject(User("nobody"), "")])
+        new = {**old, "subjects": [*old["subjects"], hand.subject(User("friend"), "")]}
+        if hand.chance(0.7):  # a role that is missing may get any rules later
+            hand.put(roles, role)
+    if hand.chance(0.5):
+        hand.put(plural, old)
+    right = Question(verbs[0], RBAC, roles, space, name)
+    writes = {"verbs": ["create", "update"], "apiGroups": [RBAC], "resources": [plural]}
+    for licence in (right._replace(verb=verbs[1]), right._replace(resource=other), right._replace(name="a"), right):
+        revoke = hand.bind(hand.subject(hand.user(who), ""), [writes, _exactly(licence)], space, "writer")
+        hand.send(hand.saving(who, plural, new))
+    hand.walk.do(revoke)
+    hand.remove(plural, space, name)
+    hand.remove(roles, own, name)
 
 
 def aggregate(hand: Hand) -> None:

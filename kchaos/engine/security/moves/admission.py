@@ -74,7 +74,7 @@ def pod_security(hand: Hand) -> None:
     space, name = hand.place("pods")
     mode = hand.one(ENFORCE, ENFORCE, ENFORCE, ENFORCE, ENFORCE.replace("enforce", "warn"))
     _label(hand, space, mode, hand.one("baseline", "baseline", "restricted", "restricted", "privileged"))
-    for _ in range(6):
+    for _ in range(9):
         odd = merged(container("odd"), {"securityContext": hand.one(*_IN_CONTAINERS)})
         in_container = hand.one({"containers": [container(), odd]}, {"initContainers": [odd]})
         _try_pod(hand, pod(space, name, **hand.one(in_container, hand.one(*_IN_PODS))))
@@ -105,8 +105,9 @@ def limit_and_quota(hand: Hand) -> None:
         hand.ensure("limitranges", made("limitranges", where, "a", spec={"limits": [limit]}))
     else:
         hand.remove("limitranges", where, "a")
-    for name in hand.some(NAMES, 0):
-        counted = hand.one("pods", "count/pods", "requests.cpu", "requests.cpu", "configmaps", "count/secrets")
+    plural = hand.one("configmaps", "secrets")
+    for name in hand.some(NAMES):
+        counted = hand.one("pods", "count/pods", "requests.cpu", "requests.cpu", plural, plural, f"count/{plural}")
         hard, used = ("900m", hand.one("300m", "700m")) if counted == "requests.cpu" else ("3", hand.one("1", "2", "3"))
         where = hand.one(space, space, *SPACES)
         hand.put("resourcequotas", made("resourcequotas", where, name, spec={"hard": {counted: hard}}))
@@ -115,7 +116,7 @@ def limit_and_quota(hand: Hand) -> None:
     for name in NAMES:
         more = hand.one({}, {"initContainers": [_sized(hand, "first")]})
         _try_pod(hand, pod(space, name, containers=[_sized(hand, one) for one in hand.some(NAMES)], **more))
-    plural, name = hand.one("configmaps", "secrets"), hand.one(*NAMES)
+    name = hand.one(*NAMES)
     hand.remove(plural, space, name)
     hand.send(writing(hand, Call(ROOT, "create", plural, space, name)))
 

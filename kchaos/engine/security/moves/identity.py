@@ -17,6 +17,8 @@ from kchaos.engine.security.evaluator.actions import (
     BELOW_CA,
     BELOW_CLIENT,
     BELOW_EXPIRED,
+    BELOW_SERVERS_CA,
+    BELOW_UNKNOWN,
     CERTIFICATES,
     EXTENDED,
     FOR_SERVERS,
@@ -29,6 +31,7 @@ from kchaos.engine.security.evaluator.actions import (
     SPACES,
     START_S,
     TICK_S,
+    TOO_DEEP,
     UNSIGNED,
     Action,
     Bearer,
@@ -40,13 +43,34 @@ from kchaos.engine.security.evaluator.actions import (
     Wait,
     Who,
 )
+from kchaos.engine.security.evaluator.identity import INVALID_SINCE
 from kchaos.engine.security.evaluator.nodes import Question
+from kchaos.engine.security.evaluator.state import merged
 from kchaos.engine.security.moves.access import asking, reading
 from kchaos.engine.security.moves.hand import PEOPLE, TEAMS, Hand, made
 from kchaos.engine.security.moves.objects import pod, sample
 from kchaos.pki.authority import new_key
 
 _AUDIENCES: tuple[list[str], ...] = ([], [], [], [API_AUDIENCE], ["vault"], ["vault", API_AUDIENCE])
+_BAD_GROUPS = ("system:masters", "system:bootstrappers:workers,system:masters", "system:bootstrappers-too")
+_BOOTSTRAP_FLAWS: list[Obj] = [
+    {"type": "Opaque"},
+    {"metadata": {"namespace": "default"}},
+    {"stringData": {"token-id": "ghijkl"}},
+    {"stringData": {"token-secret": "0123456789abcdeg"}},
+    *({"stringData": {"auth-extra-groups": one}} for one in _BAD_GROUPS),
+    *({"stringData": {"usage-bootstrap-authentication": one}} for one in ("false", None)),
+]
+_BAD_ORIGINS = (
+    FOREIGN,
+    FOR_SERVERS,
+    OF_PROXIES,
+    BELOW_EXPIRED,
+    BELOW_CLIENT,
+    TOO_DEEP,
+    BELOW_SERVERS_CA,
+    BELOW_UNKNOWN,
+)
 _REQUESTS = "certificatesigningrequests"
 
 
@@ -85,12 +109,12 @@ def use_account_token(hand: Hand) -> None:
     plural, obj = hand.one(*owners)
     where, name = obj["metadata"].get("namespace", ""), obj["metadata"]["name"]
     show(hand, replace(call.token, flaw=hand.one(UNSIGNED, EXTENDED, OTHER_KEY)))
-    event = hand.one("time", "gone", "gone", "again", "again")
+    event = hand.one("time", "gone", "gone", "again", "again", *["terminating"] * 4 * (plural == "pods"))
     if event == "time":
         hand.walk.do(Wait(hand.one(6, 7, 7) * TICK_S))
     elif event == "again":
         hand.put(plural, obj)
-    elif plural == "pods" and hand.chance(0.6):
+    elif event == "terminating":
         hand.walk.do(Call(ROOT, "delete", plural, where, name, graceful=True))
         show(hand, call.token)
         hand.walk.do(Wait(TICK_S))
@@ -102,7 +126,7 @@ def use_account_token(hand: Hand) -> None:
 
 
 def use_token_of_secret(hand: Hand) -> None:
-    """A token that a Secret holds, or one of an account with a finalizer, is used before and after a deletion."""
+    """A token that a Secret holds, or one of an account with a finalizer, is used before and after it is withdrawn."""
     space, name, token = hand.one(*SPACES), f"old-{len(hand.walk.actions)}", Issued(len(hand.walk.actions))
     hand.put(
         "serviceaccounts", made("serviceaccounts", space, name, {"finalizers": ["example.com/x"] * hand.chance(0.4)})
@@ -111,7 +135,13 @@ def use_token_of_secret(hand: Hand) -> None:
     secret = made("secrets", space, name, meta, type="kubernetes.io/service-account-token")
     hand.walk.do(Call(ROOT, "create", "secrets", space, body=secret, token=token))
     show(hand, token)
-    hand.remove(hand.one("secrets", "serviceaccounts"), space, name)
+    if hand.chance(0.5):
+        hand.remove(hand.one("secrets", "serviceaccounts"), space, name)
+    else:
+        change: Obj = hand.one(
+            {"stringData": {"token": "new"}}, {"metadata": {"labels": {INVALID_SINCE: "2027-01-15"}}}
+        )
+        hand.walk.do(Call(ROOT, "patch", "secrets", space, name, body=change))
     hand.walk.do(Wait(TICK_S))
     show(hand, token)
     hand.remove("secrets", space, name)
@@ -126,23 +156,20 @@ def use_other_token(hand: Hand) -> None:
         "token-id": "abcdef",
         "token-secret": "0123456789abcdef",
         "usage-bootstrap-authentication": "true",
+        "usage-bootstrap-signing": hand.one("true", None),
         "expiration": ends.strftime("%Y-%m-%dT%H:%M:%SZ") if hand.chance(0.8) else None,
         "auth-extra-groups": hand.one(None, "system:bootstrappers:workers"),
     }
-    flaws: list[Obj] = [{"token-id": "ghijkl"}, {"token-secret": "0123456789abcdeg"}]
-    flaws += [{"auth-extra-groups": "system:masters"}]
-    flaws += [{"usage-bootstrap-authentication": one} for one in ("false", None)]
-    data |= hand.one(*flaws) if hand.chance(0.45) else {}
-    secret = made(
-        "secrets",
-        "kube-system" if hand.chance(0.93) else "default",
-        "bootstrap-token-abcdef",
-        type="bootstrap.kubernetes.io/token" if hand.chance(0.88) else "Opaque",
-        stringData={key: value for key, value in data.items() if value},
+    good = made(
+        "secrets", "kube-system", "bootstrap-token-abcdef", type="bootstrap.kubernetes.io/token", stringData=data
     )
-    hand.put("secrets", secret)
     who = Bearer("abcdef.0123456789abcdef")
-    show(hand, who)
+    for flaw in (*hand.some(_BOOTSTRAP_FLAWS, 3, 3), {}):
+        hand.remove("secrets", "kube-system", "bootstrap-token-abcdef")
+        hand.put("secrets", merged(None, merged(good, flaw)))
+        hand.send(asking(who, "selfsubjectreviews"))
+    reviewed = hand.one(who, Bearer("token-of-ann"))
+    hand.send(replace(asking(ROOT, "tokenreviews", {"audiences": hand.one(*_AUDIENCES[2:])}), token=reviewed))
     hand.walk.do(Wait(TICK_S)) if hand.chance(0.75) else hand.remove("secrets", "kube-system", "bootstrap-token-abcdef")
     show(hand, who)
 
@@ -153,7 +180,7 @@ def use_certificate(hand: Hand) -> None:
     from_s, until_s = hand.one((-350, 50), (-350, 50), (-50, 150), (-450, -50), (50, 450))
     old = Certified(hand.one(*PEOPLE), groups, now_s + from_s, now_s + until_s, hand.one("", "", BELOW_CA))
     show(hand, old)
-    for origin in hand.some((FOREIGN, FOR_SERVERS, OF_PROXIES, BELOW_EXPIRED, BELOW_CLIENT), 2):
+    for origin in hand.some(_BAD_ORIGINS, 3, 3):
         show(hand, replace(hand.certificate(old.user, groups), origin=origin))
     proxy = replace(old, user="front-proxy-client", origin=OF_PROXIES)
     others = (replace(proxy, user="ann"), replace(proxy, origin=""), None, Bearer("token-of-ann"))

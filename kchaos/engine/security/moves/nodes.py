@@ -59,6 +59,8 @@ def node_reads(hand: Hand) -> None:
     hand.put("pods", pod(space, own, nodeName=hand.one(node, node, node, *NODES), **spec))
     call = Call(who, "get", plural, space, name)
     hand.send(hand.one(call, call, replace(call, verb="watch", name="", selector=f"metadata.name={name}")))
+    other_kind = replace(call, plural="configmaps" if plural == "secrets" else "secrets")
+    hand.send(hand.one(other_kind, replace(call, space=SPACES[space == SPACES[0]])))  # a namesake is not the same
     hand.send(
         hand.one(
             replace(call, space=hand.one(*SPACES), name=hand.one(*NAMES)),
@@ -93,6 +95,9 @@ def node_writes(hand: Hand) -> None:
         call = Call(who, "delete", "nodes", "", name)
     hand.attempt(call) if call.verb == "delete" else hand.send(call)
     hand.ensure("nodes", made("nodes", "", name))
+    key = hand.one(*_LABELS)  # what an administrator has set is as safe from removal as from change
+    hand.walk.do(Call(ROOT, "patch", "nodes", "", node, body={"metadata": {"labels": {key: "set"}}}))
+    hand.send(Call(who, "patch", "nodes", "", node, body={"metadata": {"labels": {key: None}}}))
     plural = hand.one("leases", "leases", "csinodes")
     space = hand.one(*["kube-node-lease"] * 3, SPACES[0]) if plural == "leases" else ""
     obj = made(plural, space, hand.one(*NODES))
@@ -107,7 +112,7 @@ def _mirror_pod(hand: Hand, node: str, space: str, name: str) -> Obj:
     other = next(one for one in NODES if one != node)
     meta: Obj = {"annotations": {MIRROR: "x"}, "ownerReferences": [owner]}
     spec: Obj = {"nodeName": node}
-    if hand.chance(0.4):
+    if hand.chance(0.5):
         plural = hand.one("secrets", "configmaps", "serviceaccounts", "persistentvolumeclaims", "")
         spec |= uses(hand, plural, "a") if plural else {"nodeName": other}
     elif hand.chance(0.7):
@@ -120,10 +125,11 @@ def _mirror_pod(hand: Hand, node: str, space: str, name: str) -> Obj:
 def node_writes_pod(hand: Hand) -> None:
     """A kubelet makes mirror pods, changes a pod, or asks for a pod's token."""
     node, (space, name) = hand.one(*NODES), hand.place("pods")
-    who, host = _kubelet(hand, node), hand.one(node, node, *NODES)
-    for _ in range(2):
+    who, host = _kubelet(hand, node), hand.one(node, *NODES, *NODES)
+    for _ in range(3):
         hand.send(Call(who, "create", "pods", space, body=_mirror_pod(hand, node, space, "mirror"), dry_run=True))
     hand.put("pods", pod(space, name, nodeName=host))
+    hand.put("pods", pod(space, "own", nodeName=node))  # so that the authoriser lets it ask for the account's tokens
     call, status = Call(who, "patch", "pods", space, name, "status"), {"status": {"message": "seen"}}
     label = {"metadata": {"labels": {"tier": "gold"}}}
     ref = bound_to("pods", space, hand.one(name, name, *NAMES))
@@ -136,3 +142,4 @@ def node_writes_pod(hand: Hand) -> None:
         if one.resource == "pods" and one.verb == "patch":
             hand.grant(hand.user(who), [Question("patch", "", "pods", space, name)])
         hand.send(one)
+    hand.remove("pods", space, "own")
