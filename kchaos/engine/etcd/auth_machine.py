@@ -227,6 +227,7 @@ class AuthMachine(RuleBasedStateMachine):
         """Change a user's password, or delete and perhaps add them again. Then they try what they had."""
         request, password = self._get(user), self._trial.policy.passwords.get(user, PASSWORDS[0])
         new = self._random.choice([one for one in PASSWORDS if one != password])
+        self._play(request, user, place)  # or a user who has not asked yet would have no token
         self._play(
             Manage("UserDelete", user) if self._chance(0.3) else Manage("UserChangePassword", user, new), ROOT, 0
         )
