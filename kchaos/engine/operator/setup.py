@@ -1,0 +1,66 @@
+"""What is tested: the controller, the cluster around it, and the operations. It is all that a run needs."""
+
+from __future__ import annotations
+
+import msgspec
+
+from kchaos.history.operator.steps import START, Fault, Obj, Operation
+
+SPEED = 60.0
+
+
+class Rights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The controller's service account, and what it may do."""
+
+    namespace: str = "default"
+    account: str = "controller"
+    objects: tuple[Obj, ...] = ()
+    """The roles and bindings of its manifests."""
+    enforced: bool = False
+    """Whether it has only what these grant. Otherwise it may do everything."""
+    places: dict[str, str] = {}
+    """``file:line`` of these objects, by ``Kind/namespace/name``."""
+
+
+class Setup(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A controller and its surroundings."""
+
+    name: str
+    command: tuple[str, ...]
+    """``{kubeconfig}`` in it is replaced by that file's path."""
+    folder: str = "."
+    """Where the command runs."""
+    namespace: str = "default"
+    """For objects that name none."""
+    installed: tuple[Obj, ...] = ()
+    """Applied in this order before the controller starts: definitions, and whatever else it expects."""
+    operations: tuple[Operation, ...] = (START,)
+    ready: tuple[str, ...] = ()
+    """What must hold of the samples after each operation, as --ready takes it."""
+    rights: Rights = Rights()
+    settings: Obj = {}
+    """From kchaos.yaml, in the form that ``cluster_checks`` takes."""
+    nodes: int = 3
+    speed: float = SPEED
+    """Of the cluster's own controllers and containers."""
+    webhooks: tuple[str, ...] = ()
+    """As --webhook takes them."""
+    network: str = "auto"
+    """As --network takes it."""
+    places: dict[str, str] = {}
+    """``file:line`` of the installed objects and of the samples, by ``Kind/namespace/name``."""
+
+
+class Case(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """What shows a finding. It is saved, and can be run again."""
+
+    setup: Setup
+    faults: tuple[Fault, ...]
+    id: str
+    root: str
+    summary: str
+    """These three are the finding's."""
+    patience_s: float
+    """How long to wait for a wrong end state to heal."""
+    pauses_s: tuple[float, ...] = ()
+    """For each operation, the longest pause that the controller has been seen to make in it."""

@@ -1,0 +1,139 @@
+"""The record of one run of a controller: what it asked, what it was told, and what was true.
+
+All times are real seconds since the run began.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Literal, NamedTuple
+
+import msgspec
+
+from kchaos.history.operator.steps import Fault, Obj, Operation, Point
+from kchaos.history.record import Mark, Write
+
+ACTOR = "controller-under-test"
+"""The actor of its commits. Those of operations have ``user``, and those of faults :data:`STRANGER`."""
+STRANGER = "another-client"
+WRITES = frozenset({"create", "update", "patch", "delete", "deletecollection"})
+HOUSEKEEPING = frozenset({"events", "leases", "nodes"})
+"""Tables that change by themselves. They are in no end state, and their changes do not keep a run from being quiet."""
+
+State = Mapping[str, Mapping[str, Obj]]
+"""Objects by table and key."""
+
+
+class Call(msgspec.Struct, kw_only=True):
+    """One request of the controller."""
+
+    t: float
+    operation: int
+    process: int
+    """Which start of the controller has sent it, from 1."""
+    verb: str
+    resource: str = ""
+    """The table. Empty for a path."""
+    subresource: str = ""
+    namespace: str = ""
+    name: str = ""
+    """For a create, that of the new object."""
+    asked: Any = None
+    """The ``Attributes`` that the authoriser has decided on."""
+    body: Obj | None = None
+    """Kept for roles and bindings only, since writing them takes further rights."""
+    code: int = 0
+    """The status of the answer; 0 if the controller got none."""
+    message: str = ""
+    """That of an error."""
+    before: int = 0
+    """The store's revision when it came."""
+    revision: int = 0
+    """That of the commit it has caused; 0 if it changed nothing."""
+    point: Point | None = None
+    """Set if it succeeded, and is neither a watch nor housekeeping."""
+    fault: str = ""
+    """The kind of the fault that has struck it."""
+
+
+class Seen(NamedTuple):
+    """What the controller was told of a table: it is as of ``revision``. A list has no ``key``."""
+
+    t: float
+    process: int
+    resource: str
+    revision: int
+    how: str
+    """LIST, GET, ADDED, MODIFIED or DELETED."""
+    key: str = ""
+
+
+class Stage(msgspec.Struct, kw_only=True):
+    """One operation, from its beginning until all was quiet."""
+
+    began_s: float
+    ended_s: float
+    ended: Literal["quiet", "restless", "not-ready", "refused"]
+    """restless: changes went on until the time limit. not-ready: quiet, but --ready does not hold. refused: the API
+    server did not take the operation."""
+    why: str = ""
+    """What is not ready, or the refusal."""
+    revision: int
+    """The store's, at the end."""
+    state: State
+    """At the end: all objects that were written since the controller first started, without housekeeping."""
+    waited_s: float = 0.0
+    """How long nothing had changed at the end."""
+    longest_pause_s: float = 0.0
+    """The longest silence that the controller ended by itself with a change: its back-off, or a timer."""
+    judged: bool = True
+    """False if a fault went on into the next operation, so that ``state`` is no end state."""
+
+
+class Problem(msgspec.Struct, frozen=True, kw_only=True):
+    """What an oracle or a property has found in one run."""
+
+    id: str
+    name: str
+    severity: str
+    object: str
+    """``Kind/namespace/name``."""
+    summary: str
+    root: str
+    """The same in all runs that show the same mistake: no random name, count or time."""
+    advice: str
+    operation: int
+    t: float
+    may_heal: bool = False
+    """Whether a longer wait could clear it."""
+    call: int | None = None
+    """The index of the request that did it, if one did."""
+    resource: str = ""
+    """The table of ``object``."""
+    details: tuple[str, ...] = ()
+    """Such as the fields that differ. They never have the value of a Secret."""
+
+
+class Trace(msgspec.Struct, kw_only=True):
+    """One run. It has a stage for each operation, unless it ended early because an end state was wrong."""
+
+    operations: tuple[Operation, ...]
+    faults: tuple[Fault, ...] = ()
+    stages: list[Stage] = []
+    calls: list[Call] = []
+    commits: list[Write] = []
+    """By anybody, since the controller first started. Of housekeeping only the controller's own Leases."""
+    seen: list[Seen] = []
+    marks: list[Mark] = []
+    """Each has ``operation``. ``started``, ``killed``: process. ``exited``: process, code, output (the last lines),
+    expected (it had lost its Lease). ``fault``: kind, text, and call if it struck one. ``healed``: kind, text."""
+    struck: bool = True
+    """False if the request that a fault waited for never came."""
+    problems: list[Problem] = []
+    """What the properties of the cluster have found meanwhile."""
+    output: dict[int, list[str]] = {}
+    """The last lines of each process."""
+    ports: tuple[int, ...] = ()
+    """Where the controller listened, apart from ports that the system chose."""
+    start_s: float = 0.0
+    """From the first start of the command to its first request."""

@@ -1,0 +1,1 @@
+"""The result of `kchaos operator` as text, HTML, JUnit and a pytest file."""
