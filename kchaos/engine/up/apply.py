@@ -80,7 +80,7 @@ class Applier:
     async def _apply_all(self, objects: Sequence[Obj], only_new: bool = False) -> None:
         for obj in objects:
             try:
-                await self._apply(obj, only_new)
+                await self.apply(obj, self._namespace, only_new)
                 self._applied.add(id(obj))
             except ApiError as error:
                 self._tell(obj, f" is refused: {error.message}")
@@ -89,29 +89,40 @@ class Applier:
         place = f"{self._places[id(obj)]}: " if id(obj) in self._places else ""
         self._warn(f"{place}{obj['kind']} {get(obj, 'metadata', 'name') or '(no name)'}{text}")
 
-    async def _apply(self, obj: Obj, only_new: bool) -> None:
-        kind = await self._kind_of(obj)
-        name, space = str(obj["metadata"].get("name") or ""), str(obj["metadata"].get("namespace") or self._namespace)
-        if kind.resource.namespaced:
+    async def apply(self, obj: Obj, namespace: str, only_new: bool = False) -> Obj | None:
+        """Apply one object, and return what is stored; None if ``only_new`` and it exists. Raises ApiError."""
+        kind, space, name = await self.place(obj, namespace)
+        if space:
             await self._make_namespace(space)
-            body = put(obj, space, "metadata", "namespace")
-        else:
-            space, body = "", drop(obj, "metadata", "namespace")
+        body = put(obj, space, "metadata", "namespace") if space else drop(obj, "metadata", "namespace")
         if only_new and self._store.get(kind.table, f"{space}/{name}".lstrip("/")) is not None:
-            return
+            return None
         for field in ("resourceVersion", "uid", "managedFields", "creationTimestamp"):  # from `kubectl get -o yaml`
             body = drop(body, "metadata", field)
+        if not name:
+            return await self.send("create", obj, namespace, body)
+        return await self.send("patch", obj, namespace, _noted(body), "apply")
+
+    async def place(self, obj: Obj, namespace: str) -> tuple[Kind, str, str]:
+        """Return an object's kind, its namespace if that kind has one, and its name. Raises ApiError."""
+        kind, meta = await self._kind_of(obj), obj["metadata"]
+        space = str(meta.get("namespace") or namespace) if kind.resource.namespaced else ""
+        return kind, space, str(meta.get("name") or "")
+
+    async def send(self, verb: str, obj: Obj, namespace: str, body: Obj | None = None, patch_type: str = "") -> Obj:
+        """Make a request about an object as the user's kubectl, and pass on its warnings. Raises ApiError."""
+        kind, space, name = await self.place(obj, namespace)
         warnings: list[str] = []
-        query = {"fieldManager": ["kubectl"]}
+        query = {"fieldManager": ["kubectl"]} if verb != "delete" else {}
         options: Obj = {"api_version": kind.api_version, "query": query, "warnings": warnings, "reply": {}}
-        if name:
-            query["force"], options["patch_type"] = ["true"], "apply"
-            body = _noted(body)
-        await self._live.backend.request(
-            Request("patch" if name else "create", kind.table, space, name, "", body, options)
-        )
+        if patch_type:
+            options["patch_type"] = patch_type
+        if patch_type == "apply":
+            query["force"] = ["true"]
+        answer = await self._live.backend.request(Request(verb, kind.table, space, name, "", body, options))
         for warning in warnings:
             self._tell(obj, f": {warning}")
+        return answer
 
     async def _kind_of(self, obj: Obj) -> Kind:
         def find() -> Kind | None:
@@ -134,7 +145,7 @@ class Applier:
 
     async def _make_namespace(self, name: str) -> None:
         if self._store.get("namespaces", name) is None:
-            await self._apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}, only_new=True)
+            await self.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}, "")
 
 
 def _noted(obj: Obj) -> Obj:

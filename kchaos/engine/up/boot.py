@@ -20,6 +20,7 @@ from kchaos.models.image import Image
 from kchaos.models.rest.serving import serve
 from kchaos.models.served.api_controllers import keep_api_controllers
 from kchaos.models.served.clock import Clock
+from kchaos.models.served.cluster import ServedCluster
 from kchaos.models.served.system_objects import SystemObjects
 from kchaos.sim.loop import SimLoop
 from kchaos.sim.world import World
@@ -32,6 +33,9 @@ HEAD_START_S = 0.2
 """A world begins this far in the past, so that its components start without waiting for real time."""
 FAILED_SCHEDULING_S = 0.01
 """Otherwise thousands of pods without room would take the time of the clients, again after each deletion."""
+READY_WITHIN_S = 30.0
+"""On the cluster's clock. A saved cluster may be unable to become ready, and is served all the same."""
+POLL_S = 0.002
 
 
 class Booted(NamedTuple):
@@ -101,3 +105,12 @@ def new_cluster(
     for kubelet in cluster.kubelets.values() if image is not None else ():
         world.loop.soon(kubelet.resume, (), world.processes[kubelet.rt.address].owner)
     return cluster
+
+
+async def until_ready(live: Live, served: ServedCluster) -> bool:
+    """Wait until a cluster that has been started takes pods. Return whether it came to that."""
+    loop = live.control.world.loop
+    until_s = loop.time() + READY_WITHIN_S
+    while not served.ready and loop.time() <= until_s:
+        await asyncio.sleep(POLL_S)
+    return served.ready

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from kchaos.engine.support.signals import cancel_on_signal, handling_signals
 from kchaos.engine.up import kubeconfig, state
 from kchaos.engine.up.application import Application
-from kchaos.engine.up.boot import Booted, boot_api_only, boot_in_memory
+from kchaos.engine.up.boot import Booted, boot_api_only, boot_in_memory, until_ready
 from kchaos.engine.up.gates import set_gates
 from kchaos.engine.up.keys import Keys
 from kchaos.engine.up.leftovers import remove_leftovers
@@ -33,10 +33,6 @@ from kchaos.server.serve import new_loop, start
 
 if TYPE_CHECKING:
     from kchaos.engine.up.faults import Faults
-
-READY_WITHIN_S = 30.0
-"""On the cluster's clock. A saved cluster may be unable to become ready, and is served all the same."""
-POLL_S = 0.002
 
 
 def up(options: UpOptions, listener: Listener) -> NoReturn:
@@ -161,7 +157,8 @@ class _Run:
             if early:
                 return early[0]
             self.live.start()
-            await self._until_ready()
+            if self._served is not None and not self._booted.moment and not await until_ready(self.live, self._served):
+                self._listener.warn("not all nodes and controllers are ready; `kubectl get nodes,events` may say why")
             await set_gates(self.live, self._options.gates, self._application, self._listener.warn)
             applied = await self._apply()
             saver = self._saver()
@@ -181,15 +178,6 @@ class _Run:
             finally:
                 await server.close()
         return received[0]
-
-    async def _until_ready(self) -> None:
-        world = self.live.control.world
-        until_s = world.loop.time() + READY_WITHIN_S
-        while self._served is not None and not self._booted.moment and not self._served.ready:
-            if world.loop.time() > until_s:
-                self._listener.warn("not all nodes and controllers are ready; `kubectl get nodes,events` may say why")
-                return
-            await asyncio.sleep(POLL_S)
 
     async def _apply(self) -> int:
         if self._application is None or self._application.system is None:

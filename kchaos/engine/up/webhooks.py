@@ -55,10 +55,16 @@ class HttpsCaller:
     def close(self) -> None:
         """Give up the calls that are under way. Call it while the loop is at rest."""
         self._closed = True
+        if self._tasks:
+            self._live.loop.run_until_complete(self.give_up())
+
+    async def give_up(self) -> None:
+        """Like :meth:`close`, on the running loop."""
+        self._closed = True
         for task in self._tasks:
             task.cancel()
         if self._tasks:
-            self._live.loop.run_until_complete(asyncio.wait(self._tasks))
+            await asyncio.wait(self._tasks)
 
     @property
     def routes(self) -> Mapping[str, tuple[str, int]]:
