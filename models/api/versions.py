@@ -31,6 +31,8 @@ class Constants:
     """--large-cluster-size-threshold."""
     node_lease_renew_s: float = 10.0
     """kubelet: a quarter of nodeLeaseDurationSeconds (40)."""
+    leader_renew_s: float = 2.0
+    """Controller manager and scheduler: --leader-elect-retry-period."""
     node_status_report_s: float = 300.0
     """kubelet: nodeStatusReportFrequency."""
     pod_gc_period_s: float = 20.0

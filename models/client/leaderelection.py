@@ -32,6 +32,7 @@ class LeaderElector:
         name: str,
         started: Callable[[], None],
         stopped: Callable[[], None],
+        renew_s: float = RETRY_S,
     ) -> None:
         self._rt = rt
         self._client = client
@@ -39,6 +40,7 @@ class LeaderElector:
         self._name = name
         self._id = rt.host
         self._started, self._stopped = started, stopped
+        self._renew_s = renew_s
         self._seen: Obj | None = None
         self._seen_rv = ""
         self._seen_at = 0.0
@@ -108,7 +110,7 @@ class LeaderElector:
         if not self.leading:
             self.leading = True
             self._started()
-        self._rt.call_later(RETRY_S, self._acquire_or_renew, background=True)
+        self._rt.call_later(self._renew_s, self._acquire_or_renew, background=True)
 
     def _failed(self) -> None:
         if self.leading:

@@ -42,7 +42,9 @@ class ControllerManager:
         self.leading = not elect
         self._kinds = controllers
         self.controllers = self.context.controllers
-        self._elector = LeaderElector(rt, self.client, identity, "kube-controller-manager", self._lead, died)
+        self._elector = LeaderElector(
+            rt, self.client, identity, "kube-controller-manager", self._lead, died, constants.leader_renew_s
+        )
 
     def start(self) -> None:
         """Compete for leadership, or lead at once."""

@@ -60,7 +60,9 @@ class Scheduler:
         self.informers = Informers(rt, self.client, IDENTITY)
         self._events = events
         self._elect = elect
-        self._elector = LeaderElector(rt, self.client, IDENTITY, "kube-scheduler", self._lead, died)
+        self._elector = LeaderElector(
+            rt, self.client, IDENTITY, "kube-scheduler", self._lead, died, constants.leader_renew_s
+        )
         self.engine = Engine(self.informers, rt.random("scheduler"))
         self._heap: list[tuple[int, float, int, str]] = []
         self._number = 0

@@ -89,6 +89,19 @@ def boot_in_memory(application: Application, port: int, image: Image | None, spe
     return Booted(cluster.control, cluster, clock_from_now(speed), application.system)
 
 
+def boot_at_speed(application: Application, port: int, speed: float, stack: ExitStack) -> Booted:
+    """Like :func:`boot_in_memory`, for a short life: its clock is fast from the start, and it costs less when idle."""
+    began_s = math.floor(time.time())
+    clock, world = Clock(began_s, began_s, speed), stack.enter_context(closing(new_world(None)))
+    if application.topology.masters == 1:  # without a rival, the Leases need no more renewals than in real time
+        renew_s = application.constants.leader_renew_s * speed
+        application = application._replace(constants=replace(application.constants, leader_renew_s=renew_s))
+    world.epoch_s = clock.cluster_s(time.time()) - HEAD_START_S - world.loop.time()
+    cluster = new_cluster(application, world, None)
+    serve(cluster.control, port=port)
+    return Booted(cluster.control, cluster, clock, application.system)
+
+
 def new_cluster(
     application: Application, world: World, image: Image | None, control: ControlPlaneFactory | None = None
 ) -> Cluster:

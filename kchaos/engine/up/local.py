@@ -8,7 +8,8 @@ from contextlib import AsyncExitStack, ExitStack
 
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.apply import Applier
-from kchaos.engine.up.boot import Booted, boot_in_memory, until_ready
+from kchaos.engine.up.boot import Booted, boot_at_speed, until_ready
+from kchaos.engine.up.definitions import apply_definition
 from kchaos.engine.up.live import Live, Trust
 from kchaos.engine.up.webhook_hosts import Reach
 from kchaos.engine.up.webhooks import HttpsCaller
@@ -36,7 +37,10 @@ class LocalCluster:
 
     async def apply(self, obj: Obj, namespace: str) -> None:
         """Apply on the server's side. It makes a missing namespace, and waits for the definition of the kind."""
-        await self.applier.apply(obj, namespace)
+        if obj["kind"] == "CustomResourceDefinition":
+            await apply_definition(self.live, self.applier, obj, self.warnings)
+        else:
+            await self.applier.apply(obj, namespace)
 
     async def patch(self, obj: Obj, namespace: str) -> None:
         """Send an object as a merge patch for itself."""
@@ -62,7 +66,7 @@ async def start_local(
 ) -> LocalCluster:
     """Return a cluster that takes pods, with the application's manifests applied. Raises KchaosError."""
     async with AsyncExitStack() as stack:
-        booted = boot_in_memory(application, port, None, speed, stack.enter_context(ExitStack()))
+        booted = boot_at_speed(application, port, speed, stack.enter_context(ExitStack()))
         assert booted.cluster is not None
         trust = Trust({}, secrets.token_bytes(32), pki.ca_cert, pki.token_key)
         live = Live(booted.control, booted.cluster, booted.clock, asyncio.get_running_loop(), trust)
