@@ -13,7 +13,13 @@ import pytest
 from tests.support import ROOT
 
 TOPS = ("kchaos", "models", "properties", "fixtures", "reports")
-BESIDE = {"fixtures/applications/README.md", "fixtures/network/recordings/README.md", "fixtures/recordings/README.md"}
+BESIDE = {
+    "fixtures/applications/README.md",
+    "fixtures/network/recordings/README.md",
+    "fixtures/operators/README.md",
+    "fixtures/recordings/README.md",
+    *(f"fixtures/operators/go/{path.name}" for path in (ROOT / "fixtures" / "operators" / "go").glob("*")),
+}
 """Files in the packages' folders that the wheel does not need."""
 
 
