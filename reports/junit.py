@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Sequence
 from xml.etree import ElementTree
 
 from kchaos.check.property import Severity
@@ -38,24 +39,29 @@ def junit(result: Result, fail_on: Severity = Severity.ERROR) -> bytes:
     for finding in findings:
         name = _name(finding, result)
         names[name] += 1
-        _finding(
-            _case(suite, name if names[name] == 1 else f"{name} ({names[name]})"),
+        add_finding(
+            add_case(suite, name if names[name] == 1 else f"{name} ({names[name]})"),
             finding,
             fail_on,
+            [f"{replay_label(result)}: {replay_command(finding.replay, result.again)}"] if finding.replay else [],
             finding.id in unchecked,
-            result,
         )
     known = CATALOG if result.store is None else ON_ETCD
     rules = {**{ident: prop.name for ident, prop in known.items()}, **{one.id: one.name for one in result.properties}}
     for ident in sorted(rules.keys() - {one.id for one in findings}):
-        case = _case(suite, f"{ident} {rules[ident]}")
+        case = add_case(suite, f"{ident} {rules[ident]}")
         if ident in unchecked:
             ElementTree.SubElement(case, "skipped", message=NEVER_CHECKED)
     _kubernetes_on_etcd(suite, result)
-    if result.verdict == "unknown":
-        why = "; ".join(result.reasons)
+    return document(suite, result.reasons if result.verdict == "unknown" else None)
+
+
+def document(suite: ElementTree.Element, unknown: Sequence[str] | None) -> bytes:
+    """Count a suite's cases and return it as XML. ``unknown`` are the reasons, if the verdict is unknown."""
+    if unknown is not None:
+        why = "; ".join(unknown)
         ElementTree.SubElement(
-            _case(suite, "verdict"), "error", message=_clean(why)[:500], type="unknown"
+            add_case(suite, "verdict"), "error", message=_clean(why)[:500], type="unknown"
         ).text = _clean(why)
     for counted, element in (("tests", ""), ("failures", "/failure"), ("errors", "/error"), ("skipped", "/skipped")):
         suite.set(counted, str(len(suite.findall(f"testcase{element}"))))
@@ -68,13 +74,14 @@ def _kubernetes_on_etcd(suite: ElementTree.Element, result: Result) -> None:
     if result.store is None:
         return
     if not violated_in_kubernetes(result):
-        case = _case(suite, "properties of Kubernetes")
+        case = add_case(suite, "properties of Kubernetes")
         if not result.store.settled:
             ElementTree.SubElement(case, "skipped", message=UNSETTLED)
-    ElementTree.SubElement(_case(suite, "availability of the application"), "skipped", message=SCOPE)
+    ElementTree.SubElement(add_case(suite, "availability of the application"), "skipped", message=SCOPE)
 
 
-def _case(suite: ElementTree.Element, name: str) -> ElementTree.Element:
+def add_case(suite: ElementTree.Element, name: str) -> ElementTree.Element:
+    """Add a case, which has passed unless something is added to it."""
     return ElementTree.SubElement(suite, "testcase", classname="kchaos", name=_clean(name), time="0")
 
 
@@ -84,7 +91,9 @@ def _name(finding: Finding, result: Result) -> str:
     return f"{finding.id} {finding.property}: {finding.object}{under}"[:NAME]
 
 
-def _finding(case: ElementTree.Element, finding: Finding, fail_on: Severity, unchecked: bool, result: Result) -> None:
+def add_finding(
+    case: ElementTree.Element, finding: Finding, fail_on: Severity, more: Sequence[str], unchecked: bool = False
+) -> None:
     """Add a finding to its case: as a failure, as skipped (known, accepted or never checked), or as plain output."""
     if finding.file:
         case.set("file", _clean(finding.file))
@@ -95,9 +104,8 @@ def _finding(case: ElementTree.Element, finding: Finding, fail_on: Severity, unc
         *where,
         *([f"→ {finding.advice}"] if finding.advice else []),
         *finding.story,
+        *more,
     ]
-    if finding.replay:
-        lines.append(f"{replay_label(result)}: {replay_command(finding.replay, result.again)}")
     details = _clean("\n".join(lines))
     if finding.fails(fail_on):
         ElementTree.SubElement(case, "failure", message=title[:500], type=finding.severity.value).text = details

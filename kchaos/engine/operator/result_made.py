@@ -1,0 +1,80 @@
+"""What a controller has made, as manifests that `kchaos run` takes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from kchaos.engine.operator.outcome import Outcome
+from kchaos.engine.operator.result import made_by_controller
+from kchaos.engine.operator.result_secrets import Hider
+from kchaos.history.operator.steps import Obj
+from kchaos.models.api.tree import get
+from kchaos.models.manifests.stand_ins import StandIns, is_secret
+
+_NEEDED = frozenset({"ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim", "PriorityClass", "StorageClass"})
+"""Kinds that a pod cannot do without. Those of the user's files come along if something names them."""
+_ASSIGNED = {
+    "Service": ("clusterIP", "clusterIPs"),
+    "Pod": ("nodeName", "priority", "preemptionPolicy"),
+    "PersistentVolumeClaim": ("volumeName",),
+}
+"""Fields of a spec that the cluster fills in, and that would be wrong in another one."""
+
+
+def made_objects(outcome: Outcome) -> tuple[str, list[Obj]]:
+    """Return the operation of the run without faults after which it had made most, and these objects."""
+    trace = outcome.baseline
+    if trace is None or not trace.stages:
+        return "", []
+    index = max(range(len(trace.stages)), key=lambda one: len(list(made_by_controller(trace, one))))
+    made = [_as_written(trace.stages[index].state[table][key]) for table, key in made_by_controller(trace, index)]
+    applied = [obj for one in trace.operations[: index + 1] if one.verb == "apply" for obj in one.objects]
+    given = {_identity(one, outcome.setup.namespace): one for one in (*outcome.setup.installed, *applied)}
+    named, own = set(_strings(made)), {_identity(one, "") for one in made}
+    for (kind, namespace, name), one in given.items():
+        if kind in _NEEDED and name in named and (kind, namespace, name) not in own:
+            made.append(
+                one if kind.endswith("Class") else {**one, "metadata": {**one["metadata"], "namespace": namespace}}
+            )
+    stand_ins, hider = StandIns(), Hider(outcome)
+    hidden = [hider.tree(stand_ins.secret(one) if is_secret(one) else one, short=False) for one in made]
+    return hider.text(trace.operations[index].title), hidden
+
+
+def _identity(obj: Obj, namespace: str) -> tuple[str, str, str]:
+    return obj["kind"], get(obj, "metadata", "namespace", default=namespace), get(obj, "metadata", "name", default="")
+
+
+def _as_written(obj: Obj) -> Obj:
+    """Return an object without what the cluster has added."""
+    meta = {
+        name: obj["metadata"][name]
+        for name in ("name", "namespace", "labels", "annotations")
+        if obj["metadata"].get(name)
+    }
+    if "annotations" in meta:
+        meta["annotations"] = {key: text for key, text in meta["annotations"].items() if not _is_the_clusters(key)}
+    out = {
+        "apiVersion": obj["apiVersion"],
+        "kind": obj["kind"],
+        "metadata": {key: one for key, one in meta.items() if one},
+    }
+    out |= {name: value for name, value in obj.items() if name not in out and name != "status"}
+    if obj["kind"] in _ASSIGNED and "spec" in obj:
+        headless = get(obj, "spec", "clusterIP") == "None"
+        out["spec"] = {name: one for name, one in obj["spec"].items() if headless or name not in _ASSIGNED[obj["kind"]]}
+    return out
+
+
+def _is_the_clusters(annotation: str) -> bool:
+    return annotation.startswith(
+        ("deployment.kubernetes.io/", "pv.kubernetes.io/", "volume.kubernetes.io/selected-node")
+    )
+
+
+def _strings(value: Any) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    for below in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
+        yield from _strings(below)

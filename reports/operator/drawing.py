@@ -1,0 +1,91 @@
+"""Lays out a :class:`ViewChart`: events are lines at equal distances, and states are bars between them."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterator
+from itertools import groupby
+from typing import NamedTuple
+
+from kchaos.engine.operator.view_chart import NOT_READ, NOT_RUNNING, ChartEvent, ChartLane, ViewChart
+
+LEFT, TOP, LANE, BAR = 48, 44, 104, 30
+WIDEST, STEP = 1100, (72, 130)
+"""The width at which events move closer, and the least and the greatest distance of two."""
+CHARACTER = 6.7
+
+
+class Bar(NamedTuple):
+    """A state, for as long as it lasts. ``lines`` is as much of ``text`` as fits."""
+
+    x: int
+    y: int
+    width: int
+    style: str
+    text: str
+    lines: list[str]
+
+
+class Line(NamedTuple):
+    """An event. ``y`` is where its sign is drawn, if it concerns a lane."""
+
+    x: int
+    y: int | None
+    style: str
+    event: ChartEvent
+
+
+class Drawing(NamedTuple):
+    """All that is drawn. ``lanes`` has the top and the title of each."""
+
+    width: int
+    height: int
+    lanes: list[tuple[int, str]]
+    bars: list[Bar]
+    lines: list[Line]
+
+
+def drawing(chart: ViewChart) -> Drawing:
+    """Return the geometry of a chart."""
+    spaces = len(chart.events) + 1
+    step = max(STEP[0], min(STEP[1], (WIDEST - LEFT) // spaces))
+    tops = [TOP + LANE * index for index in range(len(chart.lanes))]
+    lines = [
+        Line(
+            LEFT + step * index,
+            None if one.lane is None else tops[one.lane] + 22 + (2 * BAR + 4 if one.sort == "told" else 0),
+            f"{one.sort}{' decisive' * one.decisive}",
+            one,
+        )
+        for index, one in enumerate(chart.events, 1)
+    ]
+    return Drawing(
+        width=LEFT + step * spaces,
+        height=TOP + LANE * len(tops),
+        lanes=[(top, lane.title) for top, lane in zip(tops, chart.lanes, strict=True)],
+        bars=[bar for top, lane in zip(tops, chart.lanes, strict=True) for bar in _bars(lane, top + 28, step)],
+        lines=lines,
+    )
+
+
+def _bars(lane: ChartLane, y: int, step: int) -> Iterator[Bar]:
+    true = [(text, "none" if text == "absent" else "true") for text in lane.true]
+    told = [
+        (text, "behind" if behind else "none" if text in (NOT_READ, NOT_RUNNING, "absent") else "true")
+        for text, behind in zip(lane.told, lane.behind, strict=True)
+    ]
+    for row, states in enumerate((true, told)):
+        x = LEFT
+        for (text, style), same in groupby(states):
+            width = step * len(list(same))
+            yield Bar(x + 2, y + row * (BAR + 2), width - 4, style, text, _fitted(text, int((width - 10) / CHARACTER)))
+            x += width
+
+
+def _fitted(text: str, room: int) -> list[str]:
+    """Return two lines at most. Of a field's path the end says most."""
+    path, colon, value = text.partition(": ")
+    if len(text) > room and "." in path and " " not in path:
+        text = path.rpartition(".")[2] + colon + value
+    lines = textwrap.wrap(text, room)
+    return lines if len(lines) <= 2 else [lines[0], lines[1][: room - 1] + "…"]

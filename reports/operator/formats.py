@@ -1,0 +1,28 @@
+"""The formats of ``-o`` that a controller's result has."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+
+from kchaos.engine.operator.result import OperatorResult
+from kchaos.errors import InvalidScenario
+from kchaos.reports.formats import FORMATS
+from kchaos.reports.operator.junit import junit
+from kchaos.reports.operator.page import html
+
+Renderer = Callable[[OperatorResult], bytes]
+_RENDERERS: Mapping[str, Renderer] = {
+    "html": lambda result: html(result).encode("utf-8"),
+    "json": OperatorResult.to_json,
+    "junit": junit,
+}
+
+
+def renderers(formats: Iterable[str]) -> dict[str, Renderer]:
+    """Return the renderer of each format by the name of its file. Raises InvalidScenario for any other format."""
+    found = {}
+    for name in formats:
+        if name not in _RENDERERS:
+            raise InvalidScenario(f"no such report of an operator: {name}", hint=f"known: {', '.join(_RENDERERS)}")
+        found[FORMATS[name].file] = _RENDERERS[name]
+    return found

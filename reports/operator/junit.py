@@ -1,0 +1,31 @@
+"""A controller's result as JUnit XML: one test case per finding, per kind of fault, and for the run without faults."""
+
+from __future__ import annotations
+
+from collections import Counter
+from xml.etree import ElementTree
+
+from kchaos.engine.operator.result import OperatorResult
+from kchaos.reports.junit import NAME, add_case, add_finding, document
+from kchaos.reports.operator import words
+
+
+def junit(result: OperatorResult) -> bytes:
+    """Return the document."""
+    suite = ElementTree.Element("testsuite", name="kchaos operator")
+    names: Counter[str] = Counter()
+    for one in result.findings:
+        name = f"{one.id} {one.property}: {result.name} ({one.fingerprint[:8]})"[:NAME]  # objects have random names
+        names[name] += 1
+        more = [*one.details, words.proof(one), *([f"Replay: {words.replay_command(one)}"] if one.replay else [])]
+        case = add_case(suite, name if names[name] == 1 else f"{name} ({names[name]})")
+        add_finding(case, one, result.fail_on, more)
+    failing = [one for one in result.findings if one.fails(result.fail_on)]
+    if result.without_faults is not None and all(one.fault for one in failing):
+        add_case(suite, f"{result.name} without faults")
+    for kind in result.faults:
+        if not any(one.id in kind.found for one in failing):
+            case = add_case(suite, f"{result.name} under {kind.kind}")
+            if not kind.tried:
+                ElementTree.SubElement(case, "skipped", message="never tried, so nothing is known about it")
+    return document(suite, result.reasons if result.verdict == "unknown" else None)

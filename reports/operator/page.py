@@ -1,0 +1,40 @@
+"""A controller's result as one HTML page."""
+
+from __future__ import annotations
+
+import shlex
+from functools import partial
+
+from kchaos.engine.operator.result import NOT_RUN, OperatorResult
+from kchaos.engine.support.words import counted
+from kchaos.history.operator.steps import CRASHES
+from kchaos.reports.headline import object_label
+from kchaos.reports.html_page import render_page
+from kchaos.reports.operator import words
+from kchaos.reports.operator.drawing import drawing
+from kchaos.reports.rbac.operator_role import role_lines, role_yaml
+
+DRAWN = 20
+"""Findings that get a drawing and the controller's output."""
+
+
+def html(result: OperatorResult) -> str:
+    """Return the page."""
+    helpers = {
+        "words": words,
+        "counted": counted,
+        "quote": shlex.quote,
+        "tone": partial(_tone, result),
+        "object_label": object_label,
+        "drawing": drawing,
+        "role_lines": role_lines,
+        "role_yaml": role_yaml,
+    }
+    return render_page("operator.html.j2", helpers, {"r": result, "drawn": DRAWN, "crashes": CRASHES}, __package__)
+
+
+def _tone(result: OperatorResult, *outcomes: str) -> str:
+    """Return the style of a cell with the outcome of a run, or the ids of what some runs have shown."""
+    known = {"held": "ok", "healed late": "", "not reached": "never", NOT_RUN: "never"}
+    levels = (one.severity.value for one in words.open_findings(result) if one.id in outcomes)
+    return known.get(outcomes[0], next(levels, ""))

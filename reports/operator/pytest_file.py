@@ -1,0 +1,49 @@
+"""Turns a saved case into a pytest file that needs no other file."""
+
+from __future__ import annotations
+
+from kchaos.engine.operator.result import OperatorFinding
+from kchaos.engine.results.saved_failure import python_text
+from kchaos.engine.support.output import terminal_safe
+
+VARIABLE = "KCHAOS_CONTROLLER"
+_FILE = '''"""Written by `kchaos operator`. It fails while the finding shows, and needs only kchaos and pytest.
+
+To test another command than the saved one, set COMMAND, or run: {variable}="./bin/manager --flag" pytest
+"""
+
+import os
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+COMMAND: list[str] = shlex.split(os.environ.get("{variable}", ""))
+
+
+def test_{name}(tmp_path: Path) -> None:
+    {claim}
+    case = tmp_path / "finding.case.json"
+    case.write_text(CASE, encoding="utf-8")
+    replay = [sys.executable, "-m", "kchaos", "replay", str(case), *(["--", *COMMAND] if COMMAND else [])]
+    done = subprocess.run(replay, capture_output=True, text=True, errors="replace", check=False)
+    verdict = "the finding shows" if done.returncode == 1 else "the case could not be judged"
+    assert done.returncode == 0, f"{{verdict}}:\\n{{done.stdout}}{{done.stderr}}"
+
+
+CASE = r"""
+{case}
+"""
+'''
+
+
+def pytest_file(finding: OperatorFinding, case: str) -> str:
+    """Return the file. ``case`` is JSON, which cannot hold three quotes in a row, so it cannot inject code."""
+    return _FILE.format(
+        variable=VARIABLE,
+        name="".join(
+            one if one.isascii() and one.isalnum() else "_" for one in f"{finding.id}_{finding.property}"
+        ).lower(),
+        claim=python_text(terminal_safe(f"{finding.id} {finding.property}: {finding.summary}")),
+        case=case.strip(),
+    )
