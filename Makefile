@@ -12,6 +12,7 @@ unexport PYTHONDONTWRITEBYTECODE
 SELECTED := not soak$(if $(filter all,$(KCHAOS_REQUIRE)),, and not slow)
 # Tests of one file share fixtures, so each worker gets a long run of them, and steals work when it is done.
 SHARED := -n auto --dist worksteal
+SERVERS := $(filter-out schemathesis operators,$(ALSO))
 WHICH := import sys; print(sys.version, sys.base_prefix)
 NEEDED := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"])
 
@@ -30,7 +31,7 @@ help:
 	@echo "make mutants     run all mutation tests, and write docs/mutants.md"
 	@echo "make screenshots retake docs/pictures (needs Chromium)"
 	@echo "make tools       install Chromium, kubectl, helm, etcd, Toxiproxy and Docker (Debian)"
-	@echo "                 with ALSO='kube-apiserver schemathesis' those too, for make soak"
+	@echo "                 with ALSO='kube-apiserver schemathesis operators' those too, for make soak"
 	@echo "                 with ETCD='3.5.16 3.6.4' build those versions of etcd and etcdutl too"
 
 venv: $(STAMP)
@@ -98,8 +99,9 @@ screenshots: venv
 
 tools: venv
 	ETCD="$(ETCD)" bash tools/install.sh
-	$(if $(filter-out schemathesis,$(ALSO)),bash tools/servers.sh "$(filter-out schemathesis,$(ALSO))")
+	$(if $(SERVERS),bash tools/servers.sh "$(SERVERS)")
 	$(if $(filter schemathesis,$(ALSO)),bash tools/schemathesis.sh)
+	$(if $(filter operators,$(ALSO)),bash tools/published_operators.sh)
 
 clean:
 	rm -rf .venv build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .import_linter_cache

@@ -81,6 +81,8 @@ def _missing(mark: pytest.Mark) -> list[str]:
 def _on_request(name: str) -> str:
     if name in ON_REQUEST:
         return f"ALSO={name}"
+    if name.startswith(("dask-kubernetes-", "kuberay-")):
+        return "ALSO=operators"
     return f"ETCD={name.removeprefix('etcd-')}" if name.startswith("etcd-") and name.count(".") == 2 else ""
 
 
