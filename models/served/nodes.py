@@ -72,10 +72,15 @@ def ending(state: PodState, c: Container) -> tuple[float, int] | None:
     spec = state.spec_of(c)
     if (found := outcome(spec)) is not None:
         return max(found[0], SHORTEST_RUN_S), found[1]
-    # `kubectl run --restart=Never` of a server or a shell. Helm waits for the pods of its hooks to end.
-    alone = controller_of(state.pod) is None and "helm.sh/hook" not in annotations_of(state.pod)
-    server = not (spec.get("command") or spec.get("args")) or spec.get("stdin")
-    return (NEVER, 0) if alone and server and not c.init else None
+    owner = controller_of(state.pod)
+    # Helm waits for the pods of its hooks to end.
+    if c.init or "helm.sh/hook" in annotations_of(state.pod) or (owner is not None and owner.get("kind") == "Job"):
+        return None
+    # Operators give servers a restartPolicy of Never, to replace them themselves.
+    serves = spec.get("ports") or spec.get("readinessProbe")
+    # `kubectl run --restart=Never` of a server or a shell
+    by_hand = owner is None and (not (spec.get("command") or spec.get("args")) or spec.get("stdin"))
+    return (NEVER, 0) if serves or by_hand else None
 
 
 class ServedKubelet:

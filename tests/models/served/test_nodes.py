@@ -90,6 +90,24 @@ def test_a_pod_ends_as_its_command_does(served: Harness, command: tuple[str, ...
     assert served.get("pods", "once")["status"]["phase"] == phase
 
 
+@pytest.mark.parametrize(
+    ("more", "in_job", "phase"),
+    [
+        ({"ports": [{"containerPort": 80}]}, False, "Running"),
+        ({"readinessProbe": {"exec": {"command": ["true"]}}}, False, "Running"),
+        ({"ports": [{"containerPort": 80}]}, True, "Succeeded"),
+        ({}, False, "Succeeded"),
+    ],
+)
+def test_a_server_runs_on_though_it_is_never_restarted(served: Harness, more: Obj, in_job: bool, phase: str) -> None:
+    containers = [{"name": "main", "image": "etcd", "command": ["etcd"], **more}]
+    made = pod("member", restartPolicy="Never", containers=containers)
+    job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "j"}}
+    served.create({**job, "spec": {"template": {"spec": made["spec"]}}} if in_job else made)
+    served.run(30)
+    assert [one["status"]["phase"] for one in served.store.table("pods").values()] == [phase]
+
+
 def test_a_crash_loop_is_counted_in_one_event(served: Harness) -> None:
     served.create(pod("crashing", "false"))
     served.run(45)
