@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from kchaos.engine.statemachine.machine import ClusterMachine
     from kchaos.engine.statemachine.replay import Replayed, replay
     from kchaos.testing.cluster import SimulatedCluster
+    from kchaos.testing.kube_api import KubeApi
     from kchaos.testing.marks import chaos
     from kchaos.testing.run import ChaosRun
 
@@ -18,6 +19,7 @@ __version__ = "0.1.0"
 __all__ = [
     "ChaosRun",
     "ClusterMachine",
+    "KubeApi",
     "Replayed",
     "SecurityMachine",
     "SimulatedCluster",
@@ -32,6 +34,7 @@ __all__ = [
 _HOME = {
     "ChaosRun": "testing.run",
     "ClusterMachine": "engine.statemachine.machine",
+    "KubeApi": "testing.kube_api",
     "Replayed": "engine.statemachine.replay",
     "SecurityMachine": "engine.security.machine",
     "SimulatedCluster": "testing.cluster",

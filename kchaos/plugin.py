@@ -6,7 +6,9 @@ needs more.
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator
+import sys
+from collections.abc import Generator, Iterator, Sequence
+from importlib.machinery import ModuleSpec, PathFinder
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -16,9 +18,11 @@ from kchaos.testing.options import OUT, Options, add_options, read_options
 from kchaos.testing.session import ATTRIBUTE, Session, no_owner, record_start, stopped
 
 if TYPE_CHECKING:
+    from kchaos.engine.up.background import Address
     from kchaos.real.cluster import Cluster
     from kchaos.real.toxiproxy import Toxiproxy
     from kchaos.testing.cluster import SimulatedCluster
+    from kchaos.testing.kube_api import KubeApi
     from kchaos.testing.run import ChaosRun
 
 _OPTIONS = pytest.StashKey[Options]()
@@ -28,6 +32,7 @@ _RUN = pytest.StashKey["ChaosRun"]()
 _ENTRY = pytest.StashKey[dict[str, Any] | None]()
 """The entry that a test's next report carries to the controlling process."""
 _CLUSTER = pytest.StashKey["SimulatedCluster"]()
+_KUBE_API = pytest.StashKey["KubeApi"]()
 _IMAGES = pytest.StashKey[dict[Any, Any]]()
 
 
@@ -36,9 +41,21 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add_options(parser)
 
 
+class _Unrewritten:
+    """Imports the modules of kchaos past pytest, which would rewrite the asserts of all that a plugin's wheel has.
+
+    That takes two seconds for the hundreds behind a fixture, and again in each session that cannot write beside them.
+    """
+
+    def find_spec(self, name: str, path: Sequence[str] | None = None, target: object = None) -> ModuleSpec | None:
+        return PathFinder.find_spec(name, path) if name.startswith("kchaos.") else None
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Check the options, and declare the mark."""
     config.addinivalue_line("markers", f"{MARK}: a kchaos campaign over manifests; set by @chaos(...)")
+    sys.meta_path.insert(0, finder := _Unrewritten())
+    config.add_cleanup(lambda: sys.meta_path.remove(finder) if finder in sys.meta_path else None)
     options = read_options(config)
     config.stash[_OPTIONS] = options
     config.stash[_RESULTS] = {}
@@ -185,12 +202,8 @@ def pytest_runtest_makereport(
         setattr(report, ATTRIBUTE, entry)
         item.stash[_ENTRY] = None
     if call.when == "call" and report.failed:
-        run, cluster = item.stash.get(_RUN, None), item.stash.get(_CLUSTER, None)
-        for text in (
-            run.failure_text() if run is not None else "",
-            cluster.failure_text() if cluster is not None else "",
-        ):
-            _add(report, text)
+        for used in (item.stash.get(_RUN, None), item.stash.get(_CLUSTER, None), item.stash.get(_KUBE_API, None)):
+            _add(report, used.failure_text() if used is not None else "")
     return report
 
 
@@ -229,6 +242,37 @@ def kchaos_cluster(request: pytest.FixtureRequest) -> Iterator[SimulatedCluster]
 def cluster(kchaos_cluster: SimulatedCluster) -> SimulatedCluster:
     """A simulated cluster: apply objects, advance time, inject a fault, assert."""
     return kchaos_cluster
+
+
+# -- a served cluster --------------------------------------------------------------------------------------------------
+
+
+@pytest.fixture(scope="session")
+def _kchaos_address() -> Iterator[Address]:
+    from kchaos.engine.support.workers import gc_paused
+
+    with gc_paused():  # imports create many objects, and no garbage
+        from kchaos.engine.up.background import Address
+
+        address = Address()
+    yield address
+    address.close()
+
+
+@pytest.fixture
+def kchaos_kube_api(request: pytest.FixtureRequest, _kchaos_address: Address) -> Iterator[KubeApi]:
+    """An empty cluster that is served to real clients, with KUBECONFIG set for the test."""
+    from kchaos.testing.kube_api import KubeApi
+
+    api = request.node.stash[_KUBE_API] = KubeApi(_kchaos_address, request.node.path.parent, request.config.rootpath)
+    yield api
+    api.close()
+
+
+@pytest.fixture
+def kube_api(kchaos_kube_api: KubeApi) -> KubeApi:
+    """A served cluster for your own controllers and clients: ``.kubeconfig``, ``.apply()``, ``.wait()``, ``.run()``."""
+    return kchaos_kube_api
 
 
 # -- real servers ------------------------------------------------------------------------------------------------------

@@ -33,14 +33,18 @@ class Server:
         """Stop listening, drop all connections, and wait until their handlers have ended."""
         self._timer.cancel()
         self._listener.close()
-        for connection in self.site.connections():
-            connection.transport.abort()
+        self.drop_connections()
         tasks = list(self.site.state.tasks)
         for task in tasks:
             task.cancel()
         if tasks:
             await asyncio.wait(tasks)
         await asyncio.sleep(0)  # transports close their sockets in the next turn of the loop
+
+    def drop_connections(self) -> None:
+        """Cut the connections of now."""
+        for connection in self.site.connections():
+            connection.transport.abort()
 
     def _tick(self) -> None:
         self.site.tick()

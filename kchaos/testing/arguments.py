@@ -1,16 +1,37 @@
-"""Checks the arguments of the ``cluster`` fixture's methods, and rejects bad ones with a one-sentence error."""
+"""Checks the arguments of the fixtures' methods, and rejects bad ones with a one-sentence error."""
 
 from __future__ import annotations
 
 import json
 import math
 from collections.abc import Callable
-from typing import Any, TypeGuard
+from functools import wraps
+from typing import Any, ParamSpec, TypeGuard, TypeVar
 
-from kchaos.errors import InvalidScenario
+from kchaos.errors import HarnessError, InvalidScenario
 
 RESOLUTION_S = 0.001
 """The shortest time that can pass: session times are rounded to it."""
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def hide_frames(method: Callable[P, T]) -> Callable[P, T]:
+    """Report bad arguments and failed conditions at the test's own line, without kchaos frames in the traceback."""
+
+    @wraps(method)
+    def call(*args: P.args, **kwargs: P.kwargs) -> T:
+        __tracebackhide__ = True
+        try:
+            return method(*args, **kwargs)
+        except (InvalidScenario, HarnessError, AssertionError) as error:
+            raise error.with_traceback(None) from None
+
+    return call
+
+
+class Refused(AssertionError):
+    """The API server rejected a request, and the text is its message; or no API server responded."""
 
 
 def json_tree(what: str, value: object) -> Any:
@@ -53,7 +74,7 @@ def check_condition(method: str, condition: object) -> None:
     """Reject a condition that is a value instead of a function."""
     if not callable(condition):
         raise InvalidScenario(
-            f"cluster.{method}() calls its condition repeatedly, but {condition!r} is not a function",
+            f"{method}() calls its condition repeatedly, but {condition!r} is not a function",
             hint="write lambda: before the condition",
         )
 

@@ -7,10 +7,9 @@ once per session. Every action is recorded in a scenario, so that a failure can 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from functools import wraps
 from os import PathLike, fspath
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 import msgspec
 
@@ -24,7 +23,7 @@ from kchaos.engine.statemachine.memory_store import Store
 from kchaos.engine.statemachine.stores import Choice, store_of
 from kchaos.engine.story.sentences import story
 from kchaos.engine.support.output import terminal_safe, write_atomically
-from kchaos.errors import HarnessError, InvalidScenario
+from kchaos.errors import InvalidScenario
 from kchaos.history.record import Mark, Run
 from kchaos.models.api.tree import Obj
 from kchaos.models.faults.objects import as_target
@@ -33,16 +32,20 @@ from kchaos.nemesis.fault import Evidence, had_effect
 from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
 from kchaos.testing.arguments import (
+    Refused as Refused,  # docs/pytest.md names this module
+)
+from kchaos.testing.arguments import (
     check_condition,
     check_durations,
     check_name,
     format_seconds,
+    hide_frames,
     is_number,
     json_tree,
     why_false,
 )
-from kchaos.testing.cluster_setup import NODES, Images, ObjectSource, Setup, boot_image, load_objects
-from kchaos.testing.files import Files, display_path, stem_of
+from kchaos.testing.cluster_setup import NODES, Images, Setup, boot_image, load_objects
+from kchaos.testing.files import Files, ObjectSource, display_path, stem_of
 from kchaos.testing.marks import FIXED_ON_ETCD, wrong_numbers, wrong_types
 
 if TYPE_CHECKING:
@@ -54,26 +57,6 @@ TIMEOUT_S = 180.0
 
 The user's client retries for two minutes while no server is reachable, and longer while servers keep it waiting.
 """
-P = ParamSpec("P")
-T = TypeVar("T")
-
-
-def _hide_frames(method: Callable[P, T]) -> Callable[P, T]:
-    """Report bad arguments and failed conditions at the test's own line, without kchaos frames in the traceback."""
-
-    @wraps(method)
-    def call(*args: P.args, **kwargs: P.kwargs) -> T:
-        __tracebackhide__ = True
-        try:
-            return method(*args, **kwargs)
-        except (InvalidScenario, HarnessError, AssertionError) as error:
-            raise error.with_traceback(None) from None
-
-    return call
-
-
-class Refused(AssertionError):
-    """The API server rejected a request, and the text is its message; or no API server responded."""
 
 
 class Fault:
@@ -143,7 +126,7 @@ class SimulatedCluster:
         self._stand_ins = StandIns()
         self._started: _Running | None = None
 
-    @_hide_frames
+    @hide_frames
     def configure(
         self,
         *,
@@ -215,7 +198,7 @@ class SimulatedCluster:
 
     # -- what users do -------------------------------------------------------------------------------------------------
 
-    @_hide_frames
+    @hide_frames
     def deploy(self, *what: ObjectSource, namespace: str = "default") -> None:
         """Install objects as helm does, and wait until the cluster settles. The history starts at that point.
 
@@ -239,7 +222,7 @@ class SimulatedCluster:
             self._deployed = []
             raise Refused(f"deploy {as_target(first.obj)}: {first.message}")
 
-    @_hide_frames
+    @hide_frames
     def apply(self, *what: ObjectSource, namespace: str = "default") -> list[str]:
         """Apply objects as `kubectl apply` does, and return their names (``Kind/namespace/name``).
 
@@ -259,7 +242,7 @@ class SimulatedCluster:
             self._request("apply", out[-1], object=obj)
         return out
 
-    @_hide_frames
+    @hide_frames
     def patch(self, target: str, body: Mapping[str, Any]) -> None:
         """Change an object by a merge patch. Raises Refused."""
         if not isinstance(body, Mapping):
@@ -268,17 +251,17 @@ class SimulatedCluster:
             )
         self._request("patch", target, patch=json_tree("a merge patch", body))
 
-    @_hide_frames
+    @hide_frames
     def scale(self, workload: str, replicas: int) -> None:
         """Set a workload's number of replicas. Raises Refused."""
         self._request("scale", workload, replicas=replicas)
 
-    @_hide_frames
+    @hide_frames
     def delete(self, target: str) -> None:
         """Delete an object. Raises Refused."""
         self._request("delete", target)
 
-    @_hide_frames
+    @hide_frames
     def inject(self, fault: str, target: str = "", **args: Any) -> Fault:
         """Inject a fault listed by `kchaos faults`, or start an operation such as drain or rollout.
 
@@ -296,7 +279,7 @@ class SimulatedCluster:
             target = places[0]
         return Fault(self, self._do(Step(do=kind.name, args={"target": target, **args})), f"{kind.name} of {target}")
 
-    @_hide_frames
+    @hide_frames
     def heal(self) -> None:
         """Undo all active faults, the latest first."""
         for index in reversed(range(len(self.scenario.steps))):
@@ -309,7 +292,7 @@ class SimulatedCluster:
         """Return virtual seconds since the cluster started."""
         return self._running.session.t
 
-    @_hide_frames
+    @hide_frames
     def advance(self, seconds: float) -> None:
         """Let virtual time pass."""
         if not is_number(seconds) or seconds < 0:
@@ -317,19 +300,19 @@ class SimulatedCluster:
         session = self._running.session
         session.advance(round(session.t + seconds, 3))
 
-    @_hide_frames
+    @hide_frames
     def settle(self, within_s: float = 600.0) -> None:
         """Advance time until only background work happens, for at most ``within_s`` virtual seconds."""
         check_durations(within_s=within_s)
         self._running.session.rest(within_s)
 
-    @_hide_frames
+    @hide_frames
     def eventually(self, claim: Callable[[], Any], within_s: float = 300.0, every_s: float = 1.0) -> None:
         """Advance time until ``claim`` returns a true value, and fail after ``within_s`` virtual seconds.
 
         A failed assertion in ``claim`` counts as false.
         """
-        check_condition("eventually", claim)
+        check_condition("cluster.eventually", claim)
         check_durations(within_s=within_s, every_s=every_s)
         end, why = round(self.now + within_s, 3), why_false(claim)
         while why and self.now < end:
@@ -338,10 +321,10 @@ class SimulatedCluster:
         if why:
             raise AssertionError(f"not true within {within_s:g} s: {why}")
 
-    @_hide_frames
+    @hide_frames
     def always(self, claim: Callable[[], Any], for_s: float = 60.0, every_s: float = 1.0) -> None:
         """Advance ``for_s`` virtual seconds, and fail as soon as ``claim`` is false."""
-        check_condition("always", claim)
+        check_condition("cluster.always", claim)
         check_durations(for_s=for_s, every_s=every_s)
         begun, end = self.now, round(self.now + for_s, 3)
         while True:
@@ -353,24 +336,24 @@ class SimulatedCluster:
 
     # -- reading state -------------------------------------------------------------------------------------------------
 
-    @_hide_frames
+    @hide_frames
     def ready(self, workload: str) -> int:
         """Return how many pods of ``Kind/namespace/name`` are Ready and not being deleted."""
         check_name("a workload", workload)
         return self._view.ready(workload)
 
-    @_hide_frames
+    @hide_frames
     def pods(self, workload: str) -> list[Obj]:
         """Return all pods of ``Kind/namespace/name``, by name."""
         check_name("a workload", workload)
         return self._view.pods(workload)
 
-    @_hide_frames
+    @hide_frames
     def nodes(self) -> list[str]:
         """Return the nodes' names."""
         return self._view.nodes()
 
-    @_hide_frames
+    @hide_frames
     def get(self, target: str) -> Obj | None:
         """Return the object ``Kind/namespace/name`` (``Kind/name`` if it has no namespace), None if there is none."""
         check_name("an object", target)
@@ -384,7 +367,7 @@ class SimulatedCluster:
         """
         return list(self._running.session.violations)
 
-    @_hide_frames
+    @hide_frames
     def judge(self, fail_on: str = "error") -> None:
         """End the run: undo all faults, let the cluster settle, and check the properties.
 
@@ -475,7 +458,7 @@ class SimulatedCluster:
         if not answered:
             raise Refused(f"{what} {target}: no API server responded within {TIMEOUT_S:g} s; it may still take effect")
 
-    @_hide_frames
+    @hide_frames
     def list(self, kind: str, namespace: str = "") -> list[Obj]:
         """Return all objects of a kind, in one namespace or in all, by name."""
         return self._view.list(kind, namespace)

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Mapping, Sequence
-from os import PathLike, fspath
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 import msgspec
@@ -12,7 +10,6 @@ import msgspec
 from kchaos.canonical import digest
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
-from kchaos.engine.inputs.files import check_namespace
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
 from kchaos.engine.simulation.boot import Boot, System, boot
@@ -20,13 +17,11 @@ from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
-from kchaos.models.manifests.load import Text, load
+from kchaos.models.manifests.load import load
 from kchaos.models.manifests.stand_ins import StandIns
-from kchaos.testing.arguments import json_tree
-from kchaos.testing.files import Files
+from kchaos.testing.files import Files, ObjectSource, texts_of
 
 NODES = 3
-ObjectSource = str | PathLike[str] | Obj | Sequence[Obj]
 Images = dict[Any, tuple[System, Boot]]
 """Booted clusters by their configuration, cached for the session."""
 
@@ -82,21 +77,7 @@ def load_objects(
     setup: Setup, files: Files, what: Sequence[ObjectSource], namespace: str, stand_ins: StandIns
 ) -> list[Obj]:
     """Return the objects in paths, YAML texts and dicts. Raises InvalidScenario if one is invalid or none is given."""
-    if not isinstance(namespace, str):
-        raise InvalidScenario(f"namespace is {namespace!r}", hint="write a namespace's name")
-    check_namespace(namespace)
-    texts: list[Text] = []
-    for index, one in enumerate(what):
-        if isinstance(one, (str, PathLike)):
-            texts += files.texts([fspath(one)], name=f"cluster.apply()[{index}]")
-        else:
-            if not isinstance(one, Mapping | list | tuple):
-                raise InvalidScenario(
-                    f"{one!r} is not a Kubernetes object", hint="give a path, YAML text, a dict, or a list of dicts"
-                )
-            objects = [one] if isinstance(one, Mapping) else one
-            trees = [json_tree("a Kubernetes object", obj) for obj in objects]
-            texts += [Text(f"cluster.apply()[{index}]", json.dumps(tree).encode("utf-8")) for tree in trees]
+    texts = texts_of(files, what, namespace, "cluster.apply()")
     loaded = load(texts, namespace, _settings(setup, files).kubernetes or DEFAULT, stand_ins=stand_ins)
     for note in loaded.notes:
         if note.level == "error":

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from os import PathLike, fspath
 from pathlib import Path
 
 from kchaos.check.verdict import fingerprint
-from kchaos.engine.inputs.files import HelmOptions, read_paths
+from kchaos.engine.inputs.files import HelmOptions, check_namespace, read_paths
 from kchaos.engine.inputs.settings import FILE, Settings, load_settings
 from kchaos.errors import InvalidScenario
 from kchaos.hints import closest
+from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Text
+from kchaos.testing.arguments import json_tree
 
+ObjectSource = str | PathLike[str] | Obj | Sequence[Obj]
 LONGEST = 60
 """How many characters of a test's name are used in a file or folder name."""
 
@@ -23,18 +28,18 @@ class Files:
 
     def __init__(self, folder: Path, root: Path) -> None:
         self.folder = folder
-        self._bases = tuple(dict.fromkeys((folder, root)))
+        self.bases = tuple(dict.fromkeys((folder, root)))
 
     def find(self, name: str) -> Path:
         """Return the path of a file, folder or glob. Raises InvalidScenario if nothing is there."""
         if not name.strip():
             raise InvalidScenario("an empty path", hint="write . for the test's own folder")
-        places = [base / name for base in self._bases]
+        places = [base / name for base in self.bases]
         for place in dict.fromkeys(places):
             if place.exists() or (any(char in name for char in "*?[") and any(_matches(place))):
                 return place
         what = "no file matches" if any(char in name for char in "*?[") else "no such file or folder:"
-        where = " or in ".join(display_path(base) for base in self._bases)
+        where = " or in ".join(display_path(base) for base in self.bases)
         near = next(
             (hint for place in places if (hint := _suggestion(place))),
             "paths are relative to the test file or to rootdir",
@@ -58,7 +63,7 @@ class Files:
         if config:
             path = self.find(config)
             return load_settings(Path(display_path(path))), path
-        for folder in (*self._beside(manifests), *self._bases):
+        for folder in (*self._beside(manifests), *self.bases):
             if (folder / FILE).is_file():
                 return load_settings(Path(display_path(folder / FILE))), folder / FILE
         return Settings(), None
@@ -68,6 +73,26 @@ class Files:
             if "\n" not in one:
                 place = self.find(one)
                 yield place if place.is_dir() else place.parent
+
+
+def texts_of(files: Files, what: Sequence[ObjectSource], namespace: str, method: str) -> list[Text]:
+    """Return paths, YAML texts and dicts as texts. ``method`` names those that are no files. Raises InvalidScenario."""
+    if not isinstance(namespace, str):
+        raise InvalidScenario(f"namespace is {namespace!r}", hint="write a namespace's name")
+    check_namespace(namespace)
+    texts: list[Text] = []
+    for index, one in enumerate(what):
+        if isinstance(one, (str, PathLike)):
+            texts += files.texts([fspath(one)], name=f"{method}[{index}]")
+        else:
+            if not isinstance(one, Mapping | list | tuple):
+                raise InvalidScenario(
+                    f"{one!r} is not a Kubernetes object", hint="give a path, YAML text, a dict, or a list of dicts"
+                )
+            objects = [one] if isinstance(one, Mapping) else one
+            trees = [json_tree("a Kubernetes object", obj) for obj in objects]
+            texts += [Text(f"{method}[{index}]", json.dumps(tree).encode("utf-8")) for tree in trees]
+    return texts
 
 
 def _matches(place: Path) -> Iterator[str]:

@@ -118,9 +118,9 @@ def chaos(
         "etcd_image": etcd_image,
     }
     args = ChaosArgs(
-        manifests=_strings(manifests),
-        context=_strings(context),
-        faults=None if faults is None else ",".join(_strings(faults)),
+        manifests=strings_of(manifests),
+        context=strings_of(context),
+        faults=None if faults is None else ",".join(strings_of(faults)),
         examples=examples,
         seed=seed,
         nodes=nodes,
@@ -132,8 +132,8 @@ def chaos(
         config=fspath(config),
         fail_on=fail_on,
         namespace=namespace,
-        values=_strings(values),
-        sets=_strings(sets),
+        values=strings_of(values),
+        sets=strings_of(sets),
         properties=tuple(getattr(one, "declared", None) for one in properties),
         store=tuple(choice.items()),
         seconds=seconds,
@@ -144,7 +144,8 @@ def chaos(
     return mark(args)
 
 
-def _strings(found: Strings) -> tuple[str, ...]:
+def strings_of(found: Strings) -> tuple[str, ...]:
+    """Return one string or path, or several, as strings."""
     return (fspath(found),) if isinstance(found, (str, PathLike)) else tuple(fspath(one) for one in found)
 
 

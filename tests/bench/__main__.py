@@ -27,7 +27,7 @@ from tests.bench.simulation import (
     plugin,
     reporting,
 )
-from tests.bench.up import up_creates, up_lists, up_starts, up_watches
+from tests.bench.up import kube_api, up_creates, up_lists, up_starts, up_watches
 from tests.bench.wal import wal
 from tests.support import ROOT
 
@@ -59,6 +59,7 @@ MEASURES = {
         up_creates,
         up_lists,
         up_watches,
+        kube_api,
     )
 }
 """Other commits call these by name from this module, so the names must stay."""

@@ -9,9 +9,12 @@ import asyncio
 import json
 import os
 import statistics
+import subprocess
+import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import closing
+from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
@@ -148,3 +151,40 @@ def up_watches() -> list[Figure]:
         return [Figure("up: 1,000 watchers each see 1,000 events", time.perf_counter() - began, 10, "s")]
 
     return _measure(measure)
+
+
+KUBE_API = """
+import time
+
+import pytest
+
+@pytest.fixture(scope="session", autouse=True)
+def began():
+    return time.perf_counter()
+
+def test_it(began, kube_api):
+    ready_s, resets_s = time.perf_counter() - began, []
+    for _ in range(11):
+        began = time.perf_counter()
+        kube_api.reset()
+        resets_s.append(time.perf_counter() - began)
+    print("\\ntook", ready_s, sorted(resets_s)[5])
+"""
+
+
+def kube_api() -> list[Figure]:
+    """The first test of a session waits for the imports too. A reset is also what each further test pays."""
+    runs = []
+    with TemporaryDirectory() as folder:
+        Path(folder, "test_it.py").write_text(KUBE_API, encoding="utf-8")
+        environment = {**os.environ, "PYTHONPYCACHEPREFIX": f"{folder}/compiled", "PYTHONDONTWRITEBYTECODE": ""}
+        for _ in range(6):
+            out = subprocess.check_output(
+                [sys.executable, "-m", "pytest", "-qs", "-p", "no:asyncio"], cwd=folder, env=environment, text=True
+            )
+            runs.append([float(one) for one in out.partition("\ntook ")[2].split()[:2]])
+    ready_s, reset_s = map(statistics.median, zip(*runs[1:], strict=True))
+    return [
+        Figure("fixture kube_api, ready for the first time", ready_s, 0.3, "s"),
+        Figure("fixture kube_api, reset", reset_s * 1000, 50, "ms"),
+    ]

@@ -6,8 +6,6 @@ import asyncio
 import json
 from collections.abc import Callable, Sequence
 
-from kchaos.engine.simulation.addons import start_addons
-from kchaos.engine.simulation.boot import BACKENDS_S, install_order, install_stages, ready_counts, webhook_backends
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.live import Live
 from kchaos.errors import InvalidScenario, Location
@@ -16,7 +14,6 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import annotations_of, is_true
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, drop, get, put
-from kchaos.models.load.addon import UnderLoad
 from kchaos.models.manifests.redact import LAST_APPLIED
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.rest.catalog import DEFINITIONS
@@ -44,6 +41,17 @@ class Applier:
         With ``around``, what the manifests assume to exist is created first, unless it does exist. Raises
         InvalidScenario if all manifests are refused, or all of a file that the user has named.
         """
+        # A cluster without files needs none of these, and they take long to import.
+        from kchaos.engine.simulation.addons import start_addons
+        from kchaos.engine.simulation.boot import (
+            BACKENDS_S,
+            install_order,
+            install_stages,
+            ready_counts,
+            webhook_backends,
+        )
+        from kchaos.models.load.addon import UnderLoad
+
         system, cluster = application.system, self._live.cluster
         assert system is not None
         assert cluster is not None
@@ -89,14 +97,14 @@ class Applier:
         place = f"{self._places[id(obj)]}: " if id(obj) in self._places else ""
         self._warn(f"{place}{obj['kind']} {get(obj, 'metadata', 'name') or '(no name)'}{text}")
 
-    async def apply(self, obj: Obj, namespace: str, only_new: bool = False) -> Obj | None:
-        """Apply one object, and return what is stored; None if ``only_new`` and it exists. Raises ApiError."""
+    async def apply(self, obj: Obj, namespace: str, only_new: bool = False) -> Obj:
+        """Apply one object, with ``only_new`` unless it exists, and return what is stored. Raises ApiError."""
         kind, space, name = await self.place(obj, namespace)
         if space:
             await self._make_namespace(space)
         body = put(obj, space, "metadata", "namespace") if space else drop(obj, "metadata", "namespace")
-        if only_new and self._store.get(kind.table, f"{space}/{name}".lstrip("/")) is not None:
-            return None
+        if only_new and (stored := self._store.get(kind.table, f"{space}/{name}".lstrip("/"))) is not None:
+            return stored
         for field in ("resourceVersion", "uid", "managedFields", "creationTimestamp"):  # from `kubectl get -o yaml`
             body = drop(body, "metadata", field)
         if not name:
@@ -109,7 +117,9 @@ class Applier:
         space = str(meta.get("namespace") or namespace) if kind.resource.namespaced else ""
         return kind, space, str(meta.get("name") or "")
 
-    async def send(self, verb: str, obj: Obj, namespace: str, body: Obj | None = None, patch_type: str = "") -> Obj:
+    async def send(
+        self, verb: str, obj: Obj, namespace: str, body: Obj, patch_type: str = "", subresource: str = ""
+    ) -> Obj:
         """Make a request about an object as the user's kubectl, and pass on its warnings. Raises ApiError."""
         kind, space, name = await self.place(obj, namespace)
         warnings: list[str] = []
@@ -119,10 +129,19 @@ class Applier:
             options["patch_type"] = patch_type
         if patch_type == "apply":
             query["force"] = ["true"]
-        answer = await self._live.backend.request(Request(verb, kind.table, space, name, "", body, options))
+        answer = await self._live.backend.request(Request(verb, kind.table, space, name, subresource, body, options))
         for warning in warnings:
             self._tell(obj, f": {warning}")
         return answer
+
+    async def until_established(self, kind: str = "") -> None:
+        """Wait for the definitions of a kind, or for all, but not for long: one whose names are taken never is."""
+
+        def established() -> bool:
+            definitions = self._store.table(DEFINITIONS).values()
+            return all(is_true(one, "Established") for one in definitions if kind in ("", one["spec"]["names"]["kind"]))
+
+        await self._until(established, ESTABLISHED_S)
 
     async def _kind_of(self, obj: Obj) -> Kind:
         def find() -> Kind | None:
@@ -131,13 +150,7 @@ class Applier:
                 (k for k in kinds if k.resource.kind == obj["kind"] and k.api_version == obj["apiVersion"]), None
             )
 
-        def established() -> bool:
-            definitions = self._store.table(DEFINITIONS).values()
-            return all(
-                is_true(one, "Established") for one in definitions if one["spec"]["names"]["kind"] == obj["kind"]
-            )
-
-        await self._until(established, ESTABLISHED_S)
+        await self.until_established(obj["kind"])
         if (kind := find()) is None:
             text = f"no kind {obj['kind']} is served in {obj['apiVersion']} (add its CustomResourceDefinition)"
             raise ApiError("NotFound", text)

@@ -33,7 +33,7 @@ class _Accepted(NamedTuple):
 _accepted: dict[str, _Accepted] = {}
 
 
-async def apply_definition(live: Live, applier: Applier, obj: Obj, warnings: list[str]) -> None:
+async def apply_definition(live: Live, applier: Applier, obj: Obj, warnings: list[str]) -> Obj:
     """Apply a definition, or store what another cluster has made of it. ``warnings`` is where ``applier`` puts them.
 
     Either way it is this cluster's controller that accepts the names and establishes it. Raises ApiError.
@@ -44,13 +44,14 @@ async def apply_definition(live: Live, applier: Applier, obj: Obj, warnings: lis
     if is_plain and known is not None and known.sent == obj:
         live.pump.call(lambda: live.control.write({(DEFINITIONS, name): _as_new(live, known.created)}))
         warnings += known.warnings
-        return
+        return known.created
     before = len(warnings)
     created = await applier.apply(obj, "")
-    if is_plain and name and created is not None:
+    if is_plain and name:
         if len(_accepted) >= MAX_KEPT:
             _accepted.clear()
         _accepted[name] = _Accepted(obj, created, warnings[before:])
+    return created
 
 
 def _as_new(live: Live, created: Obj) -> Obj:

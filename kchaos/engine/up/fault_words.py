@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
+from kchaos.engine.up.kind_words import kind_named
 from kchaos.engine.up.live import Live
 from kchaos.engine.up.remote import TREES
 from kchaos.errors import InvalidScenario
@@ -56,7 +57,7 @@ def _target(kind: Kind[Cluster], text: str, served: Sequence[ServedKind]) -> str
         named = _object(first.strip(), served)
         return text if call.word == "owner" and not named.startswith("Pod/") else f"{call.word}({named}{comma}{rest})"
     if kind.target == "resource":
-        return found.table if (found := _kind(text, served)) is not None else text
+        return found.table if (found := kind_named(text, served)) is not None else text
     named = _object(text, served)
     if kind.target in ("node", "client"):
         return named.removeprefix("Node/")
@@ -67,20 +68,10 @@ def _target(kind: Kind[Cluster], text: str, served: Sequence[ServedKind]) -> str
     return named if kind.target in ("workload", "object", LOAD) else text
 
 
-def _kind(word: str, served: Sequence[ServedKind]) -> ServedKind | None:
-    """Return the kind that kubectl means by ``deploy``, ``Deployment`` or ``deployments.apps``."""
-    name, _, group = word.lower().partition(".")
-    for one in served:
-        resource = one.resource
-        if name in (resource.kind.lower(), resource.plural, *resource.short) and group in ("", resource.group):
-            return one
-    return None
-
-
 def _object(text: str, served: Sequence[ServedKind]) -> str:
     """Return ``Deployment/default/web`` for ``deploy/web``. Text that names no kind stays."""
     word, _, rest = text.partition("/")
-    found = _kind(word, served) if rest else None
+    found = kind_named(word, served) if rest else None
     if found is None:
         return text
     return f"{found.resource.kind}/{'default/' * (found.resource.namespaced and '/' not in rest)}{rest}"

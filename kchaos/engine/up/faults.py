@@ -104,11 +104,18 @@ class Faults:
         if method not in (("DELETE",) if found[1] else ("GET", "POST", "DELETE")):
             raise ApiError("MethodNotAllowed", "the server does not allow this method on the requested resource")
         try:
-            if method == "POST":
-                return {"faults": [await self._carry_out(_order(body))]}
-            return {"faults": live.pump.call(partial(self._act, method, found[1]))}
+            return {"faults": await self.act(method, found[1], body)}
         except InvalidScenario as error:
-            raise ApiError("BadRequest", _reworded(error.message), {"hint": _reworded(error.hint)}) from error
+            raise ApiError("BadRequest", error.message, {"hint": error.hint}) from error
+
+    async def act(self, method: str, number: str | None = None, body: bytes = b"") -> list[Obj]:
+        """Do what a request would, and return the faults that it concerned. Raises InvalidScenario."""
+        try:
+            if method == "POST":
+                return [await self._carry_out(_order(body))]
+            return self._live.pump.call(partial(self._act, method, number))
+        except InvalidScenario as error:
+            raise InvalidScenario(_reworded(error.message), hint=_reworded(error.hint)) from error
 
     async def _carry_out(self, order: _Order) -> Obj:
         """Inject a fault. Of an operation on one object, also wait for the API server's answer."""

@@ -35,12 +35,11 @@ class LocalCluster:
         self.applier = Applier(live, "default", self.warnings.append)
         self._stack = stack
 
-    async def apply(self, obj: Obj, namespace: str) -> None:
+    async def apply(self, obj: Obj, namespace: str) -> Obj:
         """Apply on the server's side. It makes a missing namespace, and waits for the definition of the kind."""
         if obj["kind"] == "CustomResourceDefinition":
-            await apply_definition(self.live, self.applier, obj, self.warnings)
-        else:
-            await self.applier.apply(obj, namespace)
+            return await apply_definition(self.live, self.applier, obj, self.warnings)
+        return await self.applier.apply(obj, namespace)
 
     async def patch(self, obj: Obj, namespace: str) -> None:
         """Send an object as a merge patch for itself."""

@@ -1,0 +1,406 @@
+"""The ``kube_api`` fixture: a served cluster in real time, for the controllers and clients of a test.
+
+Each test gets a new cluster behind the same address, so nothing can be left over from the one before.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import builtins
+import json
+import os
+import time
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from contextlib import ExitStack
+from functools import cached_property, partial
+from os import PathLike, fspath
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import msgspec
+
+from kchaos.engine.on_etcd.options import MAX_SPEED
+from kchaos.engine.support.output import terminal_safe
+from kchaos.engine.support.workers import gc_paused
+from kchaos.engine.up.application import NODES, Application
+from kchaos.engine.up.background import Address, BackgroundCluster
+from kchaos.engine.up.client_settings import ClientSettings
+from kchaos.engine.up.webhook_hosts import Reach, read_reach
+from kchaos.errors import InvalidScenario
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.tree import Obj
+from kchaos.models.topology import spread_over_zones
+from kchaos.testing.arguments import (
+    Refused,
+    check_condition,
+    check_durations,
+    check_name,
+    hide_frames,
+    is_number,
+    json_tree,
+    why_false,
+)
+from kchaos.testing.kube_api_view import NoSuchKind, View, id_of
+from kchaos.testing.marks import Strings, strings_of, wrong_numbers, wrong_types
+
+if TYPE_CHECKING:
+    from kchaos.testing.files import Files, ObjectSource
+    from kchaos.testing.kube_api_runs import RunningController
+
+T = TypeVar("T")
+WITHIN_S, POLL_S = 30.0, 0.01
+_BLOCKS = "this call blocks the test's event loop; if a task there has to act, write await asyncio.to_thread(…)"
+
+
+class InjectedFault:
+    """A fault in the cluster. As a context manager, it is undone on exit."""
+
+    def __init__(self, cluster: BackgroundCluster, described: Obj, is_current: Callable[[], bool]) -> None:
+        self._cluster, self._described, self._is_current = cluster, described, is_current
+
+    async def _act(self, undo: bool) -> None:
+        faults, number = self._cluster.faults, self._described["number"]
+        for found in await faults.act("GET"):
+            if found["number"] == number:
+                self._described = (await faults.act("DELETE", str(number)))[0] if undo else found
+
+    def undo(self) -> None:
+        """Undo it now, unless it is over."""
+        if self._is_current():
+            self._cluster.run(self._act(undo=True))
+
+    @property
+    def evidence(self) -> dict[str, Any]:
+        """Return counters of its effects, as they were last seen while it lasted."""
+        if self._is_current():
+            self._cluster.run(self._act(undo=False))
+        return dict(self._described["evidence"])
+
+    def __enter__(self) -> InjectedFault:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.undo()
+
+    def __repr__(self) -> str:
+        return f"<{self._described['fault']} of {self._described['args']['target']}>"
+
+
+class KubeApi:
+    """A cluster with nodes and controllers, served until :meth:`close`. See docs/pytest-controllers.md."""
+
+    def __init__(self, address: Address, folder: Path, root: Path) -> None:
+        self.url = address.url
+        self.kubeconfig = address.kubeconfig
+        """The path of an administrator's kubeconfig. KUBECONFIG names it during the test."""
+        self._address, self._folders = address, (folder, root)
+        self._application, self._speed, self._webhooks = _plain(NODES, NODES, 1), MAX_SPEED, Reach()
+        self._controllers: builtins.list[RunningController] = []
+        self._serving: tuple[BackgroundCluster, View] | None = None
+        self._used = False
+        self._settings = ClientSettings()
+        self._start()
+        self._settings.point_at({"KUBECONFIG": str(self.kubeconfig)})
+
+    @hide_frames
+    def configure(
+        self,
+        *,
+        nodes: int | None = None,
+        zones: int | None = None,
+        masters: int = 1,
+        speed: float = MAX_SPEED,
+        config: str | PathLike[str] = "",
+        webhooks: Strings = (),
+    ) -> None:
+        """Start again, with other nodes, speed, kchaos.yaml or routes to webhooks. Call it first."""
+        if self._used:
+            text = "kube_api.configure() was called too late: it would empty the cluster"
+            raise InvalidScenario(text, hint="call it first, or after kube_api.reset()")
+        wrong = wrong_types(paths={"config": config}, lists={"webhooks": webhooks})
+        if wrong := wrong or wrong_numbers(nodes=nodes, zones=zones, seed=0, topology=""):
+            raise InvalidScenario(f"kube_api.configure(): {wrong}")
+        if isinstance(masters, bool) or masters not in (1, 3):
+            raise InvalidScenario(f"masters is {masters!r}", hint="write 1 or 3")
+        if not is_number(speed) or not 1 <= speed <= MAX_SPEED:
+            raise InvalidScenario(f"speed is {speed!r}", hint=f"write 1 to {MAX_SPEED:g}")
+        nodes = nodes or max(NODES, zones or 0)
+        if (zones or 0) > nodes:
+            raise InvalidScenario(f"{nodes} nodes cannot be in {zones} zones", hint="write fewer zones")
+        application, reach = (
+            _plain(nodes, zones or min(nodes, NODES), masters),
+            read_reach(strings_of(webhooks), (), True),
+        )
+        if config:
+            from kchaos.testing.kube_api_inputs import configured
+
+            application = configured(self._files, application.topology, fspath(config))
+        assert reach is not None
+        self._application, self._speed, self._webhooks = application, speed, reach
+        self.reset()
+
+    @hide_frames
+    def reset(self) -> None:
+        """Stop the controllers, drop all connections, and serve an empty cluster at the same address."""
+        try:
+            self._end()
+        finally:
+            self._start()
+
+    def close(self) -> None:
+        """End the controllers and the cluster, and restore the environment."""
+        __tracebackhide__ = True
+        try:
+            self._end()
+        finally:
+            self._settings.restore()
+
+    def _start(self) -> None:
+        with gc_paused():  # a start makes no garbage, and a test session has many objects to look through
+            cluster = BackgroundCluster(self._address, self._application, self._speed, self._webhooks)
+        self._serving, self._used = (cluster, cluster.call(partial(View, cluster.local.live))), False
+
+    def _end(self) -> None:
+        __tracebackhide__ = True
+        if self._serving is None:
+            return
+        try:
+            with ExitStack() as stack:
+                stack.callback(self._serving[0].close)
+                for one in self._controllers:
+                    stack.callback(one.stop)
+        finally:
+            self._serving, self._controllers = None, []
+
+    # -- what users do -------------------------------------------------------------------------------------------------
+
+    @hide_frames
+    def apply(self, *what: ObjectSource, namespace: str = "default") -> builtins.list[str]:
+        """Apply objects on the server's side, in helm's order, and return their names (``Kind/namespace/name``).
+
+        ``what``: paths and globs relative to the test file, YAML text, or dicts. Missing namespaces are created, and
+        definitions are established when it returns. Raises Refused with the API server's message.
+        """
+        local, names = self._cluster.local, []
+        for obj in self._objects(what, namespace, "kube_api.apply()"):
+            names.append(id_of(self._send(f"apply {id_of(obj)}", local.apply(obj, namespace))))
+        self._cluster.run(local.applier.until_established())
+        return names
+
+    @hide_frames
+    def patch(self, target: str, body: Mapping[str, Any], subresource: str = "") -> None:
+        """Change an object, or its ``status`` or ``scale``, by a merge patch. Raises Refused."""
+        if not isinstance(body, Mapping):
+            raise InvalidScenario(f"a merge patch is a dict, not {body!r}", hint='write {"spec": {"size": 2}}')
+        obj, patch = self._reference(target), json_tree("a merge patch", body)
+        self._send(f"patch {target}", self._cluster.local.applier.send("patch", obj, "", patch, "merge", subresource))
+
+    @hide_frames
+    def scale(self, target: str, replicas: int) -> None:
+        """Set the number of replicas, as `kubectl scale` does. Raises Refused."""
+        self.patch(target, {"spec": {"replicas": replicas}}, "scale")
+
+    @hide_frames
+    def delete(self, *what: ObjectSource, namespace: str = "default") -> None:
+        """Ask for the deletion of objects, named as targets or given as for :meth:`apply`. Raises Refused."""
+        for one in what:
+            if isinstance(one, str) and self._is_target(one):
+                objects = [self._reference(one, namespace)]
+            else:
+                objects = self._objects([one], namespace, "kube_api.delete()")
+            for obj in reversed(objects):
+                self._send(f"delete {id_of(obj)}", self._cluster.local.delete(obj, namespace))
+
+    @hide_frames
+    def inject(self, fault: str, target: str = "", *, for_s: float | None = None, **args: Any) -> InjectedFault:
+        """Inject a fault as `kchaos inject` does. ``for_s`` is on the cluster's clock. Raises InvalidScenario."""
+        check_name("the name of a fault", fault)
+        check_durations(**({} if for_s is None else {"for_s": for_s}))
+        given = json_tree("an argument of a fault", {**args, **({"target": target} if target else {})})
+        order, cluster = json.dumps({"fault": fault, "args": given, "for_s": for_s}).encode(), self._cluster
+        self._used = True
+        (found,) = cluster.run(cluster.call(lambda: cluster.faults).act("POST", body=order))
+        if not found["targets"]:
+            raise InvalidScenario(f"{fault} has had no effect: {found['why']}")
+        return InjectedFault(cluster, found, lambda: self._serving is not None and self._serving[0] is cluster)
+
+    @hide_frames
+    def heal(self) -> None:
+        """Undo all active faults, the latest first."""
+        cluster = self._cluster
+        cluster.run(cluster.call(lambda: cluster.faults).act("DELETE"))
+
+    @hide_frames
+    def run(self, controller: Any) -> RunningController:
+        """Start a controller, until the end of the ``with`` block or of the test. Its failure fails the test.
+
+        It is a function of a kubeconfig's path and a stop signal, sync or async; a registry, module or file of kopf's
+        handlers; or a command as a list.
+        """
+        from kchaos.testing.kube_api_runs import RunningController
+
+        cluster, self._used = self._cluster, True
+        cut_off = partial(cluster.call, cluster.server.drop_connections)
+        self._controllers.append(RunningController(controller, self.kubeconfig, self._files, self._settings, cut_off))
+        return self._controllers[-1]
+
+    # -- reading and waiting -------------------------------------------------------------------------------------------
+
+    @hide_frames
+    def get(self, target: str) -> Obj | None:
+        """Return a copy of ``Kind/namespace/name`` or ``Kind/name``, None if there is none."""
+        check_name("an object", target)
+        return self._cluster.call(partial(self._view.get, target))
+
+    @hide_frames
+    def list(self, kind: str, namespace: str = "") -> builtins.list[Obj]:
+        """Return copies of all objects of a kind, in one namespace or in all, by name."""
+        check_name("a kind", kind)
+        return self._cluster.call(partial(self._view.objects, kind, namespace))
+
+    @hide_frames
+    def wait(self, target: str, condition: str | Callable[[Obj], Any] = "", within_s: float = WITHIN_S) -> Obj:
+        """Wait until an object exists and meets a condition, and return it. Fails after ``within_s`` real seconds.
+
+        ``condition`` is as for `kchaos operator --ready`, or a function of the object.
+        """
+        why_not, seen = _test_of(condition), []
+
+        def why() -> str:
+            seen[:] = [self.get(target)]
+            return "it does not exist" if seen[0] is None else why_not(seen[0])
+
+        wanted = "as wanted" if callable(condition) else condition or "there"
+        self._wait(f"{target} is not {wanted}", why, within_s, target)
+        assert seen[0] is not None
+        return seen[0]
+
+    @hide_frames
+    def wait_deleted(self, target: str, within_s: float = WITHIN_S) -> None:
+        """Wait until an object is gone. Fails after ``within_s`` real seconds."""
+        self.get(target)  # a kind that is not served is a mistake here
+        self._wait(f"{target} is not gone", lambda: "it exists" if self.get(target) else "", within_s, target)
+
+    @hide_frames
+    def eventually(self, claim: Callable[[], Any], within_s: float = WITHIN_S) -> None:
+        """Wait until ``claim`` returns a true value; a failed assertion in it counts as false. In real seconds."""
+        check_condition("kube_api.eventually", claim)
+        self._wait("not true", partial(why_false, claim), within_s)
+
+    @hide_frames
+    def always(self, claim: Callable[[], Any], for_s: float = 1.0) -> None:
+        """Fail as soon as ``claim`` is false within ``for_s`` real seconds."""
+        check_condition("kube_api.always", claim)
+        check_durations(for_s=for_s)
+        began_s = time.monotonic()
+        while not (why := self._checked(partial(why_false, claim))):
+            if time.monotonic() - began_s >= for_s:
+                return
+            time.sleep(POLL_S)
+        raise AssertionError(f"no longer true after {time.monotonic() - began_s:.2f} s: {why}")
+
+    def _checked(self, why: Callable[[], str]) -> str:
+        for one in self._controllers:
+            one.check()
+        return why()
+
+    def _wait(self, what: str, why: Callable[[], str], within_s: float, target: str = "") -> None:
+        check_durations(within_s=within_s)
+        until_s = time.monotonic() + within_s
+        while True:
+            is_last = time.monotonic() >= until_s
+            try:
+                if not (reason := self._checked(why)):
+                    return
+            except NoSuchKind:  # a controller may be about to define it
+                if is_last:
+                    raise
+            if is_last:
+                break
+            time.sleep(POLL_S)
+        lines = self._cluster.call(partial(self._view.about, target)) if target else []
+        lines += [_BLOCKS] if asyncio._get_running_loop() is not None else []
+        raise AssertionError(terminal_safe("\n  ".join([f"{what} within {within_s:g} s: {reason}", *lines])))
+
+    def failure_text(self) -> str:
+        """Describe what has happened, for the output of a failed test."""
+        if self._serving is None:
+            return ""
+        lines = self._cluster.call(self._view.recent)
+        lines += [f"warning: {one}" for one in dict.fromkeys(self._cluster.local.warnings)]
+        for one in self._controllers:
+            if said := one.last_words():
+                lines += [f"the last lines of {one.name}:", *(f"  {line}" for line in said)]
+        return terminal_safe("\n".join(lines))
+
+    def __repr__(self) -> str:
+        return f"<kube_api at {self.url}>"
+
+    # -- internals -----------------------------------------------------------------------------------------------------
+
+    @property
+    def _cluster(self) -> BackgroundCluster:
+        if self._serving is None:
+            raise InvalidScenario("this kube_api has ended with its test", hint="take the fixture in each test")
+        return self._serving[0]
+
+    @property
+    def _view(self) -> View:
+        assert self._serving is not None
+        return self._serving[1]
+
+    @cached_property
+    def _files(self) -> Files:
+        from kchaos.testing.files import Files  # reading manifests takes long to import
+
+        return Files(*self._folders)
+
+    def _objects(self, what: Sequence[ObjectSource], namespace: str, method: str) -> builtins.list[Obj]:
+        from kchaos.testing.kube_api_inputs import objects_of
+
+        return objects_of(self._files, what, namespace, method)
+
+    def _is_target(self, text: str) -> bool:
+        is_file = text.endswith((".yaml", ".yml", ".json")) or any(os.path.lexists(one / text) for one in self._folders)
+        return not is_file and not set(text) & set("\n*?[")
+
+    def _reference(self, target: str, namespace: str = "default") -> Obj:
+        check_name("an object", target)
+        return self._cluster.call(partial(self._view.reference, target, namespace))
+
+    def _send(self, what: str, request: Coroutine[Any, Any, T]) -> T:
+        self._used = True
+        try:
+            return self._cluster.run(request)
+        except ApiError as error:
+            raise Refused(f"{what}: {error.message}") from None
+
+
+def _plain(nodes: int, zones: int, masters: int) -> Application:
+    return Application(msgspec.structs.replace(spread_over_zones(nodes, zones), masters=masters))
+
+
+def _test_of(condition: object) -> Callable[[Obj], str]:
+    """Return a function that says why an object does not meet a condition, or ""."""
+    if callable(condition):
+
+        def why(obj: Obj) -> str:
+            try:
+                return why_false(lambda: condition(obj))
+            except LookupError as error:  # as of a status that is not there yet
+                return f"the condition raised {error!r}"
+
+        return why
+    if not isinstance(condition, str):
+        raise InvalidScenario(f"{condition!r} is no condition", hint='write "Ready", or lambda obj: before it')
+    if not condition:
+        return lambda _: ""
+    from kchaos.engine.operator.ready import parse_ready, why_not_ready
+
+    try:
+        text = parse_ready(condition).text
+    except InvalidScenario as error:
+        raise InvalidScenario(
+            error.message.removeprefix("--ready "), hint=error.hint.partition("; repeat")[0]
+        ) from None
+    return partial(why_not_ready, [text])
