@@ -17,8 +17,10 @@ import yaml
 
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.inputs.settings import schema
+from kchaos.engine.operator.result import OperatorResult
 from kchaos.engine.results.result import Result
 from kchaos.history.etcd.run_format import MARKS
+from kchaos.history.operator.steps import KINDS
 from kchaos.history.record import Header, encode_entries
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd import own_kinds
@@ -46,6 +48,7 @@ def pages() -> dict[str, str]:
         "result": _result(),
         "run": _run(),
         "etcd-run": _etcd_run(),
+        "operator": _operator(),
         "clients": _clients(),
     }
     return {f"{name}.md": _page(parts) for name, parts in blocks.items()}
@@ -134,6 +137,14 @@ def _etcd_run() -> Iterator[str]:
     yield from _records(EtcdResult)
 
 
+def _operator() -> Iterator[str]:
+    yield "# kchaos operator: faults and result"
+    yield "## Faults"
+    yield "`--faults` takes these names. The worst come first."
+    yield from (f"- **{name}**: {one.summary}. In a real cluster: {one.real}." for name, one in KINDS.items())
+    yield from _records(OperatorResult)
+
+
 def _clients() -> Iterator[str]:
     yield "# Tested commands"
     yield (
@@ -180,7 +191,9 @@ def _records_in(hint: Any) -> Iterator[type]:
 
 def _field_docs(record: type) -> dict[str, str]:
     """Return the docstring below each field, which Python keeps only in the source."""
-    docs = {}
+    docs: dict[str, str] = {}
+    for base in record.__bases__:
+        docs |= _field_docs(base) if base.__module__.startswith("kchaos.") else {}
     for pair in pairwise(ast.iter_child_nodes(ast.parse(inspect.getsource(record)).body[0])):
         match pair:
             case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(value=ast.Constant(value=str(text))):

@@ -39,6 +39,9 @@ LOG = FileType("the log of an etcd member", "read it as text; `kchaos etcd check
 RESULT = FileType(
     "the result of a run", "`kchaos report {file}` writes reports from it, `kchaos explain {file}` shows the findings"
 )
+OPERATOR_RESULT = FileType(
+    "the result of `kchaos operator`", "`kchaos report {file}` writes its reports; each finding's `replay` is its case"
+)
 ETCD_RESULT = FileType(
     "the result of a run of etcd", "`kchaos etcd check` with the etcd.run.jsonl beside it writes its report"
 )
@@ -111,6 +114,8 @@ def _document(found: dict[str, Any]) -> FileType | None:
     by_format = {SCENARIO: scenario, "kchaos-session": SESSION}
     if found.get("format") in by_format:
         return by_format[found["format"]]
+    if str(found.get("format")).startswith("kchaos-operator/"):
+        return OPERATOR_RESULT
     if "schema_version" in found and "verdict" in found:
         return ETCD_RESULT if "backend" in found else RESULT
     if "runs" in found and "sarif" in str(found.get("$schema", "")):

@@ -17,13 +17,13 @@ from kchaos.check.property import Severity
 from kchaos.commands.printing import warn
 from kchaos.engine.operator.case_file import save_case
 from kchaos.engine.operator.outcome import Outcome
-from kchaos.engine.operator.result import CASE, OperatorFinding, OperatorResult, file_stem, result_of
+from kchaos.engine.operator.result import CASE, FORMAT, OperatorFinding, OperatorResult, file_stem, result_of
 from kchaos.engine.operator.result_made import made_objects
 from kchaos.engine.operator.result_secrets import Hider
 from kchaos.engine.operator.setup import Setup
 from kchaos.engine.support import output
 from kchaos.engine.support.folder_lock import claimed
-from kchaos.errors import InvalidScenario
+from kchaos.errors import InvalidScenario, Location
 from kchaos.reports.operator.formats import renderers
 from kchaos.reports.operator.pytest_file import pytest_file
 from kchaos.reports.operator.terminal import describe
@@ -91,6 +91,21 @@ def write_all(
     if where is None or result is None:
         return result_of(outcome, fail_on, {}), []
     return result, [where / name for name in names]
+
+
+def read_result(file: Path) -> OperatorResult:
+    """Return a saved result. Raises InvalidScenario."""
+    where, again = Location(str(file)), "write one with kchaos operator -o json"
+    try:
+        found = msgspec.json.decode(file.read_bytes(), type=dict[str, object])
+        if found.get("format") != FORMAT:
+            text = f"format {found.get('format')} is not known to this kchaos, which reads {FORMAT}"
+            raise InvalidScenario(text, location=where, hint="use the kchaos that wrote it")
+        return msgspec.convert(found, OperatorResult)
+    except OSError as error:
+        raise InvalidScenario(f"can't read the result: {error.strerror}", location=where) from error
+    except msgspec.DecodeError as error:
+        raise InvalidScenario(f"not a result: {error}", location=where, hint=again) from error
 
 
 def print_result(result: OperatorResult, written: Sequence[Path], as_json: bool, quiet: bool) -> None:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from pathlib import Path
 
 import click
 import msgspec
 
-from kchaos.commands.file_types import RESULT, require_type
+from kchaos.commands.file_types import OPERATOR_RESULT, RESULT, require_type
 from kchaos.engine.results.baseline import apply_baseline
 from kchaos.engine.results.compare import with_comparison
 from kchaos.engine.results.merge_shards import merge
@@ -63,6 +63,13 @@ def report(
     """Write the reports. Return the verdict's exit code if shards were merged or a baseline was given, else 0."""
     wanted = parse(formats)
     alone = len(files) == 1 and baseline is None and before is None
+    if alone and require_type(files[0], RESULT, OPERATOR_RESULT) == OPERATOR_RESULT:
+        from kchaos.commands.operator_files import read_result as read_operator_result
+        from kchaos.reports.operator.formats import renderers
+
+        saved = read_operator_result(files[0])
+        _write(out or files[0].parent, ((name, render(saved)) for name, render in renderers(wanted).items()))
+        return 0
     results = [read_any_result(file) if alone else read_result(file) for file in files]
     for file, one in zip(files, results, strict=True):
         if len(files) > 1 and not one.shard:
@@ -77,16 +84,7 @@ def report(
         result = apply_baseline(result, read_result(baseline), str(baseline))
     if before is not None:
         result = with_comparison(result, read_result(before), str(before))
-    folder = out or files[0].parent
-    try:
-        folder.mkdir(parents=True, exist_ok=True)
-        for name in wanted:
-            path = folder / FORMATS[name].file
-            data = FORMATS[name].render(result)
-            write_atomically(path, partial(Path.write_bytes, data=data))
-            click.echo(path)
-    except OSError as error:
-        raise HarnessError(f"can't write to {folder}: {error.strerror}") from error
+    _write(out or files[0].parent, ((FORMATS[name].file, FORMATS[name].render(result)) for name in wanted))
     if result.comparison is not None and before is not None:
         click.echo(
             terminal_safe(
@@ -98,3 +96,13 @@ def report(
     click.echo(terminal_safe(what_ran(result)))
     click.echo(terminal_safe(headline(result)))
     return result.exit_code
+
+
+def _write(folder: Path, reports: Iterable[tuple[str, bytes]]) -> None:
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        for name, data in reports:
+            write_atomically(folder / name, partial(Path.write_bytes, data=data))
+            click.echo(folder / name)
+    except OSError as error:
+        raise HarnessError(f"can't write to {folder}: {error.strerror}") from error

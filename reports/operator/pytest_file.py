@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import PurePath
+
 from kchaos.engine.operator.result import OperatorFinding
 from kchaos.engine.results.saved_failure import python_text
 from kchaos.engine.support.output import terminal_safe
@@ -23,8 +25,10 @@ COMMAND: list[str] = shlex.split(os.environ.get("{variable}", ""))
 
 def test_{name}(tmp_path: Path) -> None:
     {claim}
-    case = tmp_path / "finding.case.json"
-    case.write_text(CASE, encoding="utf-8")
+    case = Path(__file__).with_name({file})
+    if not case.exists():  # this file has been moved, so the command runs in the folder that pytest runs in
+        case = tmp_path / case.name
+        case.write_text(CASE, encoding="utf-8")
     replay = [sys.executable, "-m", "kchaos", "replay", str(case), *(["--", *COMMAND] if COMMAND else [])]
     done = subprocess.run(replay, capture_output=True, text=True, errors="replace", check=False)
     verdict = "the finding shows" if done.returncode == 1 else "the case could not be judged"
@@ -45,5 +49,6 @@ def pytest_file(finding: OperatorFinding, case: str) -> str:
             one if one.isascii() and one.isalnum() else "_" for one in f"{finding.id}_{finding.property}"
         ).lower(),
         claim=python_text(terminal_safe(f"{finding.id} {finding.property}: {finding.summary}")),
+        file=python_text(PurePath(finding.replay).name),
         case=case.strip(),
     )

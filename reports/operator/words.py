@@ -94,8 +94,8 @@ def end_state(plain: WithoutFaults) -> str:
 
 def no_crash_points(plain: WithoutFaults) -> str:
     """Count the writes that are no crash points; empty if there are none."""
-    nouns = {"events": "Event", "leases": "Lease renewal", "nodes": "Node update"}
-    parts = [counted(count, nouns.get(table, table)) for table, count in plain.housekeeping.items()]
+    nouns = {"events": "Event", "leases": "Lease renewal", "reviews": "review", "repeats": "routine repeat"}
+    parts = [counted(count, nouns.get(sort, sort)) for sort, count in plain.housekeeping.items()]
     return ", ".join([*parts, *([counted(plain.refused, "refused write")] if plain.refused else [])])
 
 
@@ -137,7 +137,7 @@ def agreement(result: OperatorResult) -> str:
     """Say in one line how far the cluster agrees with a real one."""
     parts = []
     for unit, name in (("answers", "API answers"), ("facts", "controller facts")):
-        if rows := [one for one in result.agreement if one.unit == unit and not one.within]:
+        if rows := [one for one in result.agreement if one.unit == unit and one.of and not one.within]:
             parts.append(f"{share(sum(one.equal for one in rows), sum(one.of for one in rows))} of {name}")
     return f"Like Kubernetes 1.34 in {' and '.join(parts)} (kchaos conform); no container runs"
 

@@ -22,10 +22,11 @@ from kchaos.engine.operator.outcome import Outcome, Proof, Tried
 from kchaos.engine.operator.result_secrets import Hider
 from kchaos.engine.operator.role import RoleResult
 from kchaos.engine.operator.story import story
-from kchaos.engine.operator.story_views import Past, is_write
+from kchaos.engine.operator.story_views import Past
 from kchaos.engine.operator.view_chart import ViewChart, view_chart
 from kchaos.history.operator.steps import CRASHES, KINDS, Fault
-from kchaos.history.operator.trace import ACTOR, HOUSEKEEPING, WRITES, Trace
+from kchaos.history.operator.trace import ACTOR, WRITES, Call, Trace
+from kchaos.models.security.attributes import VIRTUAL
 
 FORMAT = "kchaos-operator/1"
 CASE = ".case.json"
@@ -120,7 +121,8 @@ class WithoutFaults(msgspec.Struct, frozen=True, kw_only=True):
     refused: int
     """Writes that the API server refused, as with a conflict. They change nothing, and are no crash points."""
     housekeeping: dict[str, int]
-    """Writes of ``events``, ``leases`` and ``nodes``. They are no crash points."""
+    """The other writes that are no crash points: ``events``, ``leases``, ``reviews`` (of tokens and rights), and
+    ``repeats`` of a write that it makes again and again."""
     left_out: tuple[str, ...]
     """Fields that differ between these runs, and so are not compared."""
 
@@ -318,6 +320,7 @@ def _without_faults(outcome: Outcome, trace: Trace, hider: Hider) -> WithoutFaul
         for fault in one.faults
         if len(one.faults) == 1 and one.ended != NOT_RUN
     }
+    succeeded = [one for one in trace.calls if one.verb in WRITES and 200 <= one.code < 300]
     writes = [
         WriteResult(
             operation=call.operation,
@@ -326,8 +329,8 @@ def _without_faults(outcome: Outcome, trace: Trace, hider: Hider) -> WithoutFaul
             unanswered=crashes.get((CRASHES[0], call.operation, call.point), NOT_RUN),
             answered=crashes.get((CRASHES[1], call.operation, call.point), NOT_RUN),
         )
-        for call in trace.calls
-        if is_write(call) and call.point is not None
+        for call in succeeded
+        if call.point is not None
     ]
     return WithoutFaults(
         runs=outcome.references,
@@ -335,12 +338,16 @@ def _without_faults(outcome: Outcome, trace: Trace, hider: Hider) -> WithoutFaul
         requests=len(trace.calls),
         operations=tuple(_operations(past, hider)),
         writes=tuple(writes),
-        refused=sum(is_write(one) and one.code >= 400 for one in trace.calls),
-        housekeeping=dict(
-            Counter(one.resource for one in trace.calls if one.verb in WRITES and one.resource in HOUSEKEEPING)
-        ),
+        refused=sum(past.is_write(one) and one.code >= 400 for one in trace.calls),
+        housekeeping=dict(Counter(_routine(past, one) for one in succeeded if one.point is None)),
         left_out=outcome.left_out,
     )
+
+
+def _routine(past: Past, call: Call) -> str:
+    if past.is_write(call):
+        return "repeats"
+    return "events" if call.resource == "events" else "reviews" if call.resource in VIRTUAL else "leases"
 
 
 def made_by_controller(trace: Trace, operation: int) -> Iterator[tuple[str, str]]:

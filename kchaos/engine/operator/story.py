@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from kchaos.engine.operator.outcome import Proof
-from kchaos.engine.operator.story_views import Past, View, difference, is_write, key_of, number, plural, problem_key
+from kchaos.engine.operator.recording import key_of_call
+from kchaos.engine.operator.story_views import Past, View, difference, number, plural, problem_key
 from kchaos.engine.support.words import counted, listed
 from kchaos.history.operator.steps import Obj
 from kchaos.history.operator.trace import Call, Problem, Trace
@@ -50,7 +52,7 @@ def the_write(past: Past, problem: Problem) -> Call | None:
     own = (
         one
         for one in reversed(_changes(past, problem))
-        if one.t > since and (one.resource, key_of(one)) == (problem.resource, problem_key(problem))
+        if one.t > since and (one.resource, key_of_call(one)) == (problem.resource, problem_key(problem))
     )
     return next(own, None)
 
@@ -61,7 +63,7 @@ def _changes(past: Past, problem: Problem) -> list[Call]:
     return [
         one
         for one in past.trace.calls
-        if is_write(one) and one.revision and first <= one.operation <= problem.operation
+        if past.is_write(one) and one.revision and first <= one.operation <= problem.operation
     ]
 
 
@@ -116,12 +118,14 @@ def _writes(past: Past, problem: Problem, write: Call | None) -> Iterator[_Sente
     faults = [one for one in marks_of(past.trace, problem) if one.what == "fault"]
     until = min([*(one.t for one in faults), *([write.t] if write is not None else [])], default=float("inf"))
     changes = _changes(past, problem)
-    if before := [one for one in changes if one.t < until]:
+    if before := [one for one in changes if past.when(one) < until]:
         yield _Sentence(before[0].t, f"The controller writes: {_several(past, before, last=True)}", 2)
     if write is not None:
+        if between := [one for one in changes if until <= past.when(one) < past.when(write)]:
+            yield _Sentence(past.when(between[-1]), f"It writes: {_several(past, between, last=True)}", 2)
         yield from _decisive(past, problem, write)
     elif faults:
-        after = [one for one in changes if one.t >= until]
+        after = [one for one in changes if past.when(one) >= until]
         what = f"After the fault it writes: {_several(past, after)}" if after else "After the fault it changes nothing"
         end = max(ended_s(past.trace, problem.operation), problem.t)
         yield _Sentence(end, what + _refusals(past, problem, until))
@@ -140,7 +144,11 @@ def _refusals(past: Past, problem: Problem, since: float) -> str:
     refused = [
         one
         for one in past.trace.calls
-        if is_write(one) and one.code >= 400 and not one.fault and one.t > since and one.operation <= problem.operation
+        if past.is_write(one)
+        and one.code >= 400
+        and not one.fault
+        and one.t > since
+        and one.operation <= problem.operation
     ]
     if not refused:
         return ""
@@ -151,11 +159,12 @@ def _refusals(past: Past, problem: Problem, since: float) -> str:
 
 
 def _decisive(past: Past, problem: Problem, write: Call) -> Iterator[_Sentence]:
+    t = past.when(write)
     if write.code >= 400 and not write.revision:
-        yield _Sentence(write.t, f"Its request to {past.did(write)} is refused with {write.code}: {write.message}")
+        yield _Sentence(t, f"Its request to {past.did(write)} is refused with {write.code}: {write.message}")
         return
     at = f", at revision {write.revision}" if write.revision else ""
-    yield _Sentence(write.t, f"The write that matters: {past.did(write)}{at}")
+    yield _Sentence(t, f"The write that matters: {past.did(write)}{at}")
     related = past.related(problem)
     hit = [one.resource or (one.at.resource if one.at else "") for one in past.trace.faults]
     views = [
@@ -164,23 +173,21 @@ def _decisive(past: Past, problem: Problem, write: Call) -> Iterator[_Sentence]:
         if table in related and (told := past.told(table, related[table], write.process, write.t)) is not None
     ]
     for table, told, true in views:
-        if (both := _contrast(past, table, told, true, key_of(write), table in hit)) is not None:
+        if (both := _contrast(past, table, told, true, key_of_call(write), table in hit)) is not None:
             since = past.true(table, both.keys, write.before).revision
-            yield _Sentence(
-                write.t, f"By then its view of {plural(table)} was at revision {told.revision}: {both.told}"
-            )
-            yield _Sentence(write.t, f"What was true: {both.true}, since revision {since}")
+            yield _Sentence(t, f"By then its view of {plural(table)} was at revision {told.revision}: {both.told}")
+            yield _Sentence(t, f"What was true: {both.true}, since revision {since}")
             return
     own = next((true for table, _, true in views if table == write.resource), None)
     if own is not None and write.verb == "create" and own.objects:
         there = (
             f"{number(len(own.objects), write.resource, past.kind(write.resource))} ({listed(list(own.objects), 2)})"
         )
-        yield _Sentence(write.t, f"Its view of {plural(write.resource)} was not behind: it had been told of {there}")
+        yield _Sentence(t, f"Its view of {plural(write.resource)} was not behind: it had been told of {there}")
     elif write.resource in related and write.resource not in past.seen:
-        yield _Sentence(write.t, f"It had never read {plural(write.resource)}", 1)
+        yield _Sentence(t, f"It had never read {plural(write.resource)}", 1)
     elif views:
-        yield _Sentence(write.t, f"Its view of {listed([plural(one[0]) for one in views], 3)} was not behind", 1)
+        yield _Sentence(t, f"Its view of {listed([plural(one[0]) for one in views], 3)} was not behind", 1)
 
 
 class _Contrast(NamedTuple):
@@ -254,7 +261,9 @@ def _instead(past: Past, problem: Problem, control: Trace | None) -> Iterator[st
     wanted, got = (one.stages[index].state.get(table, {}) for one in (control, trace))
     key, kind = problem_key(problem), past.kind(table)
     name = problem.object.partition("/")[0] + f" {key}"
-    if len(wanted) != len(got) and max(len(wanted), len(got)) > 1:
+    if problem.call is None and (omitted := _omitted(past, Past(control), problem)):
+        yield f"The run without faults goes on to {omitted}, which never comes here"
+    elif len(wanted) != len(got) and max(len(wanted), len(got)) > 1:
         yield f"The run without faults has {number(len(wanted), table, kind)} there, not {len(got)}"
     elif len(wanted) != len(got):
         yield f"The run without faults has {'' if wanted else 'no '}{name} there"
@@ -269,4 +278,20 @@ def _instead(past: Past, problem: Problem, control: Trace | None) -> Iterator[st
             for run in (control, trace)
         )
         if there < here:
-            yield f"In that operation the run without faults has {there or 'no'} such {call.verb}{'s' * (there > 1)}, not {here}"
+            same = f"{there or 'no'} {call.verb}{'s' * (there > 1)} of {plural(call.resource)}"
+            yield f"The run without faults has {same} in that operation, not {here}"
+
+
+def _omitted(past: Past, control: Past, problem: Problem) -> str:
+    """Describe the first write to the problem's table that the run without faults makes, and this one does not."""
+
+    def changes(run: Past) -> list[Call]:
+        own = (one for one in run.trace.calls if (one.operation, one.resource) == (problem.operation, problem.resource))
+        return [one for one in own if one.revision]
+
+    made = Counter((one.verb, one.subresource) for one in changes(past))
+    for one in changes(control):
+        made[one.verb, one.subresource] -= 1
+        if made[one.verb, one.subresource] < 0:
+            return control.did(one)
+    return ""

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 import msgspec
 
+from kchaos.engine.operator.recording import is_lock, key_of_call
 from kchaos.history.operator.steps import Obj
-from kchaos.history.operator.trace import ACTOR, HOUSEKEEPING, WRITES, Call, Problem, Seen, Trace
+from kchaos.history.operator.trace import ACTOR, WRITES, Call, Problem, Seen, Trace
 from kchaos.history.record import Write
+from kchaos.models.security.attributes import VIRTUAL
 
 LONGEST_VALUE = 24
 """A longer value is left out, never cut: a part of a Secret's value could not be recognised and hidden."""
@@ -32,10 +35,22 @@ class Past:
         self.by_revision = {one.rv: one for one in trace.commits}
         self.seen: dict[str, list[Seen]] = {}
         self.watched = {one.resource for one in trace.calls if one.verb == "watch"}
+        self._locks = {(one.resource, one.key) for one in trace.commits if is_lock(one.resource, one.obj)}
+        self._struck = {id(trace.calls[one.data["call"]]): one.t for one in trace.marks if "call" in one.data}
         for commit in trace.commits:
             self.commits.setdefault(commit.resource, {}).setdefault(commit.key, []).append(commit)
         for one in trace.seen:
             self.seen.setdefault(one.resource, []).append(one)
+
+    def is_write(self, call: Call) -> bool:
+        """Return whether a request tries to change something, other than an Event or a leader election."""
+        routine = call.resource in ("events", "leases", *VIRTUAL) or (call.resource, key_of_call(call)) in self._locks
+        return call.verb in WRITES and not routine
+
+    def when(self, call: Call) -> float:
+        """Return when a write took effect or was refused, which is after a fault that strikes as it arrives."""
+        commit = self.by_revision.get(call.revision)
+        return commit.t if commit is not None else math.nextafter(self._struck.get(id(call), call.t), math.inf)
 
     def kind(self, table: str) -> str:
         """Return the kind of a table's objects, or the table's plural if none was written."""
@@ -69,7 +84,9 @@ class Past:
         single = [(one.key, one.revision) for one in seen if one.how == "GET"]
         if table not in self.watched:  # it has no cache, so the answers to its writes are part of its view
             calls = (one for one in self.trace.calls if one.resource == table and one.process == process)
-            single += [(key_of(one), one.revision) for one in calls if one.t < t and 200 <= one.code < 300]
+            single += [
+                (key_of_call(one), one.revision) for one in calls if self.when(one) < t and 200 <= one.code < 300
+            ]
         revisions = {key: max([whole, *(revision for of, revision in single if of == key)]) for key in keys}
         objects = {key: obj for key, revision in revisions.items() if (obj := self.at(table, key, revision))}
         return View(max(revisions.values(), default=whole), objects)
@@ -80,19 +97,19 @@ class Past:
         return {
             table: keys
             for table, histories in self.commits.items()
-            if table not in HOUSEKEEPING
-            and (
+            if (
                 keys := [
                     one
                     for one, history in histories.items()
-                    if (table, one) == (problem.resource, key) or any(c.actor in (ACTOR, "user") for c in history)
+                    if (table, one) not in self._locks
+                    and ((table, one) == (problem.resource, key) or any(c.actor in (ACTOR, "user") for c in history))
                 ]
             )
         }
 
     def did(self, call: Call) -> str:
         """Describe a write: ``update Cache default/a (spec.size: 4)``."""
-        name = self.name(call.resource, key_of(call))
+        name = self.name(call.resource, key_of_call(call))
         text = f"{call.verb} {f'the {call.subresource} of ' if call.subresource else ''}{name}"
         commit = self.by_revision.get(call.revision)
         if commit is None or commit.prev is None or call.verb not in ("update", "patch"):
@@ -111,19 +128,9 @@ def number(count: int, table: str, kind: str) -> str:
     return f"{count} {kind.lower() if count == 1 else plural(table)}"
 
 
-def key_of(call: Call) -> str:
-    """Return the key of the object that a request names."""
-    return "/".join(part for part in (call.namespace, call.name) if part)
-
-
 def problem_key(problem: Problem) -> str:
     """Return the key of a problem's object."""
     return problem.object.partition("/")[2].strip("/")
-
-
-def is_write(call: Call) -> bool:
-    """Return whether a request tries to change something other than housekeeping."""
-    return call.verb in WRITES and call.resource not in HOUSEKEEPING
 
 
 def changes(before: Any, after: Any, path: str = "") -> Iterator[tuple[str, Any]]:

@@ -11,8 +11,9 @@ from typing import NamedTuple
 
 import msgspec
 
+from kchaos.engine.operator.recording import key_of_call
 from kchaos.engine.operator.story import ended_s, first_operation, mark_words, marks_of, the_write
-from kchaos.engine.operator.story_views import Past, View, field, is_write, key_of, number, plural, problem_key, telling
+from kchaos.engine.operator.story_views import Past, View, field, number, plural, problem_key, telling
 from kchaos.history.operator.trace import ACTOR, STRANGER, Call, Problem, Trace
 from kchaos.history.record import Write
 
@@ -66,6 +67,7 @@ class _Lane(NamedTuple):
     table: str
     keys: list[str]
     counts: bool
+    title: str
 
 
 class _Moment(NamedTuple):
@@ -102,14 +104,16 @@ def view_chart(trace: Trace, problem: Problem) -> ViewChart | None:
 def _lanes(past: Past, problem: Problem, write: Call | None, began: float, end: float) -> list[_Lane]:
     """Return the lanes, those first that the problem and the faults name."""
     related = past.related(problem)
-    named = [(problem.resource, problem_key(problem)), *([(write.resource, key_of(write))] if write else [])]
+    named = [(problem.resource, problem_key(problem)), *([(write.resource, key_of_call(write))] if write else [])]
     struck = [past.trace.calls[one.data["call"]] for one in past.trace.marks if one.data.get("call") is not None]
-    named += [(one.resource, key_of(one)) for one in struck]
+    named += [(one.resource, key_of_call(one)) for one in struck]
     during = [one for one in past.trace.commits if began < one.t <= end and one.key in related.get(one.resource, ())]
     hit = {one.resource for one in past.trace.faults}
     named += [(table, key) for table in related if table in hit for key in related[table][:1]]
     named += [(one.resource, one.key) for one in sorted(during, key=lambda one: one.actor != "user")]
     lanes: list[_Lane] = []
+    if problem.resource and problem_key(problem) not in related.get(problem.resource, ()):  # it was never made
+        lanes.append(_Lane(problem.resource, [problem_key(problem)], False, problem.object.replace("/", " ", 1)))
     for table, key in dict.fromkeys(named):
         if key not in related.get(table, ()):
             continue
@@ -119,7 +123,11 @@ def _lanes(past: Past, problem: Problem, write: Call | None, began: float, end: 
             one.key == key and one.type == "MODIFIED" and one.actor != "user" and _by_client(one) for one in own
         )
         counts = len(related[table]) > 1 and comes_or_goes and not edited
-        lane = _Lane(table, related[table] if counts else [key], counts)
+        lane = (
+            _Lane(table, related[table], True, plural(table))
+            if counts
+            else _Lane(table, [key], False, past.name(table, key))
+        )
         if lane not in lanes:
             lanes.append(lane)
     return lanes[:LANES]
@@ -145,9 +153,9 @@ def _moments(
             ChartEvent(t=mark.t, sort=mark.what, word=word, text=mark_words(mark)), 0, int(mark.what != "fault")
         )
     for call in trace.calls:
-        lane = _lane_of(lanes, call.resource, key_of(call))
+        lane = _lane_of(lanes, call.resource, key_of_call(call))
         if call is write or (
-            is_write(call) and began < call.t <= end and lane is not None and (call.revision or call.code >= 400)
+            past.is_write(call) and began < call.t <= end and lane is not None and (call.revision or call.code >= 400)
         ):
             refused = call.code >= 400 and not call.revision
             outcome = (
@@ -159,7 +167,9 @@ def _moments(
             )
             text = f"The controller: {past.did(call)}; {outcome}"
             sort = "refused" if refused else "write"
-            event = ChartEvent(t=call.t, sort=sort, word=call.verb, text=text, lane=lane, decisive=call is write)
+            event = ChartEvent(
+                t=past.when(call), sort=sort, word=call.verb, text=text, lane=lane, decisive=call is write
+            )
             yield _Moment(event, call.revision, 0 if call is write else 1 if call.fault else 2)
     for commit in trace.commits:
         lane = _lane_of(lanes, commit.resource, commit.key)
@@ -186,17 +196,15 @@ def _fewest(moments: list[_Moment], focus: float, most: int) -> list[_Moment]:
 
 
 def _news(past: Past, lanes: list[_Lane], kept: list[_Moment], end: float) -> Iterator[_Moment]:
-    """Yield the moment at which each lane's view last caught up, after it had been behind at an event."""
+    """Yield the moment at which each lane's view last caught up, unless the end of a fault or a restart shows it."""
     for index, lane in enumerate(lanes):
-        late = [one.event.t for one in kept if _is_behind(past, lane, one.event.t, _revision_before(past, one))]
-        for seen in past.seen.get(lane.table, ()) if late else ():
-            after = math.nextafter(seen.t, math.inf)
-            if late[-1] < seen.t < end and not _is_behind(past, lane, after, _revision_at(past, seen.t)):
-                if _told(past, lane, after) is not None:
-                    text = f"Its view of {plural(lane.table)} catches up, to revision {seen.revision}"
-                    first = min(one.t for one in past.seen[lane.table] if one.t > late[-1] and (seen.t - one.t < 0.05))
-                    yield _Moment(ChartEvent(t=first, sort="told", word="told", text=text, lane=index), 0, 0)
-                    break
+        late = [at for at, one in enumerate(kept) if _is_behind(past, lane, one.event.t, _revision_before(past, one))]
+        if not late or kept[late[-1]].event.sort in ("healed", "killed", "exited"):
+            continue
+        since, until = [*(one.event.t for one in kept), end][late[-1] : late[-1] + 2]
+        if news := [one for one in past.seen[lane.table] if since < one.t < until]:
+            text = f"Its view of {plural(lane.table)} moves on, to revision {news[-1].revision}"
+            yield _Moment(ChartEvent(t=news[0].t, sort="told", word="told", text=text, lane=index), 0, 0)
 
 
 def _revision_at(past: Past, t: float) -> int:
@@ -208,16 +216,19 @@ def _revision_before(past: Past, moment: _Moment) -> int:
     return min(found, moment.revision - 1) if moment.revision else found
 
 
-def _process(trace: Trace, t: float) -> int | None:
-    """Return the process that runs just before a time. Of two replicas it is the one that wrote last or next."""
+def _process(past: Past, t: float) -> int | None:
+    """Return the process that runs just before a time. Of two replicas it is the one that wrote last."""
+    trace = past.trace
     alive = {one.data["process"] for one in trace.marks if one.what == "started" and one.t < t}
     alive -= {one.data["process"] for one in trace.marks if one.what in ("killed", "exited") and one.t < t}
-    writers = (one.process for one in reversed(trace.calls) if one.t <= t and one.process in alive and is_write(one))
+    writers = (
+        one.process for one in reversed(trace.calls) if one.t <= t and one.process in alive and past.is_write(one)
+    )
     return next(writers, max(alive, default=None))
 
 
 def _told(past: Past, lane: _Lane, t: float) -> View | None:
-    process = _process(past.trace, t)
+    process = _process(past, t)
     return None if process is None else past.told(lane.table, lane.keys, process, t)
 
 
@@ -232,14 +243,14 @@ def _is_behind(past: Past, lane: _Lane, t: float, revision: int) -> bool:
 def _drawn(past: Past, lane: _Lane, times: list[float], revisions: list[int]) -> ChartLane:
     told = [
         NOT_RUNNING
-        if _process(past.trace, t) is None
+        if _process(past, t) is None
         else NOT_READ
         if (view := _told(past, lane, t)) is None
         else _label(past, lane, view)
         for t in times
     ]
     return ChartLane(
-        title=plural(lane.table) if lane.counts else past.name(lane.table, lane.keys[0]),
+        title=lane.title,
         true=tuple(_label(past, lane, past.true(lane.table, lane.keys, revision)) for revision in revisions),
         told=tuple(told),
         behind=tuple(_is_behind(past, lane, t, revision) for t, revision in zip(times, revisions, strict=True)),
