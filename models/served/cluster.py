@@ -22,6 +22,7 @@ from kchaos.models.served.api_controllers import keep_api_controllers
 from kchaos.models.served.events import EventWriter
 from kchaos.models.served.joining import BootstrapSigner, TokenCleaner
 from kchaos.models.served.nodes import ServedKubelet, complete_node
+from kchaos.models.served.resizer import Resizer
 from kchaos.models.served.services import EndpointsController, LoadBalancers
 from kchaos.models.served.signing import Certificates, Issuer
 from kchaos.models.served.system_objects import HOST, SystemObjects
@@ -70,6 +71,7 @@ class ServedCluster:
             EndpointsController,
             LoadBalancers,
             PolicyStatus,
+            Resizer,
             partial(Tokens, signer, ca_pem),
         ]
         control.controllers += [partial(one, signer.real_time) for one in (TokenCleaner, BootstrapSigner)]

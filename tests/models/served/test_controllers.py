@@ -153,3 +153,15 @@ def test_an_event_that_was_deleted_is_written_again(served: Harness) -> None:
     served.cluster.record_event("tester", node, "Normal", "Tested", "once more")
     served.run(0.1)
     assert served.events("node-1")["Tested"]["count"] == 2
+
+
+def test_a_claim_grows_if_its_class_allows_it(served: Harness) -> None:
+    served.create(_of("storage.k8s.io/v1", "StorageClass", "big", provisioner="disk.io", allowVolumeExpansion=True))
+    spec = {"storageClassName": "big", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    served.create(_of("v1", "PersistentVolumeClaim", "data", spec=spec))
+    served.run(10)
+    served.patch("persistentvolumeclaims", "data", {"spec": {"resources": {"requests": {"storage": "2Gi"}}}})
+    served.run(10)
+    (volume,) = served.store.table("persistentvolumes").values()
+    assert volume["spec"]["capacity"] == {"storage": "2Gi"}
+    assert served.get("persistentvolumeclaims", "data")["status"]["capacity"] == {"storage": "2Gi"}
