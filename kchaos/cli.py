@@ -17,6 +17,7 @@ from kchaos.options.application import application_options
 from kchaos.options.certs import certs
 from kchaos.options.conform import conform
 from kchaos.options.etcd import etcd
+from kchaos.options.operator import operator
 from kchaos.options.rbac import rbac
 from kchaos.options.security import security
 from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option, store_options
@@ -42,6 +43,7 @@ def cli() -> None:
     \b
       kchaos run DIR            run an application through every single fault
       kchaos up                 serve a simulated cluster to kubectl, helm and any other client
+      kchaos operator -- CMD    run your own controller through crashes and stale views
       kchaos etcd               run a real etcd cluster under faults
       kchaos rbac               who may do what, how rights are gained, the smallest role
       kchaos certs check DIR    say which certificates end when, and how to renew them
@@ -55,6 +57,7 @@ cli.add_command(certs)
 cli.add_command(conform)
 cli.add_command(etcd)
 cli.add_command(inject)
+cli.add_command(operator)
 cli.add_command(rbac)
 cli.add_command(security)
 cli.add_command(up)

@@ -10,12 +10,11 @@ from typing import Any
 
 import click
 
+from kchaos.engine.support.durations import seconds_of
 from kchaos.engine.support.output import terminal_safe
 from kchaos.engine.up.remote import TREES, connect
 from kchaos.errors import ExitCode, InvalidScenario
 
-_UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
-_PART = r"([0-9]{1,6}(?:\.[0-9]+)?)(ms|s|m|h)"
 _EXAMPLE = "write for example `kchaos inject node-power-loss node-2`; `kchaos faults` lists all"
 
 
@@ -68,11 +67,9 @@ def _value(name: str, text: str) -> Any:
 
 
 def _seconds(text: str) -> float:
-    if re.fullmatch(f"(?:{_PART})+", spelled := text + "s" * text[-1:].isdecimal()):
-        if seconds := sum(float(number) * _UNITS[unit] for number, unit in re.findall(_PART, spelled)):
-            return seconds
-        raise InvalidScenario(f"--for {text}: the fault would be over before it begins", hint="write for example 30s")
-    raise InvalidScenario(f"--for {text}: not a time", hint="write for example 30s, 2m or 1h30m")
+    if seconds := seconds_of(text, "--for"):
+        return seconds
+    raise InvalidScenario(f"--for {text}: the fault would be over before it begins", hint="write for example 30s")
 
 
 def _named(fault: dict[str, Any]) -> str:

@@ -35,10 +35,14 @@ class Proof:
     """How often it came when ``case`` was run again, of how many runs."""
     controls: tuple[int, int] = (0, 0)
     """The same without the faults."""
+    control: Trace | None = None
+    """A run of the case without its faults."""
     waited_s: float = 0.0
     """If it may heal: the longest time for which it was seen not to."""
     also: list[tuple[Fault, ...]] = field(default_factory=list)
     """All faults that have shown it. They refer to the campaign's operations, not to the case's."""
+    instead: list[Problem] = field(default_factory=list)
+    """In a replay that does not show the finding: the other errors that it shows."""
 
 
 @dataclass(slots=True)
@@ -63,5 +67,7 @@ class Outcome:
     reasons: list[str] = field(default_factory=list)
     """Why the verdict cannot be pass, apart from findings."""
     interrupted: bool = False
+    signal: KeyboardInterrupt | None = None
+    """What has interrupted it."""
     jobs: int = 1
     duration_s: float = 0.0

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from kchaos.history.operator.steps import START, Fault, Obj, Operation
+from kchaos.history.operator.trace import Problem
 
 SPEED = 60.0
 
@@ -20,6 +21,8 @@ class Rights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     """Whether it has only what these grant. Otherwise it may do everything."""
     places: dict[str, str] = {}
     """``file:line`` of these objects, by ``Kind/namespace/name``."""
+    notes: tuple[str, ...] = ()
+    """How the account was chosen, and what was assumed about its manifests."""
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -62,5 +65,17 @@ class Case(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """These three are the finding's."""
     patience_s: float
     """How long to wait for a wrong end state to heal."""
-    pauses_s: tuple[float, ...] = ()
-    """For each operation, the longest pause that the controller has been seen to make in it."""
+
+    def as_problem(self) -> Problem:
+        """Return the finding, as far as the case has it."""
+        return Problem(
+            id=self.id,
+            name="",
+            severity="error",
+            object="",
+            summary=self.summary,
+            root=self.root,
+            advice="",
+            operation=0,
+            t=0.0,
+        )

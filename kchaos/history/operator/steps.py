@@ -96,7 +96,7 @@ KINDS: Mapping[str, FaultKind] = {
     "pod-loss": FaultKind("a pod beneath what it made is evicted", "a drain, or a preemption"),
     "node-loss": FaultKind("a node beneath what it made is lost until its pods are evicted", "a power cut"),
     "resync": FaultKind(
-        "the samples get a new resourceVersion and no other change", "an informer's resync, or any harmless update"
+        "the samples and what it made get a new resourceVersion", "an informer's resync, or any harmless update"
     ),
 }
 """By name, the worst first."""

@@ -18,7 +18,10 @@ ACTOR = "controller-under-test"
 STRANGER = "another-client"
 WRITES = frozenset({"create", "update", "patch", "delete", "deletecollection"})
 HOUSEKEEPING = frozenset({"events", "leases", "nodes"})
-"""Tables that change by themselves. They are in no end state, and their changes do not keep a run from being quiet."""
+"""Tables that change by themselves. They are in no end state, and their changes do not keep a run from being quiet.
+
+The exception is a node that the controller has written: it is in the end state, without its status.
+"""
 
 State = Mapping[str, Mapping[str, Obj]]
 """Objects by table and key."""
@@ -42,6 +45,10 @@ class Call(msgspec.Struct, kw_only=True):
     """The ``Attributes`` that the authoriser has decided on."""
     body: Obj | None = None
     """Kept for roles and bindings only, since writing them takes further rights."""
+    cached: bool = False
+    """Whether it is a read at resourceVersion 0, which may be stale."""
+    versioned: bool = False
+    """Whether it is a write that names a resourceVersion, and so can conflict."""
     code: int = 0
     """The status of the answer; 0 if the controller got none."""
     message: str = ""
@@ -131,6 +138,8 @@ class Trace(msgspec.Struct, kw_only=True):
     """False if the request that a fault waited for never came."""
     problems: list[Problem] = []
     """What the properties of the cluster have found meanwhile."""
+    exercised: tuple[str, ...] = ()
+    """The ids of the user's properties that were checked."""
     output: dict[int, list[str]] = {}
     """The last lines of each process."""
     ports: tuple[int, ...] = ()

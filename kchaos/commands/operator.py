@@ -1,0 +1,75 @@
+"""`kchaos operator`: reads the options, shows what the campaign does meanwhile, and writes its files."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+
+from msgspec.structs import replace
+from rich.console import Console
+from rich.progress import Progress, TextColumn, TimeElapsedColumn
+
+from kchaos.commands.operator_files import claim_out, print_result, write_all
+from kchaos.engine.operator.campaign import run_campaign
+from kchaos.engine.operator.inputs import read_setup
+from kchaos.engine.operator.options import Listener, Options
+from kchaos.engine.support.output import terminal_safe
+from kchaos.engine.support.signals import handling_signals
+from kchaos.engine.up.webhook_hosts import read_reach
+from kchaos.errors import InvalidScenario
+from kchaos.history.operator.trace import Problem
+from kchaos.reports.operator.terminal import first_verdict
+
+
+def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
+    """Run `kchaos operator` and return the exit code. Raises KchaosError."""
+    if not command:
+        hint = "write for example kchaos operator --crds config/crd --sample config/samples -- bin/manager"
+        raise InvalidScenario("the controller's command is missing", hint=hint)
+    chosen = Options.of(*(options[name] for name in ("faults", "budget", "patience", "repeats", "jobs")))
+    read_reach(options["webhook"], (), calls=True)
+    console, formats = Console(stderr=True), [one.strip() for one in options["formats"].split(",")]
+    named = ("crds", "samples", "then", "ready", "roles", "account", "config", "namespace")
+    setup = read_setup(
+        command,
+        **{name: options[name] for name in named},
+        webhooks=options["webhook"],
+        warn=lambda text: None if options["quiet"] else _say(console, f"note: {text}"),
+    )
+    setup = replace(setup, nodes=options["nodes"], webhooks=tuple(options["webhook"]), network=options["network"])
+    with claim_out(setup, options["out"], formats):
+        with _listening(console, options["quiet"]) as listener:
+            outcome = run_campaign(setup, chosen, listener)
+        with handling_signals([]):  # a second Ctrl-C must not cost the files
+            result, written = write_all(outcome, options["fail_on"], options["out"], formats)
+    print_result(result, written, options["as_json"], options["quiet"])
+    if outcome.signal is not None:
+        raise outcome.signal
+    return int(result.exit_code)
+
+
+def _say(console: Console, *lines: str) -> None:
+    console.print(terminal_safe("\n".join(lines)), markup=False, highlight=False, emoji=False, soft_wrap=True)
+
+
+def _found(console: Console, problem: Problem, struck: str) -> None:
+    _say(console, f"found {problem.id} {problem.name} on {problem.object}: {struck or 'without a fault'}")
+
+
+@contextmanager
+def _listening(console: Console, quiet: bool) -> Iterator[Listener]:
+    if quiet:
+        yield Listener()
+        return
+    columns = (TimeElapsedColumn(), TextColumn("{task.description}"))
+    with Progress(
+        *columns, console=console, transient=True, refresh_per_second=2, disable=not console.is_terminal
+    ) as bar:
+        task = bar.add_task("")
+        yield Listener(
+            lambda outcome: _say(console, *first_verdict(outcome)),
+            partial(_found, console),
+            lambda text: bar.update(task, description=text),
+        )

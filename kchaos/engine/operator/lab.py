@@ -1,0 +1,158 @@
+"""Decides where a controller's runs are made and how many at a time, and learns what it does without faults."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Coroutine, Iterable, Sequence
+from types import TracebackType
+from typing import Any, TypeVar
+
+from kchaos.check.property import Severity
+from kchaos.engine.operator.job import Job, Linger, Pace
+from kchaos.engine.operator.process import Launcher
+from kchaos.engine.operator.refusals import NotAController
+from kchaos.engine.operator.runners import Here, NoOwnNetwork, Pool, Runner
+from kchaos.engine.operator.setup import Setup
+from kchaos.engine.support.cpu_count import processors
+from kchaos.engine.support.words import listed
+from kchaos.errors import InvalidScenario
+from kchaos.history.operator.steps import START, Operation
+from kchaos.history.operator.trace import Problem, Trace
+from kchaos.properties.operator.oracles import judge
+from kchaos.properties.operator.reference import Reference
+
+T = TypeVar("T")
+RUNS_PER_PROCESSOR, MAX_JOBS = 4, 24
+"""A run waits most of its time."""
+MAX_IDLE = 16
+"""Runs that only wait out the patience come on top of the jobs."""
+
+
+async def _never(_: Trace) -> bool:
+    return False
+
+
+async def together(work: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
+    """Return all results. The first error ends the rest, and is raised as it is."""
+    try:
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(one) for one in work]
+    except ExceptionGroup as errors:
+        raise errors.exceptions[0] from errors.exceptions[0].__cause__
+    return [task.result() for task in tasks]
+
+
+class Known:
+    """What runs without faults have shown for one list of operations."""
+
+    def __init__(self, traces: Sequence[Trace]) -> None:
+        self.traces = list(traces)
+        self.operations = traces[0].operations
+        self.reference, self.pace = Reference(self.traces), Pace.of(traces)
+
+    def add(self, trace: Trace) -> None:
+        """Take one more run as right."""
+        self.traces.append(trace)
+        self.reference = Reference(self.traces)
+
+    def problems(self, trace: Trace) -> list[Problem]:
+        """Return the problems of a run, the worst first."""
+        found = [*judge(trace, self.reference), *trace.problems]
+        return sorted(found, key=lambda problem: Severity(problem.severity).rank)
+
+
+class Slot:
+    """The right to make one run. A run that lingers gives it to the next."""
+
+    def __init__(self, lab: Lab) -> None:
+        self._lab, self._held = lab, lab.slots
+
+    async def __aenter__(self) -> Slot:
+        await self._held.acquire()
+        return self
+
+    async def __aexit__(self, *_: type[BaseException] | BaseException | TracebackType | None) -> None:
+        self._held.release()
+
+    async def idle(self) -> None:
+        """Give way to others, unless runs must be made one after the other."""
+        if self._lab.jobs > 1 and self._held is self._lab.slots:
+            await self._lab.idle_slots.acquire()
+            self._held.release()
+            self._held = self._lab.idle_slots
+
+    def run(self, job: Job, linger: Linger = _never) -> Awaitable[Trace]:
+        """Make the run. Raises KchaosError."""
+        return self._lab.runner.run(job, linger)
+
+
+class Lab:
+    """Call :meth:`open` first, and :meth:`close` whatever happens."""
+
+    def __init__(self, setup: Setup, jobs: int | None, launcher: Launcher | None) -> None:
+        self._setup, self._launcher = setup, launcher
+        self.jobs = 1 if launcher is not None else jobs or min(RUNS_PER_PROCESSOR * processors(), MAX_JOBS)
+        self._own_network = setup.network == "own"
+        self.runner: Runner = Pool(setup, self._own_network) if launcher is None else Here(setup, launcher)
+        self.slots, self.idle_slots = asyncio.Semaphore(self.jobs), asyncio.Semaphore(MAX_IDLE)
+        self.takes_two = launcher is None
+        """Whether two replicas can run at once."""
+        self.notes: list[str] = []
+
+    async def open(self) -> None:
+        """Start the controller once, and choose the network. Raises InvalidScenario."""
+        movable = self._setup.network == "auto" and self._launcher is None
+        try:
+            ports = (await self._probe()).ports
+        except NoOwnNetwork as error:
+            raise InvalidScenario(f"--network own: {error}", hint="leave it out") from error
+        except NotAController as error:
+            if not (movable and error.port_is_taken and await self._move()):
+                raise
+            self.notes.append("A port that it listens on is taken here, so each run had a network of its own.")
+            return
+        if not ports or self._own_network:
+            return
+        listens = f"It listens on port {listed(ports, 3)}"
+        if movable and await self._move():
+            self.notes.append(
+                f"{listens}, so each run had a network of its own. If it needs other servers, give --network host."
+            )
+        else:
+            self.jobs, self.slots, self.takes_two = 1, asyncio.Semaphore(1), False
+            self.notes.append(
+                f"{listens}, so runs were made one after the other, and without a second replica. "
+                "Switch its ports off to be faster."
+            )
+
+    async def _probe(self) -> Trace:
+        return await self.run(Job((START,), probe=True))
+
+    async def _move(self) -> bool:
+        """Go on in network namespaces if there are any, and the controller starts there."""
+        await self.runner.close()
+        self.runner = Pool(self._setup, own_network=True)
+        try:
+            await self._probe()
+        except (NoOwnNetwork, NotAController):
+            await self.runner.close()
+            self.runner = Pool(self._setup, own_network=False)
+            return False
+        return True
+
+    async def run(self, job: Job) -> Trace:
+        """Make a run when its turn has come. Raises KchaosError."""
+        async with Slot(self) as slot:
+            return await slot.run(job)
+
+    async def run_idle(self, job: Job) -> Trace:
+        """Make a run that mostly waits, at once if runs may overlap. Raises KchaosError."""
+        return await (self.runner.run(job, _never) if self.jobs > 1 else self.run(job))
+
+    async def learn(self, operations: tuple[Operation, ...], runs: int, patience_s: float) -> Known:
+        """Make runs without faults."""
+        return Known(await together(self.run(Job(operations, patience_s=patience_s)) for _ in range(runs)))
+
+    async def close(self) -> None:
+        """End all processes."""
+        await self.runner.close()
