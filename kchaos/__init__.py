@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from kchaos.testing.cluster import SimulatedCluster
     from kchaos.testing.kube_api import KubeApi
     from kchaos.testing.marks import chaos
+    from kchaos.testing.operator_marks import chaos_operator
+    from kchaos.testing.operator_run import OperatorRun
     from kchaos.testing.run import ChaosRun
 
 __version__ = "0.1.0"
@@ -20,11 +22,13 @@ __all__ = [
     "ChaosRun",
     "ClusterMachine",
     "KubeApi",
+    "OperatorRun",
     "Replayed",
     "SecurityMachine",
     "SimulatedCluster",
     "always",
     "chaos",
+    "chaos_operator",
     "eventually",
     "invariant",
     "never",
@@ -35,11 +39,13 @@ _HOME = {
     "ChaosRun": "testing.run",
     "ClusterMachine": "engine.statemachine.machine",
     "KubeApi": "testing.kube_api",
+    "OperatorRun": "testing.operator_run",
     "Replayed": "engine.statemachine.replay",
     "SecurityMachine": "engine.security.machine",
     "SimulatedCluster": "testing.cluster",
     "always": "engine.inputs.decorators",
     "chaos": "testing.marks",
+    "chaos_operator": "testing.operator_marks",
     "eventually": "engine.inputs.decorators",
     "invariant": "engine.inputs.decorators",
     "never": "engine.inputs.decorators",

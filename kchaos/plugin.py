@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Generator, Iterator, Sequence
+from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from kchaos.testing.marks import MARK, ChaosArgs
-from kchaos.testing.options import OUT, Options, add_options, read_options
+from kchaos.testing.marks import MARK, OPERATOR_MARK
+from kchaos.testing.options import OUT, Options, add_options, is_case, read_options
 from kchaos.testing.session import ATTRIBUTE, Session, no_owner, record_start, stopped
 
 if TYPE_CHECKING:
@@ -23,12 +24,13 @@ if TYPE_CHECKING:
     from kchaos.real.toxiproxy import Toxiproxy
     from kchaos.testing.cluster import SimulatedCluster
     from kchaos.testing.kube_api import KubeApi
+    from kchaos.testing.operator_run import OperatorRun
     from kchaos.testing.run import ChaosRun
 
 _OPTIONS = pytest.StashKey[Options]()
-_RESULTS = pytest.StashKey[dict[Any, "ChaosRun"]]()
+_RESULTS = pytest.StashKey[dict[Any, "ChaosRun | OperatorRun"]]()
 """Results by campaign name and arguments: tests with the same ones share a campaign."""
-_RUN = pytest.StashKey["ChaosRun"]()
+_RUN = pytest.StashKey["ChaosRun | OperatorRun"]()
 _ENTRY = pytest.StashKey[dict[str, Any] | None]()
 """The entry that a test's next report carries to the controlling process."""
 _CLUSTER = pytest.StashKey["SimulatedCluster"]()
@@ -53,7 +55,10 @@ class _Unrewritten:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Check the options, and declare the mark."""
-    config.addinivalue_line("markers", f"{MARK}: a kchaos campaign over manifests; set by @chaos(...)")
+    config.addinivalue_line("markers", f"{MARK}: a kchaos campaign; set by @chaos(...) and @chaos_operator(...)")
+    config.addinivalue_line(
+        "markers", f"{OPERATOR_MARK}: a kchaos campaign on a controller; set by @chaos_operator(...)"
+    )
     sys.meta_path.insert(0, finder := _Unrewritten())
     config.add_cleanup(lambda: sys.meta_path.remove(finder) if finder in sys.meta_path else None)
     options = read_options(config)
@@ -78,6 +83,16 @@ def _campaign_mark(item: pytest.Item) -> tuple[str, pytest.Mark] | None:
     return None
 
 
+def _is_operator(found: tuple[str, pytest.Mark] | None) -> bool:
+    return found is not None and any(getattr(one, "is_operator", False) for one in found[1].args)
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Let -m tell the campaigns on controllers, which take minutes, from the others."""
+    if _is_operator(_campaign_mark(item)):
+        item.add_marker(OPERATOR_MARK)
+
+
 def _machine(item: pytest.Item) -> Any:
     """Return the test case of a ClusterMachine, None for any other test."""
     case = getattr(item, "cls", None)
@@ -90,11 +105,17 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     options = config.stash[_OPTIONS]
     if options.replay is None:
         return
-    from kchaos.testing.campaigns import owners
+    marks = {item: found for item in items if (found := _campaign_mark(item)) is not None}
+    names = {item: found[0] for item, found in marks.items() if _is_operator(found) == is_case(options.replay)}
+    if is_case(options.replay):
+        from kchaos.testing import operator_campaigns
 
-    names = {item: found[0] for item in items if (found := _campaign_mark(item)) is not None}
-    names |= {item: item.nodeid for item in items if _machine(item) is not None}
-    owning = owners(options.replay, list(names.values()))
+        owning = operator_campaigns.owners(options.replay, options.corpus, list(names.values()))
+    else:
+        from kchaos.testing.campaigns import owners
+
+        names |= {item: item.nodeid for item in items if _machine(item) is not None}
+        owning = owners(options.replay, list(names.values()))
     kept = [item for item in items if names.get(item) in owning]
     if not kept and not hasattr(config, "workerinput"):  # a worker can't report this; the session summary does
         raise pytest.UsageError(f"--kchaos-replay: {no_owner(options.replay)}")
@@ -106,8 +127,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 @pytest.fixture
-def kchaos_run(request: pytest.FixtureRequest) -> ChaosRun:
-    """The result of the test's ``@chaos`` campaign."""
+def kchaos_run(request: pytest.FixtureRequest) -> ChaosRun | OperatorRun:
+    """The result of the test's ``@chaos`` or ``@chaos_operator`` campaign."""
     found = _campaign_mark(request.node) if isinstance(request.node, pytest.Item) else None
     if found is None:
         pytest.fail('`run` is the result of a campaign: decorate the test with @chaos("deploy/*.yaml")', pytrace=False)
@@ -115,27 +136,28 @@ def kchaos_run(request: pytest.FixtureRequest) -> ChaosRun:
 
 
 @pytest.fixture
-def run(kchaos_run: ChaosRun) -> ChaosRun:
-    """The result of the test's ``@chaos`` campaign: ``.verdict``, ``.findings``, ``.history``."""
+def run(kchaos_run: ChaosRun | OperatorRun) -> ChaosRun | OperatorRun:
+    """The result of the test's ``@chaos`` or ``@chaos_operator`` campaign: ``.verdict``, ``.findings``, ``.story``."""
     return kchaos_run
 
 
-def _campaign_result(item: pytest.Item, name: str, mark: pytest.Mark) -> ChaosRun:
+def _campaign_result(item: pytest.Item, name: str, mark: pytest.Mark) -> ChaosRun | OperatorRun:
     __tracebackhide__ = True
     from kchaos.errors import HarnessError, InvalidScenario
-    from kchaos.testing.campaigns import Origin, run_campaign
+    from kchaos.testing.files import Origin
 
-    arguments: ChaosArgs = mark.args[0]
+    arguments, is_operator = mark.args[0], _is_operator((name, mark))
+    campaigns = import_module(f"kchaos.testing.{'operator_' * is_operator}campaigns")
     known, key = item.config.stash[_RESULTS], (name, arguments)
     entry: dict[str, Any] = {"name": name}
     if key not in known:
         record_start(item.config, item.nodeid)
         try:
-            known[key] = run_campaign(
+            known[key] = campaigns.run_campaign(
                 arguments, item.config.stash[_OPTIONS], Origin(name, item.path.parent, item.config.rootpath)
             )
         except (InvalidScenario, HarnessError) as error:
-            raise pytest.fail.Exception(f"@chaos: {error}", pytrace=False) from None
+            raise pytest.fail.Exception(f"@chaos{'_operator' * is_operator}: {error}", pytrace=False) from None
         entry |= known[key].report_entry()
         if known[key].stopped:
             raise stopped(entry | {"text": known[key].failure_text()}, item.nodeid)
@@ -154,7 +176,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
         machine.kchaos_wish = machine_options(item.config.stash[_OPTIONS])
     found = _campaign_mark(item)
-    if found is not None and "kchaos_run" not in getattr(item, "fixturenames", ()):
+    if found is not None and not _is_operator(found) and "kchaos_run" not in getattr(item, "fixturenames", ()):
         hidden = "run" in getattr(item, "fixturenames", ())
         why = (
             "your own fixture `run` hides the one from kchaos: use `kchaos_run`"
@@ -167,6 +189,9 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     """Fail a test that ignored its failed campaign, and report the findings of an interrupted state machine."""
+    mark = _campaign_mark(item)
+    if mark is not None and _RUN not in item.stash:  # a @chaos_operator test need not take `run`
+        _campaign_result(item, *mark)
     try:
         result = yield
     except KeyboardInterrupt as stop:

@@ -54,6 +54,9 @@ def render(document: Mapping[str, Any], suffix: str) -> bytes:
 def _rows(document: Mapping[str, Any]) -> list[Row]:
     out = []
     for entry in document["campaigns"]:
+        if "operator" in entry:
+            out.append(_operator_row(entry))
+            continue
         if entry["result"] is None:
             words = entry.get("words", "no result: see the test's own failure")
             out.append(
@@ -75,3 +78,11 @@ def _rows(document: Mapping[str, Any]) -> list[Row]:
             )
         )
     return out
+
+
+def _operator_row(entry: Mapping[str, Any]) -> Row:
+    from kchaos.engine.operator.result import OperatorResult  # it takes long to import, and most sessions have none
+    from kchaos.reports.operator import page, words
+
+    result = msgspec.convert(entry["operator"], OperatorResult)
+    return Row(entry["name"], result.verdict, words.headline(result), entry["tests"], page.html(result))

@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
 
 import msgspec
 
@@ -36,21 +35,10 @@ from kchaos.models.api.versions import DEFAULT
 from kchaos.properties.catalog import CATALOG
 from kchaos.scenario import Scenario
 from kchaos.scenario import load as load_scenario
-from kchaos.testing.files import Files, display_path, stem_of
-from kchaos.testing.marks import ChaosArgs
+from kchaos.testing.files import Files, Origin, display_path, stem_of
+from kchaos.testing.marks import MAX_SAVED, ChaosArgs
 from kchaos.testing.options import Options
 from kchaos.testing.run import ChaosRun, SavedFailure
-
-MAX_SAVED = 3
-"""How many failures of one campaign are saved to the corpus."""
-
-
-class Origin(NamedTuple):
-    """Where a campaign is declared: its pytest node id, and the folders in which files are looked up."""
-
-    name: str
-    folder: Path
-    root: Path
 
 
 def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:

@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from os import PathLike, fspath
 from pathlib import Path
+from typing import NamedTuple
 
 from kchaos.check.verdict import fingerprint
 from kchaos.engine.inputs.files import HelmOptions, check_namespace, read_paths
@@ -21,6 +22,14 @@ from kchaos.testing.arguments import json_tree
 ObjectSource = str | PathLike[str] | Obj | Sequence[Obj]
 LONGEST = 60
 """How many characters of a test's name are used in a file or folder name."""
+
+
+class Origin(NamedTuple):
+    """Where a campaign is declared: its pytest node id, and the folders in which files are looked up."""
+
+    name: str
+    folder: Path
+    root: Path
 
 
 class Files:

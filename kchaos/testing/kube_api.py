@@ -118,7 +118,7 @@ class KubeApi:
             text = "kube_api.configure() was called too late: it would empty the cluster"
             raise InvalidScenario(text, hint="call it first, or after kube_api.reset()")
         wrong = wrong_types(paths={"config": config}, lists={"webhooks": webhooks})
-        if wrong := wrong or wrong_numbers(nodes=nodes, zones=zones, seed=0, topology=""):
+        if wrong := wrong or wrong_numbers(nodes=nodes, zones=zones):
             raise InvalidScenario(f"kube_api.configure(): {wrong}")
         if isinstance(masters, bool) or masters not in (1, 3):
             raise InvalidScenario(f"masters is {masters!r}", hint="write 1 or 3")
@@ -264,7 +264,8 @@ class KubeApi:
 
         ``condition`` is as for `kchaos operator --ready`, or a function of the object.
         """
-        why_not, seen = _test_of(condition), []
+        why_not = _test_of(condition)
+        seen: builtins.list[Obj | None] = []
 
         def why() -> str:
             seen[:] = [self.get(target)]

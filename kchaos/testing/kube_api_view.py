@@ -37,7 +37,7 @@ class View:
         if "user_agent" in request.options and (not is_read or code not in (200, 404)):
             named = as_mapping(as_mapping(request.body).get("metadata")).get("name", "")
             shown = request.changed(request.name or str(named), request.identity)
-            self._requests.append(f"{shown.describe()}: {code}")
+            self._requests.append(f"{shown.describe()}" + f": {code}" * (code >= 400))
 
     def kind(self, word: str) -> Kind:
         """Return the stored version of the kind that kubectl means by a word."""

@@ -12,6 +12,10 @@ if TYPE_CHECKING:
 
 MARK = "kchaos"
 """The mark's name: ``pytest -m kchaos`` selects the tests that have it."""
+OPERATOR_MARK = "kchaos_operator"
+"""Those of ``@chaos_operator`` have this one too."""
+MAX_SAVED = 3
+"""How many failures of one campaign are saved to the corpus."""
 FIXED_ON_ETCD = 'nodes are not autoscaled on a real etcd: leave out autoscale or store="etcd"'
 Strings = str | PathLike[str] | Sequence[str | PathLike[str]]
 
@@ -203,14 +207,14 @@ def _wrong_for_store(args: ChaosArgs) -> str:
     return ""
 
 
-def wrong_numbers(*, nodes: object, zones: object, seed: object, topology: object, examples: object = None) -> str:
+def wrong_numbers(*, seed: object = 0, topology: object = "", **counts: object) -> str:
     """Describe the first invalid numeric argument, or return ""."""
-    for name, value in (("examples", examples), ("nodes", nodes), ("zones", zones)):
+    for name, value in counts.items():
         if value is not None and not _is_whole(value, 1):
             return f"{name} is {value!r}: write a whole number, 1 or more"
     if not _is_whole(seed, 0):
         return f"seed is {seed!r}: write a whole number, 0 or more"
-    if topology and (nodes or zones):
+    if topology and (counts.get("nodes") or counts.get("zones")):
         return "topology already defines the nodes: leave out nodes and zones"
     return ""
 

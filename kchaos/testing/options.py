@@ -52,9 +52,9 @@ def add_options(parser: pytest.Parser) -> None:
     group.addoption(
         "--kchaos-budget",
         metavar="N|30s|2m",
-        help="examples of each @chaos test, instead of its own (level 1 runs in full), or its time limit",
+        help="examples of each @chaos test (level 1 runs in full) and faults of each @chaos_operator, or a time limit",
     )
-    group.addoption("--kchaos-replay", metavar="FILE", help="run only this scenario, in the test that found it")
+    group.addoption("--kchaos-replay", metavar="FILE", help="run only this scenario or case, in the test that found it")
     group.addoption(
         "--kchaos-backend",
         metavar="NAME",
@@ -204,14 +204,24 @@ def _check_budget(text: str) -> None:
         raise _usage_error(f"--kchaos-budget: {error.message}", error.hint) from None
 
 
+def is_case(path: Path) -> bool:
+    """Return whether a file to replay is a controller's case, rather than a scenario."""
+    return path.name.endswith(".case.json")
+
+
 def _check_scenario(path: Path) -> None:
     from kchaos.errors import InvalidScenario
     from kchaos.scenario import load
 
     try:
-        load(path)
+        if is_case(path):
+            from kchaos.engine.operator.case_file import read_case
+
+            read_case(path)
+        else:
+            load(path)
     except InvalidScenario as error:
         raise _usage_error(
             f"--kchaos-replay: {error.location}: {error.message}",
-            error.hint or "give a .scenario.json from kchaos-corpus",
+            error.hint or "give a .scenario.json or .case.json from kchaos-corpus",
         ) from None

@@ -58,6 +58,8 @@ class Session:
         self._folder: Path | None = None
         self._entries: dict[str, dict[str, Any]] = {}
         self._problems: dict[str, None] = {}
+        self._mended: dict[str, None] = {}
+        """Saved cases of controllers that no longer fail."""
         self._lost: dict[str, None] = {}
         """Tests during whose campaign a worker died."""
         self._written: list[Path] = []
@@ -84,10 +86,12 @@ class Session:
         entry = self._entries.setdefault(reported["name"], {"name": reported["name"], "tests": {}, "result": None})
         entry["tests"].setdefault(nodeid, "not finished")
         entry |= {name: reported[name] for name in ("verdict", "words", "text") if name in reported}
-        if reported.get("result"):
-            entry["result"] = json.loads(reported["result"])
-            entry["verdict"] = entry["result"]["verdict"]
-            self._problems |= dict.fromkeys(reported["problems"])
+        self._mended |= dict.fromkeys(reported.get("mended", ()))
+        for kind in ("result", "operator"):
+            if reported.get(kind):
+                entry[kind] = json.loads(reported[kind])
+                entry["verdict"] = entry[kind]["verdict"]
+                self._problems |= dict.fromkeys(reported["problems"])
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         """Store the partial result of an interrupted campaign."""
@@ -146,9 +150,8 @@ class Session:
         )
         for nodeid in self._lost:
             terminalreporter.write_line(f"kchaos: a worker died during the campaign of {nodeid}: its result is unknown")
-        for one in results:
-            for file in one["corpus"].get("mended", ()):
-                terminalreporter.write_line(f"kchaos: fixed: {file} no longer fails")
+        for file in (*(file for one in results for file in one["corpus"].get("mended", ())), *self._mended):
+            terminalreporter.write_line(f"kchaos: fixed: {file} no longer fails")
         for problem in self._problems:
             terminalreporter.write_line(f"kchaos: warning: {problem}")
         for path in self._written:

@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import Any
 
 from kchaos.engine.support.kubeconfig import entries, read
-from kchaos.engine.up.remote import tls_context
 from kchaos.models.api.tree import Obj
 
 CRD = """
@@ -48,11 +47,8 @@ def opened(kubeconfig: str | Path, method: str, path: str, body: Obj | None = No
     config = read(Path(kubeconfig))
     (cluster,), (user,) = (entries(config, what).values() for what in ("cluster", "user"))
     headers = {"Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}
-    if "token" in user:
-        headers["Authorization"] = f"Bearer {user['token']}"
-        context = ssl.create_default_context(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())
-    else:
-        context = tls_context(cluster, user)
+    headers["Authorization"] = f"Bearer {user['token']}"
+    context = ssl.create_default_context(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())
     with closing(HTTPSConnection(cluster["server"].removeprefix("https://"), context=context)) as connection:
         connection.request(method, path, None if body is None else json.dumps(body), headers)
         with connection.getresponse() as response:

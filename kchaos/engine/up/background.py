@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import json
+import secrets
 import socket
 import tempfile
 import threading
@@ -15,6 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.local import start_local
 from kchaos.engine.up.webhook_hosts import Reach
+from kchaos.models.api.request import USER
 from kchaos.models.api.tree import Obj
 from kchaos.pki.served import make_pki
 from kchaos.server.serve import new_loop, start
@@ -39,7 +42,9 @@ class Address:
         self.url = f"https://{HOST}:{self.port}"
         self._folder = tempfile.TemporaryDirectory(prefix="kchaos-api-")
         self.kubeconfig = Path(self._folder.name, "kubeconfig")
-        self._text = self.pki.kubeconfig(self.url)
+        self.token = secrets.token_urlsafe()
+        """The administrator's too: a controller that is written for a pod may know no certificates."""
+        self._text = f"{self.pki.kubeconfig(self.url)}    token: {json.dumps(self.token)}\n"
 
     def listen(self) -> socket.socket:
         """Return a new socket on the port. The kubeconfig is written anew, since kubectl may have changed it."""
@@ -71,6 +76,7 @@ class BackgroundCluster:
     async def _start(self, address: Address, application: Application, speed: float, webhooks: Reach | None) -> None:
         self.local = await start_local(application, address.pki, speed, webhooks, address.port)
         self._stack.push_async_callback(self.local.close)
+        self.local.live.control.security.authenticator.static[address.token] = USER
         sock = self._stack.enter_context(address.listen())
         self.server = await start(self.local.live.backend, sock, address.pki, self._route)
         self._stack.push_async_callback(self.server.close)

@@ -1,0 +1,160 @@
+"""Runs the campaign of a ``@chaos_operator`` mark: first its saved failures, and then it saves the new ones."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from contextlib import ExitStack
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from kchaos.check.property import Severity
+from kchaos.engine.operator import campaign
+from kchaos.engine.operator.case_file import load_case, read_case, save_case
+from kchaos.engine.operator.in_process import InProcess
+from kchaos.engine.operator.options import Listener
+from kchaos.engine.operator.options import Options as Wishes
+from kchaos.engine.operator.outcome import Outcome, Proof
+from kchaos.engine.operator.process import Launcher
+from kchaos.engine.operator.result import CASE, OperatorResult, file_stem, result_of
+from kchaos.engine.operator.result_secrets import Hider
+from kchaos.engine.operator.setup import Case, Setup
+from kchaos.engine.support.signals import handling_signals
+from kchaos.errors import InvalidScenario, Location
+from kchaos.reports.operator.terminal import describe_replay
+from kchaos.testing.files import Files, Origin, display_path, stem_of
+from kchaos.testing.kube_api_runs import function_in
+from kchaos.testing.marks import MAX_SAVED, OPERATOR_MARK
+from kchaos.testing.operator_inputs import setup_of
+from kchaos.testing.operator_marks import OperatorArgs
+from kchaos.testing.operator_run import OperatorRun
+from kchaos.testing.options import Options
+
+REPLAYS = 3
+"""How often a saved case is run, unless the test gives ``repeats``."""
+
+
+def run_campaign(args: OperatorArgs, options: Options, place: Origin) -> OperatorRun:
+    """Run the campaign and save its failures, even if it is interrupted. Raises InvalidScenario for bad input."""
+    if args.wrong:
+        raise InvalidScenario(args.wrong)
+    _refuse_what_cannot_apply(options)
+    if args.fail_on not in list(Severity):
+        raise InvalidScenario(f"fail_on is {args.fail_on!r}", hint=f"write {', '.join(Severity)}")
+    wishes = Wishes.of(args.faults, options.budget or args.budget, args.patience, args.repeats, args.jobs)
+    files, problems = Files(place.folder, place.root), list[str]()
+    setup = setup_of(args, files, problems.append)
+    with ExitStack() as stack:
+        launcher = None if args.command else stack.enter_context(InProcess(function_in(args.controller, files)))
+        test = _Test(args, setup, launcher, place.name, options.corpus / stem_of(place.name), problems)
+        if options.replay is not None:
+            return test.replay_alone(options.replay)
+        return test.replay_saved() or test.search(wishes)
+
+
+def _refuse_what_cannot_apply(options: Options) -> None:
+    hint = f'leave the option out, or these tests with -m "not {OPERATOR_MARK}"'
+    if options.seed is not None:
+        raise InvalidScenario("--kchaos-seed does not apply: a controller runs in real time, without a seed", hint=hint)
+    if ("store", "etcd") in options.store:
+        raise InvalidScenario("--kchaos-store etcd does not apply: a controller is tested in memory", hint=hint)
+    if options.replay is not None and options.budget is not None:
+        raise InvalidScenario("--kchaos-budget does not apply to a saved case", hint="leave it out")
+
+
+class _Test:
+    """``folder`` has its saved cases."""
+
+    def __init__(
+        self, args: OperatorArgs, setup: Setup, launcher: Launcher | None, name: str, folder: Path, problems: list[str]
+    ) -> None:
+        self._setup, self._launcher, self._name, self._folder = setup, launcher, name, folder
+        self._fail_on, self._times = Severity(args.fail_on), args.repeats or REPLAYS
+        self._problems = problems
+        self._mended: list[str] = []
+
+    def search(self, wishes: Wishes) -> OperatorRun:
+        """Run the campaign."""
+        outcome = campaign.run_campaign(self._setup, wishes, Listener(), self._launcher)
+        with handling_signals([]):  # an interrupt must not keep the findings from being saved
+            failing = [one.fingerprint for one in self._result(outcome, {}).findings if one.fails(self._fail_on)]
+            stems = {one[:8] for one in failing[:MAX_SAVED]}
+            saved = {
+                index: file
+                for index, proof in enumerate(outcome.proofs)
+                if file_stem(proof).rpartition("-")[2] in stems and (file := self._save(proof, Hider(outcome)))
+            }
+            return self._answer(self._result(outcome, saved))
+
+    def _save(self, proof: Proof, hider: Hider) -> str:
+        path = self._folder / f"{file_stem(proof)}{CASE}"
+        try:
+            self._folder.mkdir(parents=True, exist_ok=True)
+            save_case(replace(proof.case, summary=hider.text(proof.case.summary)), path)
+        except OSError as error:
+            self._problems.append(f"can't write {display_path(path)}: {error.strerror or error}")
+            return ""
+        return display_path(path)
+
+    def replay_saved(self) -> OperatorRun | None:
+        """Return the result of the first saved case that still fails."""
+        for path in (Path(display_path(one)) for one in sorted(self._folder.glob(f"*{CASE}"))):
+            try:
+                case = self._as_of_today(read_case(path))
+                if case is None:
+                    raise InvalidScenario("the test no longer has its operations", location=Location(str(path)))
+            except InvalidScenario as error:
+                self._problems.append(f"not replayed: {error}")
+                continue
+            run = self._replay(case, path)
+            if run.unread_copy().verdict == "fail":
+                return run
+            if run.passed:
+                self._mended.append(str(path))
+        return None
+
+    def replay_alone(self, path: Path) -> OperatorRun:
+        """Run one case, which may also be one that `kchaos operator` has saved."""
+        path, setup = Path(display_path(path)), self._setup
+        if (case := self._as_of_today(read_case(path))) is None:
+            case = load_case(path)
+            case = replace(case, setup=replace(case.setup, command=setup.command, folder=setup.folder))
+        return self._replay(case, path)
+
+    def _as_of_today(self, case: Case) -> Case | None:
+        """Return a case with the test's definitions, role and objects: the cure may have been a change of these."""
+        remaining = iter(self._setup.operations)
+        found = [next((one for one in remaining if one.title == old.title), None) for old in case.setup.operations]
+        operations = tuple(one for one in found if one is not None)
+        is_whole = len(operations) == len(found)
+        return replace(case, setup=replace(self._setup, operations=operations)) if is_whole else None
+
+    def _replay(self, case: Case, path: Path) -> OperatorRun:
+        proof = campaign.replay(case, self._times, self._launcher)
+        shown = proof.repeats[0] > 0
+        outcome = Outcome(case.setup, proof.control or proof.trace, proof.controls[1], proofs=[proof] * shown)
+        if not shown:
+            outcome.reasons += [f"the case now shows {one.id}: {one.summary}" for one in proof.instead]
+            outcome.reasons += ["the request that its fault waits for never came"] * (not proof.trace.struck)
+        result = self._result(outcome, {0: str(path)})
+        lines = describe_replay(proof, shown)
+        return self._answer(result, [f"UNKNOWN: {one}" for one in result.reasons] or lines)
+
+    def _result(self, outcome: Outcome, saved: dict[int, str]) -> OperatorResult:
+        """Return the result. The test itself runs its cases again, so they have no pytest files."""
+        result = result_of(outcome, self._fail_on, saved)
+        return replace(result, findings=tuple(replace(one, test="") for one in result.findings))
+
+    def _answer(self, result: OperatorResult, lines: Sequence[str] = ()) -> OperatorRun:
+        again = []
+        for file in [shlex.quote(one.replay) for one in result.findings if one.replay][:1]:
+            again = ["to replay it:", f"  python -m pytest {shlex.quote(self._name)} --kchaos-replay={file}"]
+            again += [f"  kchaos replay {file}"] if self._launcher is None else []
+        return OperatorRun(result, again, self._problems, self._mended, lines)
+
+
+def owners(case: Path, corpus: Path, names: Sequence[str]) -> Sequence[str]:
+    """Return the campaigns in ``names`` that own a case: the one that saved it, or all if it is not in the corpus."""
+    matching = [name for name in names if stem_of(name) == case.parent.name]
+    return matching or (() if case.resolve().is_relative_to(corpus.resolve()) else names)

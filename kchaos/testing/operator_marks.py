@@ -1,0 +1,120 @@
+"""The ``@chaos_operator`` mark, which only stores its arguments."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass
+from os import PathLike, fspath
+from typing import TYPE_CHECKING, Any
+
+from kchaos.testing.marks import MARK, Strings, strings_of, wrong_numbers, wrong_types
+
+if TYPE_CHECKING:
+    import pytest
+
+_EXAMPLE = '@chaos_operator(cmd="bin/manager", crds="config/crd", sample="config/samples")'
+
+
+@dataclass(frozen=True, eq=False)  # a controller may not be comparable
+class OperatorArgs:
+    """The arguments of one ``@chaos_operator``, as they were written."""
+
+    is_operator = True
+    """By this the plugin knows them, without importing this module."""
+    command: tuple[str, ...] = ()
+    controller: Any = None
+    crds: tuple[str, ...] = ()
+    samples: tuple[str, ...] = ()
+    then: str = ""
+    ready: tuple[str, ...] = ()
+    roles: tuple[str, ...] = ()
+    faults: str | None = None
+    budget: str | None = None
+    patience: str | None = None
+    repeats: int | None = None
+    jobs: int | None = None
+    config: str = ""
+    namespace: str = "default"
+    account: str = ""
+    nodes: int | None = None
+    network: str = "auto"
+    webhooks: tuple[str, ...] = ()
+    fail_on: str = "error"
+    wrong: str = ""
+    """Why the arguments are invalid, whatever the files contain; empty if they are valid."""
+
+
+def chaos_operator(
+    *unnamed: Any,
+    cmd: Strings | None = None,
+    controller: Any = None,
+    crds: Strings = (),
+    sample: Strings = (),
+    then: str | PathLike[str] = "",
+    ready: str | list[str] | tuple[str, ...] = (),
+    role: Strings = (),
+    faults: str | list[str] | tuple[str, ...] | None = None,
+    budget: int | str | None = None,
+    patience: float | str | None = None,
+    repeats: int | None = None,
+    jobs: int | None = None,
+    config: str | PathLike[str] = "",
+    namespace: str = "default",
+    account: str = "",
+    nodes: int | None = None,
+    network: str = "auto",
+    webhooks: str | list[str] | tuple[str, ...] = (),
+    fail_on: str = "error",
+) -> pytest.MarkDecorator:
+    """Run `kchaos operator` as a test, which may take its result as ``run``. See docs/pytest-controllers.md.
+
+    - ``cmd``: the command, as a list or as a shell would split it. It runs in the test file's folder, or in rootdir.
+    - ``controller``: instead, what to run in this process: a function of a kubeconfig's path and a stop signal, sync
+      or async; or a registry, module or file of kopf's handlers.
+    - ``crds``, ``sample``, ``then``, ``role``: paths relative to the test file or rootdir, or YAML text.
+    - The others are the options of `kchaos operator`.
+    """
+    import pytest
+
+    if unnamed:
+        raise TypeError(f"@chaos_operator takes named arguments: write {_EXAMPLE}")
+    mark: pytest.MarkDecorator = getattr(pytest.mark, MARK)
+    lists = {"crds": crds, "sample": sample, "ready": ready, "role": role, "webhooks": webhooks}
+    wrong = wrong_types(
+        texts={"namespace": namespace, "account": account, "network": network, "fail_on": fail_on},
+        paths={"then": then, "config": config},
+        lists={**lists, "cmd": () if cmd is None else cmd, "faults": () if faults is None else faults},
+    ) or wrong_numbers(nodes=nodes, repeats=repeats, jobs=jobs)
+    try:
+        words = () if wrong or cmd is None else tuple(shlex.split(cmd)) if isinstance(cmd, str) else strings_of(cmd)
+    except ValueError as error:
+        words, wrong = (), f"cmd is {cmd!r}: {error}"
+    if not wrong and bool(words) == (controller is not None):
+        wrong = f"give either cmd or controller, as in {_EXAMPLE}"
+    if not wrong and controller is not None and (jobs not in (None, 1) or network != "auto"):
+        wrong = "jobs and network are for cmd: a controller in this process makes one run at a time, on this network"
+    if wrong:
+        return mark(OperatorArgs(wrong=wrong))
+    return mark(
+        OperatorArgs(
+            command=words,
+            controller=controller,
+            crds=strings_of(crds),
+            samples=strings_of(sample),
+            then=fspath(then),
+            ready=strings_of(ready),
+            roles=strings_of(role),
+            faults=None if faults is None else ",".join(strings_of(faults)) or "none",
+            budget=None if budget is None else str(budget),
+            patience=None if patience is None else str(patience),
+            repeats=repeats,
+            jobs=jobs,
+            config=fspath(config),
+            namespace=namespace,
+            account=account,
+            nodes=nodes,
+            network=network,
+            webhooks=strings_of(webhooks),
+            fail_on=fail_on,
+        )
+    )
