@@ -22,6 +22,7 @@ from kchaos.nemesis.etcd.target import SYMBOLS
 from kchaos.nemesis.fault import Catalog
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd.auth import GRANTED
+from kchaos.properties.operator.declared import ORACLES
 from kchaos.properties.user.declared import Declared, property_of
 from kchaos.reports.rules import ON_ETCD
 
@@ -64,7 +65,7 @@ def faults(as_json: bool, system: str = "kubernetes") -> int:
 def properties(as_json: bool, config: Path | None = None) -> int:
     """List properties and the loader's rules; those that kchaos.yaml declares come first."""
     declared = user_properties(config)
-    known = [*(property_of(one) for one in declared), *CATALOG.values(), GRANTED, *ON_ETCD.values()]
+    known = [*(property_of(one) for one in declared), *CATALOG.values(), GRANTED, *ON_ETCD.values(), *ORACLES.values()]
     if as_json:
         rows = [
             {

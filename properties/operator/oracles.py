@@ -1,16 +1,68 @@
-"""Judges one run of a controller."""
+"""Judges one run of a controller: asks each oracle, and tells a cause from its consequences."""
 
 from __future__ import annotations
 
-from kchaos.history.operator.trace import Problem, Trace
+from kchaos.check.property import Severity
+from kchaos.history.operator.trace import HOUSEKEEPING, Problem, Trace
+from kchaos.properties.operator.conduct import conduct
+from kchaos.properties.operator.course import Course
+from kchaos.properties.operator.declared import KEEPS_RUNNING
+from kchaos.properties.operator.end_state import different, idle, orphan, unrepaired, wrong_in
+from kchaos.properties.operator.lifecycle import lifecycle
+from kchaos.properties.operator.progress import endless, left_behind, not_ready, stuck
 from kchaos.properties.operator.reference import Reference
+from kchaos.properties.operator.tally import tallies_of
 
 
 def judge(trace: Trace, reference: Reference) -> list[Problem]:
-    """Return the problems of a run, the root cause first."""
-    return [
-        Problem(id="KC501", name="same-end-state", severity="error", object="", summary="The end state differs.",
-                root="count", advice="", operation=index, t=stage.ended_s, may_heal=True)
-        for index, stage in enumerate(trace.stages)
-        if stage.judged and not reference.matches(index, stage.state)
-    ][:1]
+    """Return the problems of a run, the root cause first and without its consequences.
+
+    A run with faults has only those that came after the first had struck, and that no run without faults has.
+    """
+    course = Course(trace)
+    found = [one for one in conduct(course) if _is_new(course, reference, one)]
+    causes = [one for one in found if one.severity == "error" and one.resource not in HOUSEKEEPING - {"leases"}]
+    for problem in _of_operations(course, reference):
+        # The output does not tell when a panic was, so one that was recovered from may be the cause of anything.
+        if not any(one.operation <= problem.operation or one.id == KEEPS_RUNNING.id for one in causes):
+            found.append(problem)
+    first = {(one.id, one.root): one for one in reversed(found)}
+    return sorted(first.values(), key=lambda one: (Severity(one.severity).rank, one.t))
+
+
+def _is_new(course: Course, reference: Reference, problem: Problem) -> bool:
+    return not course.faults or (problem.t >= course.struck_s and (problem.id, problem.root) not in reference.known)
+
+
+def _of_operations(course: Course, reference: Reference) -> list[Problem]:
+    """Return the problems of the operations, up to the first that leaves a wrong state to the next."""
+    tallies, out = tallies_of(course, reference.names), list[Problem]()
+    for span in course.spans():
+        last = span[-1]
+        stage = course.trace.stages[last]
+        differences = wrong_in(course, reference, last) if stage.ended != "refused" else []
+        if stage.ended_s < course.struck_s:
+            if differences:  # it has gone wrong by itself, so nothing that follows can be put down to the fault
+                break
+            continue
+        loop = endless(course, last)
+        if loop is not None and loop.severity == "error":  # no state is an end state then
+            out += [loop] if _is_new(course, reference, loop) else []
+            if loop in out or course.trace.calls[loop.call or 0].verb in ("create", "delete"):
+                break
+        repair = unrepaired(course, reference, differences, last)
+        harm = [] if repair else lifecycle(course, reference, tallies, span)
+        errors = [one for one in harm if one.severity == "error"]
+        if repair or errors:
+            return [*out, repair or errors[0]]
+        out += harm[:1]
+        unfinished = [one for one in (stuck(course, last), not_ready(course, last)) if one is not None]
+        unfinished = [one for one in unfinished if _is_new(course, reference, one)]
+        if differences and (course.faults or not unfinished):
+            held = [one for one in unfinished if one.root != "not ready"]
+            cause = orphan(course, reference, differences, span) or idle(course, reference, differences, span)
+            return [*out, *(held or [cause or different(course, differences, last)])]
+        if unfinished:
+            return [*out, unfinished[0]]
+        out += [one for one in (loop, left_behind(course, last)) if one and _is_new(course, reference, one)]
+    return out

@@ -1,0 +1,246 @@
+"""The oracles that compare an end state with those of the runs without faults, and name the cause of a difference."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from kchaos.history.operator.trace import ACTOR, STRANGER, Problem
+from kchaos.history.record import Write
+from kchaos.models.api.pods import ended, is_true
+from kchaos.models.apiserver.store import key_of
+from kchaos.properties.common import begins_deletion
+from kchaos.properties.operator import advice
+from kchaos.properties.operator.course import FOREIGN, LOSSES, Course, title
+from kchaos.properties.operator.declared import END_STATE, NO_ORPHANS, PROGRESS, RESTORES, REVERTS
+from kchaos.properties.operator.differences import Difference, Field
+from kchaos.properties.operator.progress import belongs_to, deleted_samples, subject
+from kchaos.properties.operator.reference import Reference
+from kchaos.properties.operator.shapes import GONE, TERMINATING, Shaper, is_built_in, is_condition, text_of
+
+_MAX_DETAILS = 12
+_SIZES = re.compile(r"(?i)replicas|ready|available|size|members|instances|nodes|pods$")
+"""Numbers that tell how things are. Others may count what has happened."""
+
+
+def wrong_in(course: Course, reference: Reference, operation: int) -> list[Difference]:
+    """Return how an end state differs, without what the faults themselves account for; the likeliest cause first."""
+    found = reference.differences(operation, reference.state_of(course, operation))
+    if not found:
+        return []
+    ticking, lost = reference.ticking(course), bool(course.faults & LOSSES)
+    commits = course.during(range(operation + 1))
+    if lost and any(one.t >= course.struck_s and _has_failed(one) for one in commits):
+        return []
+    # A fault can make others write an object that has always been there, and that no run without faults has in view.
+    first = {(one.resource, one.key): one for one in reversed(commits)}
+    bystanders = {identity for identity, one in first.items() if one.prev is not None} - reference.initial.keys()
+    out = []
+    for one in found:
+        fields = [field for field in one.fields if (one.klass, field.path) not in ticking]
+        fields = [field for field in fields if not (lost and _records_loss(field))]
+        if one.how == "fields":
+            out += [one._replace(fields=tuple(fields))] if fields else []
+        elif not (lost and _has_ended(one)) and (one.klass.table, key_of(one.obj)) not in bystanders:
+            out.append(one)
+    return sorted(out, key=lambda one: _rank(reference, one))
+
+
+def _has_failed(commit: Write) -> bool:
+    return commit.resource == "jobs" and is_true(commit.obj, "Failed")
+
+
+def _has_ended(one: Difference) -> bool:
+    return (one.klass.table == "pods" and ended(one.obj)) or (
+        one.klass.table == "jobs" and is_true(one.obj, "Complete")
+    )
+
+
+def _records_loss(field: Field) -> bool:
+    """Return whether a field of a status is new, or a count that has grown."""
+    if field.path[0] != "status":
+        return False
+    counts = [int(one) for one in (*field.wanted, *field.got) if one.isdigit()]
+    grown = len(counts) == 2 and counts[0] < counts[1] and not _SIZES.search(field.path[-1])
+    return grown or not field.wanted
+
+
+def _rank(reference: Reference, one: Difference) -> tuple[bool, int, int]:
+    """Order differences. Of missing objects the last made comes first, since each crash before it loses that one."""
+    beneath = reference.is_beneath(one.klass.table, one.obj)
+    how = 3 if one.only_status else ("missing", "surplus", "fields").index(one.how)
+    made = [commit.resource for runs in reference.writes.values() for commit in runs[0] if commit.type == "ADDED"]
+    order = made.index(one.klass.table) if one.klass.table in made else -1
+    return beneath and how != 1, how, -order
+
+
+def unrepaired(course: Course, reference: Reference, found: Sequence[Difference], operation: int) -> Problem | None:
+    """Return the problem of a deletion or a change by another client that the controller has left as it is."""
+    shaper = Shaper(reference.names, {})
+    for commit in course.during(range(operation + 1)) if course.faults & FOREIGN else ():
+        if commit.actor != STRANGER or commit.prev is None:
+            continue
+        table, watches = commit.resource, course.watches(commit.resource)
+        mine = [one for one in found if one.klass == reference.names.class_of(table, commit.obj)]
+        before, after = (shaper.shape(table, one, False) for one in (commit.prev, commit.obj))
+        fields = [field for one in mine for field in one.fields if before.get(field.path) != after.get(field.path)]
+        unwatched = "" if watches else f"; it does not watch {table.partition('.')[0]}"
+        if begins_deletion(commit) and any(one.how == "missing" for one in mine):
+            prop, severity = RESTORES, "error" if watches else "warning"
+            text = f"deleted {title(commit.obj)}, and the controller has not made it again"
+        elif fields and not begins_deletion(commit):
+            prop, severity = REVERTS, "warning" if watches else "info"
+            text = f"changed {text_of(fields[0].path)} of {title(commit.obj)}, and the controller has not set it back"
+        else:
+            continue
+        return course.problem(
+            prop,
+            (table, commit.obj),
+            f"Another client {text}{unwatched}.",
+            root=f"{'not restored' if prop is RESTORES else 'not reverted'} {commit.obj['kind']}",
+            advice=advice.for_foreign(table, watches),
+            operation=operation,
+            severity=severity,
+            may_heal=True,
+            details=_details(course, found),
+        )
+    return None
+
+
+def orphan(course: Course, reference: Reference, found: Sequence[Difference], span: range) -> Problem | None:
+    """Return the problem of an object that is left after a deletion with which it goes in runs without faults."""
+    owners, last = deleted_samples(course, span[-1]), span[-1]
+    if not owners or not any(course.trace.operations[index].verb == "delete" for index in span):
+        return None
+    for one in (one for one in found if one.how == "surplus"):
+        owner = next((owner for owner in reversed(owners) if belongs_to(one.obj, owner)), owners[-1])
+        uid, table = owner["metadata"]["uid"], one.klass.table
+        guarded = any(
+            not is_built_in(finalizer)
+            for commit in course.commits
+            if commit.obj["metadata"]["uid"] == uid
+            for finalizer in commit.obj["metadata"].get("finalizers") or ()
+        )
+        made = course.last_write(table, key_of(one.obj), last)
+        anew = made is not None and made.type == "ADDED" and course.operation_of(made) in span
+        anew = anew and course.trace.operations[span[0]].verb == "delete"
+        what = "was created by the controller" if anew else "is left"
+        return course.problem(
+            NO_ORPHANS,
+            (table, one.obj),
+            course.after(f"{title(one.obj)} {what} although {title(owner)} is deleted; without faults both are gone"),
+            root=f"left {one.obj['kind']}",
+            advice=advice.for_orphan(course, one.obj, owner, guarded),
+            operation=last,
+            may_heal=True,
+            details=_details(course, found),
+        )
+    return None
+
+
+def idle(course: Course, reference: Reference, found: Sequence[Difference], span: range) -> Problem | None:
+    """Return the problem of a controller that has written nothing where it writes in each run without faults."""
+    runs, last = reference.writes.get(span[-1], ()), span[-1]
+    tried = course.struck is not None and course.struck.operation in span and course.struck.verb != "watch"
+    if tried or course.faults & (FOREIGN | LOSSES) or not runs or not all(runs):
+        return None
+    if any(one.actor == ACTOR for one in course.during(span)):
+        return None
+    first = runs[0][0]
+    verb = "deletes" if begins_deletion(first) else "creates" if first.type == "ADDED" else "writes"
+    return course.problem(
+        PROGRESS,
+        subject(course, last),
+        course.after(
+            f'the controller wrote nothing for "{course.trace.operations[last].title}"; without faults it {verb} '
+            f"{first.obj['kind']} {reference.names.class_of(first.resource, first.obj).pattern}"
+        ),
+        root="no reaction",
+        advice=advice.for_difference(course),
+        operation=last,
+        may_heal=True,
+        details=_details(course, found),
+    )
+
+
+def different(course: Course, found: Sequence[Difference], operation: int) -> Problem:
+    """Return the problem of an end state that differs."""
+    one, severity = found[0], "error"
+    kind, name = one.obj["kind"], title(one.obj)
+    if one.how == "missing":
+        root, text = f"missing {kind}", f"{kind} {one.klass.pattern} is missing, which a run without faults ends with"
+    elif one.how == "surplus":
+        root, text = f"surplus {kind}", f"{name} stays, which no run without faults ends with"
+    else:
+        root = f"{'status' if one.only_status else 'fields'} of {kind}"
+        field = min(
+            one.fields,
+            key=lambda field: (field.path[0] == "status", field.path[-1] == "type", not field.wanted, not field.got),
+        )
+        text = f"{name} {_describe(course, one, field)}"
+        if all(other.fields and all(map(_is_note, other.fields)) for other in found):
+            root, severity = f"more in {kind}", "warning"
+    return course.problem(
+        END_STATE,
+        (one.klass.table, one.obj),
+        course.after(text),
+        root=root,
+        advice=advice.for_difference(course, all(other.only_status for other in found)),
+        operation=operation,
+        severity=severity,
+        may_heal=True,
+        details=_details(course, found),
+    )
+
+
+def _is_note(field: Field) -> bool:
+    """Return whether a field is an addition to a status or to the annotations, which may be only a note."""
+    notes = field.path[0] == "status" or field.path[:2] == ("metadata", "annotations")
+    return notes and not field.wanted and not is_condition(field.path)
+
+
+def _describe(course: Course, one: Difference, field: Field) -> str:
+    """Return ``has spec.replicas 2 instead of 3``."""
+    path = text_of(field.path)
+    if field.path == TERMINATING:
+        return "is still being deleted" if field.got else "is not being deleted"
+    if one.klass.table == "secrets" and field.path[0] == "data" and field.got != ("<another>",):
+        return (
+            f"has another {path}" if field.wanted and field.got else f"has {'an extra' if field.got else 'no'} {path}"
+        )
+    if field.got == ("<another>",):
+        return f"has another value in {path} than {field.wanted[0].strip('<>')}"
+    wanted, got = _apart(course, ", ".join(field.wanted), ", ".join(field.got))
+    if not field.got:
+        return f"lacks {path}, which is {wanted} without faults"
+    if not field.wanted:
+        return f"has {path} {got}, which is not set without faults"
+    if got.count(GONE) > wanted.count(GONE):
+        return f"names an object that is gone in {path}: {got}"
+    return f"has {path} {got} instead of {wanted}"
+
+
+def _apart(course: Course, wanted: str, got: str) -> tuple[str, str]:
+    """Return two values for a sentence. Of texts with several lines, only the lines that the other lacks."""
+    old, new = wanted.splitlines(), got.splitlines()
+    if len(old) > 1 and len(new) > 1:
+        wanted, got = (
+            " ".join(line for line in lines if line not in other) or "(fewer lines)"
+            for lines, other in ((old, new), (new, old))
+        )
+    return course.quote(wanted), course.quote(got)
+
+
+def _details(course: Course, found: Sequence[Difference]) -> list[str]:
+    def lines() -> Iterator[str]:
+        for one in found:
+            if one.how == "missing":
+                yield f"{one.obj['kind']} {one.klass.pattern} is missing"
+            elif one.how == "surplus":
+                yield f"{title(one.obj)} is one too many"
+            for field in one.fields:
+                if not (is_condition(field.path) and field.path[-1] == "type"):
+                    yield f"{title(one.obj)} {_describe(course, one, field)}"
+
+    every = list(lines())
+    return every if len(every) <= _MAX_DETAILS else [*every[:_MAX_DETAILS], f"and {len(every) - _MAX_DETAILS} more"]

@@ -1,0 +1,1 @@
+"""Tests of the oracles for a controller under test."""

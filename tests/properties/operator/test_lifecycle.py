@@ -1,0 +1,196 @@
+"""Objects that are made twice, or deleted though wanted."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from kchaos.history.operator.trace import STRANGER
+from tests.properties.operator.script import Script, encoded, problems, reference_of, verdicts
+
+CRASH, CLAIMS = "crash-unanswered", "persistentvolumeclaims"
+SECOND = ("error", "KC502", "second Pod")
+
+
+def _doubling(tidies: bool, seeds: tuple[int, ...] = ()) -> Callable[[Script], None]:
+    def play(run: Script) -> None:
+        sample = run.operation("apply")
+        run.create("pods", "a-", owner=sample)
+        doubles = run.strike(at_last_call=True) or run.seed in seeds
+        for _ in range(1 + doubles):
+            run.create("pods", "a-", owner=sample)
+        if doubles and tidies:
+            run.delete("pods", run.names("pods")[0])
+        run.status(pods=len(run.names("pods")))
+
+    return play
+
+
+@pytest.mark.parametrize(
+    ("fault", "tidies", "expected", "may_heal", "advice"),
+    [
+        (CRASH, False, SECOND, False, "list by that label"),
+        (CRASH, True, SECOND, False, "AlreadyExists"),
+        ("stale-view", True, SECOND, False, "expectations"),
+        ("conflict", True, SECOND, False, "a later request fails"),
+        ("timeout", False, SECOND, True, "AlreadyExists"),
+        ("timeout", True, ("info", "KC502", "passing second Pod"), False, "AlreadyExists"),
+        ("old-list", True, ("info", "KC502", "passing second Pod"), False, "consistent list"),
+    ],
+)
+def test_made_twice(fault: str, tidies: bool, expected: tuple[str, ...], may_heal: bool, advice: str) -> None:
+    """It is one problem, whatever the status then says."""
+    (found,) = problems(_doubling(tidies), fault)
+    assert ((found.severity, found.id, found.root), found.may_heal) == (expected, may_heal)
+    assert "3 at once, and 2 without faults" in found.summary and advice in found.advice and found.call == 2
+
+
+def test_a_run_without_faults_that_doubles() -> None:
+    """It has the problem itself, and does not make a duplicate right."""
+    play = _doubling(False, seeds=(1,))
+    assert (verdicts(play, seed=0), verdicts(play, seed=1), verdicts(play, CRASH)) == ([], [SECOND], [SECOND])
+    assert reference_of(play).left_out == ()
+
+
+def test_objects_of_a_timer() -> None:
+    """Their number depends on how long a run has waited."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.strike()
+        for _ in range(1 + run.seed):
+            run.create("jobs", "a-")
+            run.t += 2
+
+    assert verdicts(play, CRASH) == []
+
+
+@pytest.mark.parametrize("fault", ["pod-loss", "node-loss", "foreign-delete"])
+@pytest.mark.parametrize("replacements", [1, 2])
+def test_a_replacement(fault: str, replacements: int) -> None:
+    """One is no duplicate, even if it comes before the lost pod has gone."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.create("pods", "a-")
+        if run.strike():
+            for _ in range(replacements):
+                run.create("pods", "a-")
+            run.delete("pods", run.names("pods")[0], by=STRANGER)
+
+    assert verdicts(play, fault) == [SECOND] * (replacements - 1)
+
+
+def test_children_of_an_owner_that_is_gone() -> None:
+    """Every controller makes them while its view is stale."""
+
+    def play(run: Script) -> None:
+        sample = run.operation("apply")
+        run.create("pods", "a-", owner=sample)
+        run.operation("delete")
+        for _ in range(2 * run.strike()):
+            run.create("pods", "a-", owner=sample)
+        for name in run.names("pods"):
+            run.delete("pods", name, by="garbage-collector")
+
+    assert verdicts(play, "stale-view") == []
+
+
+def test_a_job_that_runs_again() -> None:
+    """A fixed name does not help once the first is deleted."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        for _ in range(1 + run.strike()):
+            run.create("jobs", "a-migrate")
+            run.delete("jobs", "a-migrate")
+
+    (found,) = problems(play, CRASH)
+    assert (found.severity, found.root) == ("error", "second Job") and "Record that it has run" in found.advice
+
+
+def test_a_new_object_is_deleted_for_an_old_one() -> None:
+    """It is an error although the end state is right, and the data that goes is named."""
+
+    def make(run: Script) -> None:
+        run.create("statefulsets", "a")
+        run.create(CLAIMS, "data-a-0", by="statefulset")
+
+    def remove(run: Script) -> None:
+        run.delete("statefulsets", "a")
+        run.delete(CLAIMS, "data-a-0", by="garbage-collector")
+
+    def play(run: Script) -> None:
+        for verb, step in (("apply", make), ("delete", remove), ("apply", make)):
+            run.operation(verb)  # type: ignore[arg-type]  # the tuple forgets that they are literals
+            step(run)
+        if run.strike():
+            remove(run)
+            make(run)
+
+    (found,) = problems(play, "old-list")
+    assert (found.severity, found.id, found.root, found.may_heal) == ("error", "KC503", "deleted StatefulSet", False)
+    assert "the data of the claim default/data-a-0 goes with it" in found.summary and "precondition" in found.advice
+    assert "it was made again" in found.details
+
+
+def test_a_claim_is_scaled_away() -> None:
+    """The write that is named is the controller's, not the deletion by Kubernetes."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.create("statefulsets", "a", spec={"replicas": 1})
+        run.create(CLAIMS, "data-a-0", by="statefulset")
+        run.operation("patch")
+        if run.strike():
+            run.patch("statefulsets", "a", spec={"replicas": 0})
+            run.delete(CLAIMS, "data-a-0", by="garbage-collector")
+
+    (found,) = problems(play, "stale-view")
+    assert "scaled down StatefulSet default/a, and so lost PersistentVolumeClaim default/data-a-0" in found.summary
+    assert (found.object, found.call) == ("StatefulSet/default/a", 1)
+
+
+@pytest.mark.parametrize(("deleted", "expected"), [(1, []), (2, [("error", "KC503", "deleted Pod")])])
+def test_which_of_equal_pods_goes(deleted: int, expected: list[tuple[str, ...]]) -> None:
+    """Any may go, but no more than without faults."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        for _ in range(3):
+            run.create("pods", "a-")
+        run.operation("patch", size=2)
+        for name in run.names("pods")[:deleted] if run.strike() else run.names("pods")[2:]:
+            run.delete("pods", name)
+        while len(run.names("pods")) < 2:
+            run.create("pods", "a-")
+
+    assert verdicts(play, "stale-view") == expected
+
+
+def test_taking_back_half_an_operation() -> None:
+    """After a failed request it may delete what it has just made, and begin again."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.create("services", "a")
+        if run.strike():
+            run.delete("services", "a")
+            run.create("services", "a")
+
+    assert verdicts(play, "server-error") == []
+
+
+@pytest.mark.parametrize(("at_start", "expected"), [(False, [("error", "KC503", "new value in Secret")]), (True, [])])
+def test_a_password_is_generated_anew(at_start: bool, expected: list[tuple[str, ...]]) -> None:
+    """Not so the controller's own certificate, which it makes at each start."""
+
+    def play(run: Script) -> None:
+        if not at_start:
+            run.operation("apply")
+        run.create("secrets", "a", data={"key": encoded(run.text(16))})
+        if run.strike():
+            run.patch("secrets", "a", data={"key": encoded(run.text(16))})
+
+    assert verdicts(play, CRASH) == expected
