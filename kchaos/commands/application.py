@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
@@ -17,7 +16,7 @@ from kchaos.engine.inputs.files import (
     read_paths,
     reject_special_file,
 )
-from kchaos.engine.inputs.settings import FILE, Settings, load_settings
+from kchaos.engine.inputs.settings import settings_for
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.replay_command import FLAGS, given_options, replay_options
 from kchaos.engine.support.output import command_line
@@ -61,19 +60,6 @@ def application(paths: Sequence[str], options: Mapping[str, Any]) -> Application
         command=command_line(sets),
     )
     return Application(question, helm)
-
-
-def settings_for(config: Path | None, paths: Sequence[str]) -> Settings:
-    """Read the given kchaos.yaml, else the one here or beside the paths. Raises InvalidScenario."""
-    if config is not None:
-        return load_settings(config)
-    for folder in (
-        Path(),
-        *(Path(path) if Path(path).is_dir() else Path(path).parent for path in paths if path != "-"),
-    ):
-        if (folder / FILE).is_file():
-            return load_settings(folder / FILE)
-    return Settings()
 
 
 def _nodes(options: Mapping[str, Any]) -> Callable[[Sequence[Obj]], ClusterNodes]:

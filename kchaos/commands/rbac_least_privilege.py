@@ -6,9 +6,9 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kchaos.commands.application import settings_for
 from kchaos.commands.rbac_inputs import Inputs, chosen, inputs_of, show, subject_named, warn
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
+from kchaos.engine.inputs.settings import settings_for
 from kchaos.engine.rbac.audit_events import events
 from kchaos.engine.rbac.installer import installing
 from kchaos.engine.rbac.least_privilege import Proposal, propose

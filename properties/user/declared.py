@@ -16,14 +16,14 @@ from typing import Any, Literal, Protocol, get_args
 
 import msgspec
 
-from kchaos.check.property import Context, Guarantee, Monitor, Property, Severity, Violation
+from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Property, Severity, Violation
 from kchaos.history.record import Entry, Mark, Write
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.disruption import AFTER_EFFECT_S, describe_faults
 from kchaos.properties.user.expression import ExpressionPredicate, compiled
 from kchaos.properties.user.functions import Function, FunctionPredicate
-from kchaos.properties.user.state import MARKS, SOURCES, State, Undecided, Value
+from kchaos.properties.user.state import CUSTOM, MARKS, SOURCES, State, Undecided, Value
 
 Form = Literal["always", "never", "eventually"]
 FORMS: tuple[Form, ...] = get_args(Form)
@@ -58,6 +58,15 @@ class Declared(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """The most simultaneous faults that the property must survive; a violation under more is reported as info."""
     file: str = ""
     line: int = 0
+
+    @property
+    def reads(self) -> dict[str, set[str]]:
+        """Return the tables that its expressions read, with their fields. What functions read is not known."""
+        found: dict[str, set[str]] = {}
+        for source in (self.says, self.when):
+            for name, one in compiled(source).reads.tables.items() if isinstance(source, str) and source else ():
+                found.setdefault(name, set()).update(one.fields)
+        return found
 
     @property
     def words(self) -> str:
@@ -109,6 +118,8 @@ class MonitorFactory(msgspec.Struct, frozen=True):
     def __call__(self, context: Context) -> Monitor:
         """Return a monitor for one run."""
         declared = self.declared
+        if "resources" in declared.reads and not context.facts.get(CUSTOM):
+            return BaseMonitor(context)  # it is reported as never exercised
         if declared.form != "eventually":
             return _Invariant(declared, context)
         return _Response(declared, context) if declared.when else _Eventually(declared, context)
@@ -233,7 +244,7 @@ class _Monitor(ABC):
         self._violated = True
         declared, most = self.declared, self.declared.faults_at_once
         beyond = most is not None and self._faults.most > most
-        during = describe_faults(self._faults.injected)
+        during = self._context.facts.get("during") or describe_faults(self._faults.injected)
         text = f"{declared.title}: {how}, during {during}" + (f" ({details})" if details else "")
         return Violation(
             t=t,

@@ -14,7 +14,19 @@ import msgspec
 
 from kchaos.canonical import digest
 from kchaos.errors import InvalidScenario, Location
-from kchaos.properties.user.state import ROWS, Claim, Endpoints, Fault, Node, Pod, State, Undecided, Value, Workload
+from kchaos.properties.user.state import (
+    ROWS,
+    Claim,
+    Endpoints,
+    Fault,
+    Node,
+    Pod,
+    Resource,
+    State,
+    Undecided,
+    Value,
+    Workload,
+)
 
 FUNCTION_HINT = 'write `def web_is_up(cluster): return cluster.workloads["shop/web"].ready >= 2`'
 
@@ -72,6 +84,13 @@ class Cluster:
     def faults(self) -> list[Fault]:
         """The faults that are active."""
         return self._sorted("faults")
+
+    @property
+    def resources(self) -> list[Resource]:
+        """All custom resources, by kind, namespace and name."""
+        if not self._state.has_resources:
+            raise LookupError("only `kchaos operator` has custom resources")
+        return self._sorted("resources")
 
     @property
     def phase(self) -> str:

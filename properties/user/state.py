@@ -1,4 +1,4 @@
-"""The cluster as user-defined properties see it: tables of pods, workloads, endpoints, nodes, PVCs and faults.
+"""The cluster as user-defined properties see it: tables of pods, workloads, endpoints, nodes, PVCs and so on.
 
 The tables are updated with each history entry. A row changes only if one of its fields does, and each :class:`Table`
 counts its changes, so readers know when to read again. All properties of a run share one state, which keeps only the
@@ -120,7 +120,26 @@ class Fault(msgspec.Struct, frozen=True):
     target: str
 
 
-Row = Pod | Workload | Endpoints | Node | Claim | Fault
+class Resource(msgspec.Struct, frozen=True):
+    """A custom resource. Only the runs of a controller have them."""
+
+    group: str
+    kind: str
+    name: str
+    namespace: str
+    generation: int
+    terminating: bool
+    finalizers: tuple[str, ...]
+    labels: dict[str, str]
+    annotations: dict[str, str]
+    spec: dict[str, Any]
+    status: dict[str, Any]
+    """Empty until it is written."""
+
+
+CUSTOM = "custom resources"
+"""The resource under which a history has those of all kinds, and the fact that says that it does."""
+Row = Pod | Workload | Endpoints | Node | Claim | Fault | Resource
 ROWS: dict[str, type[msgspec.Struct]] = {
     "pods": Pod,
     "workloads": Workload,
@@ -128,6 +147,7 @@ ROWS: dict[str, type[msgspec.Struct]] = {
     "nodes": Node,
     "claims": Claim,
     "faults": Fault,
+    "resources": Resource,
 }
 """The tables, and what their rows are."""
 MAPS = ("workloads", "endpoints")
@@ -139,6 +159,7 @@ SOURCES: dict[str, tuple[str, ...]] = {
     "nodes": ("nodes",),
     "claims": ("persistentvolumeclaims",),
     "faults": (),
+    "resources": (CUSTOM,),
 }
 """The resources that each table is built from."""
 
@@ -216,6 +237,7 @@ class State:
         self.tables: dict[str, Table] = {}
         self.phase = context.view.phase
         self.phase_version = 0
+        self.has_resources = bool(context.facts.get(CUSTOM))
         self._last: Entry | None = None
         self._serving: dict[str, int] = {}
         self._corrupted = False
@@ -236,6 +258,7 @@ class State:
             "endpointslices": self._slice,
             "nodes": self._node,
             "persistentvolumeclaims": self._claim,
+            CUSTOM: self._resource,
             **{plural: partial(self._workload, kind) for plural, kind in KINDS.items()},
         }
 
@@ -427,6 +450,26 @@ class State:
                 phase=get(claim, "status", "phase", default="Pending"),
                 volume=claim["spec"].get("volumeName") or "",
                 storage_class=claim["spec"].get("storageClassName") or "",
+            ),
+        )
+
+    def _resource(self, key: str, obj: Obj | None) -> None:
+        self.tables["resources"].put(
+            key,
+            None
+            if obj is None
+            else Resource(
+                group=obj["apiVersion"].partition("/")[0],
+                kind=obj["kind"],
+                name=obj["metadata"]["name"],
+                namespace=obj["metadata"].get("namespace", ""),
+                generation=obj["metadata"].get("generation", 0),
+                terminating=terminating(obj),
+                finalizers=tuple(obj["metadata"].get("finalizers") or ()),
+                labels=labels(obj),
+                annotations=obj["metadata"].get("annotations") or {},
+                spec=obj.get("spec") or {},
+                status=obj.get("status") or {},
             ),
         )
 

@@ -70,17 +70,18 @@ def document(answer: Answer) -> dict[str, Any]:
 def lines(answer: Answer) -> Iterator[str]:
     """Yield the answer as YAML."""
     for note in answer.notes:
-        yield from _comment(note)
+        yield from comment(note)
     for number, proposal in enumerate(answer.proposals):
         yield from ["#"] if answer.notes and not number else ["---"] if number else ()
         for text in _remarks(answer, proposal):
-            yield from _comment(text)
+            yield from comment(text)
         for index, obj in enumerate([*(() if number else answer.first), *proposal.objects]):
             yield from ["---"] if index else ()
-            yield from _object(obj, [one for one in proposal.lines if one.namespace == given_namespace(obj)])
+            yield from object_lines(obj, [one.why for one in proposal.lines if one.namespace == given_namespace(obj)])
 
 
-def _comment(text: str) -> Iterator[str]:
+def comment(text: str) -> Iterator[str]:
+    """Yield a text as lines of a YAML comment. One that begins with a space is indented."""
     indent = "#   " if text.startswith(" ") else "# "
     words = " ".join(text.split())  # a name in a log may hold a line break
     options: dict[str, Any] = {"break_long_words": False, "break_on_hyphens": False}
@@ -149,15 +150,16 @@ def _surplus(policy: Policy, one: Surplus) -> str:
     return at(what, rule_place(policy, one.source) or title(one.source.holder))
 
 
-def _object(obj: Obj, own: Sequence[Line]) -> Iterator[str]:
+def object_lines(obj: Obj, reasons: Sequence[str]) -> Iterator[str]:
+    """Yield an object as YAML. ``reasons`` has a comment for each rule of a role."""
     yield from yaml.safe_dump({key: obj[key] for key in obj if key != "rules"}, sort_keys=False).splitlines()
     if "rules" not in obj:
         return
     yield "rules:"
     why = ""
-    for rule, line in zip(obj["rules"], own, strict=True):
-        if line.why != why:
-            yield f"# {(why := line.why)}"
+    for rule, reason in zip(obj["rules"], reasons, strict=True):
+        if reason != why:
+            yield f"# {(why := reason)}"
         for number, (key, values) in enumerate(rule.items()):
             start = f"{'  ' if number else '- '}{key}:"
             words = [json.dumps(one, ensure_ascii=not one.isprintable()) for one in values]

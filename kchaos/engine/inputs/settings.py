@@ -23,6 +23,7 @@ from __future__ import annotations
 import datetime
 import hashlib
 import re
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -45,6 +46,7 @@ from kchaos.models.manifests.yamltree import line_of
 from kchaos.models.node.assumptions import DEFAULTS, Assumptions, assume
 from kchaos.models.security.webhooks import WebhookTable
 from kchaos.properties.catalog import CATALOG
+from kchaos.properties.operator.declared import ORACLES
 from kchaos.properties.user.declared import Declared
 
 FILE = "kchaos.yaml"
@@ -59,7 +61,7 @@ UNLIMITED_S = 1e9
 """An ``outage_s`` that tolerates any outage."""
 ON_ETCD = tuple(f"KC{number}" for number in range(401, 420))
 """By number, so that a simulation need not import their checkers."""
-IDS = tuple(sorted((*CATALOG, *BY_ID, *ON_ETCD)))
+IDS = tuple(sorted((*CATALOG, *BY_ID, *ON_ETCD, *ORACLES)))
 """The ids of all built-in rules and properties."""
 
 
@@ -158,6 +160,19 @@ def load_settings(path: Path) -> Settings:
         return Settings()
     found = _settings(document.value, str(path), document.node)
     return msgspec.structs.replace(found, sha256=hashlib.sha256(data).hexdigest())
+
+
+def settings_for(config: Path | None, paths: Sequence[str]) -> Settings:
+    """Read the given kchaos.yaml, else the one here or beside the paths. Raises InvalidScenario."""
+    if config is not None:
+        return load_settings(config)
+    for folder in (
+        Path(),
+        *(Path(path) if Path(path).is_dir() else Path(path).parent for path in paths if path != "-"),
+    ):
+        if (folder / FILE).is_file():
+            return load_settings(folder / FILE)
+    return Settings()
 
 
 def _settings(value: Any, where: str, node: Any) -> SettingsFile:

@@ -51,11 +51,12 @@ def propose(usage: Usage, lines: list[Line], trial: Trial, policy: Policy) -> Pr
         raise HarnessError(f"the role that kchaos has found for the {usage.subject} fails, please report it: {why}")
     untested = [line for line in lines if not trial([one for one in lines if one is not line], line.namespace)]
     objects = objects_of(usage.subject, role_name(usage.subject), lines)
-    surplus = list(_surplus(policy, usage.subject, lines))
-    return Proposal(usage, lines, objects, untested, surplus, _danger(policy, usage.subject, objects))
+    beyond = list(surplus(policy, usage.subject, lines))
+    return Proposal(usage, lines, objects, untested, beyond, danger(policy, usage.subject, objects))
 
 
-def _surplus(policy: Policy, subject: Subject, lines: Sequence[Line]) -> Iterator[Surplus]:
+def surplus(policy: Policy, subject: Subject, lines: Sequence[Line]) -> Iterator[Surplus]:
+    """Yield what a subject is granted now beyond the rules."""
     held = policy.rbac.holdings(subject.identity)
     for grant in (*held.cluster, *(one for grants in held.spaces.values() for one in grants)):
         space = given_namespace(grant.binding)
@@ -67,7 +68,8 @@ def _surplus(policy: Policy, subject: Subject, lines: Sequence[Line]) -> Iterato
                 yield Surplus(policy.source(grant, number), unused, whole)
 
 
-def _danger(policy: Policy, subject: Subject, objects: Sequence[Obj]) -> str:
+def danger(policy: Policy, subject: Subject, objects: Sequence[Obj]) -> str:
+    """Return how a subject that has only these roles can become cluster-admin or root on nodes, or nothing."""
     before = policy.bound.get(subject, {})
     only = Policy([*(one for one in policy.objects if id(one) not in before), *objects], live=policy.live)
     found = escalations(only, [subject])

@@ -75,7 +75,11 @@ def smallest(usage: Usage, before: Policy) -> list[Line]:
     free = Rbac(_tables(before).__getitem__)
     asked = [call.attrs for call in usage.calls if not free.decide(call.attrs)[0]]
     lines = [*_requested(asked, usage.fixed_names)]
-    lines += _granted(usage.calls, before, lines)
+    return tidied([*lines, *_granted(usage.calls, before, lines)])
+
+
+def tidied(lines: Iterable[Line]) -> list[Line]:
+    """Return single rights as few rules, in the order in which to show them."""
     found: dict[tuple[str, str], list[Rule]] = {}
     for line in _without_covered(lines):
         found.setdefault((line.namespace, line.why), []).append(line.rule)

@@ -200,7 +200,7 @@ def deploy(cluster: Cluster, system: System) -> Boot:
             Request("update", "persistentvolumes", "", volume["metadata"]["name"], body=volume, identity=USER)
         )
     counts = ready_counts(store)
-    services, backing, pods_behind = _services(cluster)
+    services, backing, pods_behind = services_of(cluster)
     under_test = {f"{obj['kind']}/{obj['metadata'].get('namespace', '')}" for obj in system.objects}
     workloads: dict[str, Workload] = {}
     placed: dict[str, None] = {}
@@ -297,7 +297,7 @@ def has_probe(pod: Obj) -> bool:
     return any(c.get("readinessProbe") or c.get("livenessProbe") for c in get(pod, "spec", "containers", default=()))
 
 
-def _services(cluster: Cluster) -> tuple[tuple[str, ...], dict[str, tuple[str, ...]], dict[str, int]]:
+def services_of(cluster: Cluster) -> tuple[tuple[str, ...], dict[str, tuple[str, ...]], dict[str, int]]:
     """Return the Services that receive requests, and the workloads and number of pods behind each Service."""
     store = cluster.control.store
     found: list[str] = []
