@@ -131,13 +131,15 @@ class Course:
         return f"{call.verb} of {f'the {call.subresource} of ' if call.subresource else ''}{what}"
 
     def after(self, sentence: str) -> str:
-        """Return a sentence that begins with the faults, if any: ``After a crash at its create of Pod a, ...``."""
+        """Return a sentence that begins with the faults, if any: ``After a crash at "create pods", ...``."""
         if not self.faults:
             return f"{sentence[0].upper()}{sentence[1:]}."
         causes = " and ".join(dict.fromkeys(_CAUSES.get(one.kind, one.kind) for one in self.trace.faults))
         first = self.trace.faults[0]
         if self.struck is not None and len(self.trace.faults) == 1 and first.kind not in STALE:
-            causes += f" at its {self.request(self.struck)}"
+            call = self.struck
+            target = "/".join(one for one in (call.resource.partition(".")[0], call.subresource) if one)
+            causes += f' at "{call.verb} {target}"' if target else ""
         elif first.resource and len(self.trace.faults) == 1 and first.kind in STALE | {"missed-events"}:
             causes += f" of {first.resource.partition('.')[0]}"
         return f"After {causes}, {sentence}."

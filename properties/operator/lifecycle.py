@@ -69,7 +69,7 @@ def _made_twice(
         text = f"created {title(commit.obj)} once too often: {len(got.made)} creates, and {fewest} without faults"
         if not lasting and not _is_run(commit):
             severity, root = "warning", f"needless {commit.obj['kind']}"
-    excused = bool(course.faults) and course.faults <= _UNAVOIDABLE
+    excused = bool(course.faults & _UNAVOIDABLE)
     if not lasting and excused:
         severity, root = "info", f"passing second {commit.obj['kind']}"
     return course.problem(

@@ -33,7 +33,7 @@ _PARENTS = frozenset(
     {"Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "CronJob", "ReplicationController", "Service"}
 )
 _CHILDREN = frozenset({"pods", "replicasets", "jobs", "endpointslices"})
-_BUILT_IN = frozenset({"endpoints", "persistentvolumes", "volumeattachments", "ipaddresses", "csinodes"})
+_BUILT_IN = frozenset({"endpoints", "persistentvolumes", "volumeattachments", "ipaddresses", "csinodes", "apiservices"})
 _IN_EVERY_NAMESPACE = frozenset({("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt")})
 _BURST_S = 0.5
 """Objects that are made further apart than this are made by a timer, and so their number depends on the time."""

@@ -185,7 +185,7 @@ def test_one_root_for_each_crash_point() -> None:
 
     (first,), (second,) = (problems(crashing_after(count), CRASH) for count in (1, 2))
     assert first.root == second.root == "missing Service"
-    assert first.summary.startswith("After a crash at its create of Secret default/a, Service default/a is missing")
+    assert first.summary.startswith('After a crash at "create secrets", Service default/a is missing')
 
 
 def test_what_kubernetes_makes_beneath() -> None:
