@@ -25,8 +25,9 @@ class _Command(click.Command):
         try:
             rest = super().parse_args(ctx, [*spelled, *args[end:]])
         except click.NoSuchOption as error:
-            error.message += "" if command is not None else " (write -- before the controller's command)"
-            raise
+            if command is not None:
+                raise
+            ctx.fail(f"{error.format_message()} Write -- before the controller's command.")
         if command is not None and (stray := ctx.params["command"][: -len(command) or None]):
             ctx.fail(f"{stray[0]} belongs to no option; the controller's command comes after --")
         return rest

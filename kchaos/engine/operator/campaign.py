@@ -26,7 +26,6 @@ from kchaos.engine.support.signals import cancel_on_signal
 from kchaos.history.operator.trace import WRITES, Call, Trace
 
 T = TypeVar("T")
-RUNS_WITHOUT_FAULTS = 3
 FULL_PROOFS, SHORT_REPEATS = 3, 5
 """Further errors, and warnings, are not shrunk, and are repeated less often."""
 
@@ -127,7 +126,8 @@ class _Campaign:
             self._listener.progress("starting the controller")
             await lab.open()
             self._listener.progress("running the operations without faults")
-            known = await lab.learn(outcome.setup.operations, RUNS_WITHOUT_FAULTS, self._options.patience_s)
+            known = await lab.learn(outcome.setup.operations, REFERENCES, self._options.patience_s)
+            lab.fit_to(known.pace)
             baseline = self._take_in(known)
             await self._search(known, baseline)
             outcome.reasons += unchecked(outcome.setup, self._exercised)

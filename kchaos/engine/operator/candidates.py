@@ -28,19 +28,18 @@ _NOT_RESTORED = frozenset({"pods", "jobs", "persistentvolumeclaims", "persistent
 def candidates(baseline: Trace, twins: Sequence[Trace] = ()) -> dict[str, list[Faults]]:
     """Return all that can be tried, by kind. ``twins`` are other runs without faults, which show what is random."""
     plan = _Plan(baseline, twins)
-    found = {
+    found: dict[str, list[Faults]] = {
         **{kind: [(plan.at(kind, call),) for call in plan.writes] for kind in CRASHES},
         "stale-view": [(one, Fault(kind="resync", operation=one.operation)) for one in plan.stale_views()],
         **{kind: [(one,) for one in dict.fromkeys(faults)] for kind, faults in plan.others()},
     }
+    found["timeout"] = _in_turn(found["timeout"], plan.unseen_creates())
     return {kind: found[kind] for kind in KINDS if found.get(kind)}
 
 
 def in_order(possible: dict[str, list[Faults]], others: int | None) -> list[Faults]:
     """Return all crash points and so many other faults, taking turns, so that a short budget sees all kinds."""
-    crashes = [
-        one for pair in itertools.zip_longest(*(possible.get(kind, ()) for kind in CRASHES)) for one in pair if one
-    ]
+    crashes = _in_turn(*(possible.get(kind, []) for kind in CRASHES))
     ranked = [
         (len(faults) + at if at and kind in ONCE else at // SHARES.get(kind, 1), kind not in ONCE, one)
         for kind, faults in possible.items()
@@ -48,8 +47,7 @@ def in_order(possible: dict[str, list[Faults]], others: int | None) -> list[Faul
         for at, one in enumerate(faults)
     ]
     rest = [one for *_, one in sorted(ranked, key=lambda entry: entry[:2])][:others]
-    varied = _varied(crashes, lambda one: (one[0].kind, one[0].at))
-    return [one for pair in itertools.zip_longest(varied, rest) for one in pair if one]
+    return _in_turn(_varied(crashes, lambda one: (one[0].kind, one[0].at)), rest)
 
 
 def last_operation(faults: Faults, baseline: Trace) -> int:
@@ -66,6 +64,10 @@ def last_operation(faults: Faults, baseline: Trace) -> int:
 
 def _is_write(call: Call) -> bool:
     return call.point is not None and call.verb in WRITES
+
+
+def _in_turn(*lists: Sequence[T]) -> list[T]:
+    return [one for turn in itertools.zip_longest(*lists) for one in turn if one is not None]
 
 
 def _varied(items: Iterable[T], sort: Callable[[T], Hashable]) -> list[T]:
@@ -86,6 +88,8 @@ class _Plan:
         self._working = [call for call in self.writes if call.operation]
         watches = (call for call in baseline.calls if (call.verb, call.code) == ("watch", 200))
         self._watched = {call.resource for call in watches} - HOUSEKEEPING
+        creates = (call for call in self._working if call.verb == "create" and self._is_random(call))
+        self._random_creates = _varied(creates, lambda call: call.resource)
         done = [at for at, stage in enumerate(baseline.stages) if at and stage.ended != "refused"]
         self._operations = _varied(done, lambda at: baseline.operations[at].verb)
 
@@ -133,8 +137,7 @@ class _Plan:
             for resource in self._changed(at)[1:]
             if not any((call.operation, call.resource) == (at, resource) for call in own)
         ]
-        turns = itertools.zip_longest(short[::2], short[1::2], long, beneath)
-        return list(dict.fromkeys(one for turn in turns for one in turn if one))
+        return list(dict.fromkeys(_in_turn(short[::2], short[1::2], long, beneath)))
 
     def others(self) -> Iterator[tuple[str, Iterable[Fault]]]:
         writes, operations = self._worst_first(self._working), self._operations
@@ -183,6 +186,7 @@ class _Plan:
             return
         stages = self._trace.stages
         deletions = [call for call in self._working if call.verb in ("delete", "deletecollection")]
+        yield from (self.at("old-list", call) for call in self._random_creates[:1])
         for call in _varied(deletions, lambda one: one.operation):
             key, later = key_of_call(call), range(call.operation + 1, self._last + 1)
             back = (at for at in later if key in stages[at].state.get(call.resource, ()))
@@ -190,8 +194,15 @@ class _Plan:
                 first = next(one for one in firsts if one.operation == call.operation)
                 yield self.at("old-list", first, until=until)
                 yield self.at("old-list", call, until=until)
+        yield from (self.at("old-list", call) for call in self._random_creates[1:2])
         for call in sorted(firsts, key=lambda one: self._trace.operations[one.operation].verb != "delete"):
             yield self.at("old-list", call, until=min(call.operation + 1, self._last))
+        yield from (self.at("old-list", call) for call in self._worst_first(self._working))
+
+    def unseen_creates(self) -> list[Faults]:
+        """Return the one pair that is tried: a create that seems to fail sets no expectation against a stale view."""
+        watched = (call for call in self._random_creates if call.resource in self._watched)
+        return [(self.at("timeout", call), self.at("stale-view", call, call.resource)) for call in watched]
 
     def _foreign(self) -> Iterator[tuple[str, Iterable[Fault]]]:
         made = [

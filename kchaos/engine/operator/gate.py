@@ -192,6 +192,8 @@ class Gate:
         def begin() -> None:
             call.code, watch.is_open = 200, True
             self._recording.answered(call)
+            if not request.options.get("resource_version"):
+                self._recording.told(self.process, call.resource, self._recording.store.revision, "LIST")
             opened()
 
         watch.close = self._inner.watch(

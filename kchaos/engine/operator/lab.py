@@ -24,6 +24,7 @@ from kchaos.properties.operator.reference import Reference
 T = TypeVar("T")
 RUNS_PER_PROCESSOR, MAX_JOBS = 4, 24
 """A run waits most of its time."""
+SLOW_S = 5.0
 MAX_IDLE = 16
 """Runs that only wait out the patience come on top of the jobs."""
 
@@ -92,6 +93,7 @@ class Lab:
     def __init__(self, setup: Setup, jobs: int | None, launcher: Launcher | None) -> None:
         self._setup, self._launcher = setup, launcher
         self.jobs = 1 if launcher is not None else jobs or min(RUNS_PER_PROCESSOR * processors(), MAX_JOBS)
+        self._chooses_jobs = jobs is None
         self._own_network = setup.network == "own"
         self.runner: Runner = Pool(setup, self._own_network) if launcher is None else Here(setup, launcher)
         self.slots, self.idle_slots = asyncio.Semaphore(self.jobs), asyncio.Semaphore(MAX_IDLE)
@@ -152,6 +154,13 @@ class Lab:
     async def learn(self, operations: tuple[Operation, ...], runs: int, patience_s: float) -> Known:
         """Make runs without faults."""
         return Known(await together(self.run(Job(operations, patience_s=patience_s)) for _ in range(runs)))
+
+    def fit_to(self, pace: Pace) -> None:
+        """Make twice as many runs at a time of a controller that pauses, unless their number is given."""
+        if self._chooses_jobs and self.jobs > 1 and sum(pace.pauses_s) > SLOW_S:
+            for _ in range(more := min(self.jobs, MAX_JOBS - self.jobs)):
+                self.slots.release()
+            self.jobs += more
 
     async def close(self) -> None:
         """End all processes."""

@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
+from kchaos.engine.up.client_settings import OF_A_POD
 from kchaos.errors import InvalidScenario
 
 PROC = Path("/proc")
@@ -22,8 +23,6 @@ OUTPUT_BYTES, OUTPUT_LINES, LINE_CHARACTERS = 256 * 1024, 200, 2000
 RESCAN_S = 0.5
 _COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 _LISTENING = "0A"
-_OF_A_POD = ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "KUBERNETES_MASTER")
-"""With these, a client would prefer the cluster that kchaos itself runs in, as in CI."""
 
 
 class Start(NamedTuple):
@@ -82,7 +81,7 @@ class _Process:
     def __init__(self, words: list[str], folder: str, start: Start) -> None:
         self._log = start.log
         self._mark = f"{MARK}={start.log}\0".encode()
-        own = {name: value for name, value in os.environ.items() if name not in _OF_A_POD}
+        own = {name: value for name, value in os.environ.items() if name not in OF_A_POD}
         # Without the first, SIGKILL would take the last lines of a Python program with it.
         environment = {"PYTHONUNBUFFERED": "1", **own, **start.environment, MARK: str(start.log)}
         with start.log.open("wb") as log:

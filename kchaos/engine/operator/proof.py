@@ -21,7 +21,7 @@ SURE = 3
 RIVALS = 3
 """So many faults that have shown a problem are tried for one that shows it every time."""
 CONTROLS = 5
-REFERENCES = 2
+REFERENCES = 3
 REPLAY_PATIENCE_S = 10.0
 
 

@@ -149,7 +149,7 @@ class Replicas:
         store = self._live.control.store
         for resource, key in self._recording.locks if not self.alive else ():
             if store.get(resource, key) is not None:
-                self._live.pump.do(store.remove, resource, key, STRANGER)
+                self._live.pump.call(partial(store.remove, resource, key, STRANGER))
 
     async def _close_servers(self) -> None:
         while self._ended:

@@ -56,7 +56,7 @@ class Strangers:
         """Give objects a new resourceVersion and nothing else, as a storage migration does."""
         for resource, key in objects:
             if (obj := self._store.get(resource, key)) is not None:
-                self._live.pump.do(self._store.put, resource, key, obj, STRANGER)
+                self._live.pump.call(partial(self._store.put, resource, key, obj, STRANGER))
 
     def plan(self, fault: Fault) -> Act | None:
         """Return what a fault does now; None if it has no target."""

@@ -134,6 +134,9 @@ class Strikes:
 
     async def after(self, call: Call) -> None:
         """Act on a request that has succeeded, before its answer. Raises the ApiError to answer with."""
+        for early in [one for one, (_, at) in self._old.items() if at is call and one.until is None]:
+            call.code = 0
+            self._give_old_list(early, call)
         if (fault := self._due(call, after_commit=True)) is None:
             return
         named = described(call)
@@ -244,7 +247,7 @@ class Strikes:
         """Take the next step that waits for quiet in this operation. Return False if there is none."""
         now = self._recording.operation
         for fault in list(self.pending):
-            if fault in self._old and (fault.until or fault.operation) == now:
+            if fault in self._old and fault.until == now:
                 self._give_old_list(fault)
             elif (fault.operation, fault.at) == (now, None):
                 await self._meddle(fault, None)
@@ -258,9 +261,10 @@ class Strikes:
                 return True
         return False
 
-    def _give_old_list(self, fault: Fault) -> None:
+    def _give_old_list(self, fault: Fault, unanswered: Call | None = None) -> None:
         revision, call = self._old.pop(fault)
-        self._struck(fault, f"it starts again, and its lists show revision {revision}, from before {described(call)}")
+        text = f"it is killed and starts again, and its lists show revision {revision}, from before {described(call)}"
+        self._struck(fault, text, unanswered)
         self._kill_all()
         self._views.still[fault.resource] = revision
         self._lasting.append(_Lasting(fault, self._views.catch_up, "its view catches up"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import tempfile
 import time
 from pathlib import Path
@@ -12,7 +13,7 @@ from kchaos.engine.operator import job as waits
 from kchaos.engine.operator.cluster_checks import Checks, application_of
 from kchaos.engine.operator.job import Job, Linger
 from kchaos.engine.operator.operations import subjects
-from kchaos.engine.operator.quiet import Ending, Quiet
+from kchaos.engine.operator.quiet import POLL_S, Ending, Quiet
 from kchaos.engine.operator.ready import why_not_ready
 from kchaos.engine.operator.recording import Recording
 from kchaos.engine.operator.refusals import check_start
@@ -26,9 +27,10 @@ from kchaos.engine.up.local import LocalCluster, start_local
 from kchaos.engine.up.webhook_hosts import read_reach
 from kchaos.errors import InvalidScenario, Location
 from kchaos.history.operator.steps import Operation
-from kchaos.history.operator.trace import Stage, Trace
+from kchaos.history.operator.trace import ACTOR, Stage, Trace
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.ids import object_id
+from kchaos.models.cluster import SOON_S
 
 START_S, BUSY_START_S = 15.0, 600.0
 """How long a start may take after the command was last seen busy, and at most: it may have to be compiled."""
@@ -36,7 +38,7 @@ MAX_EXITS = 4
 """After so many, a run ends."""
 UNREADY_S = 40.0
 """How long a run without faults waits for --ready, or for a deletion, while nothing changes."""
-PROBE_S = 1.0
+DISCOVERY_S = 5.0
 
 
 async def run_trial(setup: Setup, job: Job, place: Place, linger: Linger) -> Trace:
@@ -62,6 +64,10 @@ async def _install(local: LocalCluster, setup: Setup) -> None:
                 location=Location(place) if place else None,
                 hint="correct it, or leave it out",
             ) from error
+    assert local.live.cluster is not None
+    until_s = time.monotonic() + START_S
+    while not local.live.cluster.still(SOON_S) and time.monotonic() < until_s:
+        await asyncio.sleep(POLL_S)  # what follows from the cluster's start belongs to no run
 
 
 class _Trial:
@@ -82,7 +88,8 @@ class _Trial:
         self._verdict = (-1, -1, False)
 
     async def run(self) -> Trace:
-        trace, peers, strangers = self._trace, (), 0
+        trace, strangers = self._trace, 0
+        peers: tuple[str, ...] = ()
         self._recording.attach()
         try:
             for index, operation in enumerate(self._job.operations):
@@ -148,18 +155,27 @@ class _Trial:
         return ending
 
     async def _learn(self, index: int) -> Ending:
-        """Wait for a silence that is twice as long as any that the controller has broken."""
-        least_s = PROBE_S if not index else waits.FIRST_LEARNING_S if index == 1 else waits.LEARNING_S
-        silence_s, ending = 0.0, "quiet"
+        """Wait for a silence that is clearly longer than any that the controller has broken."""
+        least_s = 0.0 if not index else waits.FIRST_LEARNING_S if index == 1 else waits.LEARNING_S
+        silence_s = 0.0
+        ending: Ending = "quiet"
         while ending == "quiet":
             pauses = [stage.longest_pause_s for stage in self._trace.stages[1:]]
             longest_s = max([*pauses, self._recording.longest_pause_s if index else 0.0])
-            wanted_s = min(max(least_s, 2 * longest_s), waits.LONGEST_LEARNING_S)
+            if index == 1 and silence_s and self._has_not_reacted():
+                least_s = waits.UNANSWERED_S
+            wanted_s = min(max(least_s, 1.2 * longest_s + 1), waits.LONGEST_LEARNING_S)
             if wanted_s <= silence_s:
                 break
             silence_s = wanted_s
             ending = await self._quiet.wait(silence_s, self._is_right, min(UNREADY_S, self._job.patience_s))
         return ending
+
+    def _has_not_reacted(self) -> bool:
+        """Return whether a controller that reports a status has written nothing since the cluster's last change."""
+        commits = [one for one in self._trace.commits if (one.resource, one.key) not in self._recording.locks]
+        objects = (self._recording.store.get(*one) or {} for one in self._subjects)
+        return bool(commits) and commits[-1].actor != ACTOR and any(obj.get("status") for obj in objects)
 
     def _is_right(self) -> bool:
         recording, reference = self._recording, self._job.reference
@@ -226,6 +242,6 @@ class _Trial:
 
     def _has_started(self, replica: Replica) -> bool:
         calls = self._trace.calls
-        if self._job.reference is None and calls and self._recording.now() - calls[-1].t > 5 * PROBE_S:
+        if self._job.reference is None and calls and self._recording.now() - calls[-1].t > DISCOVERY_S:
             return True  # it may never get beyond discovery
         return replica.gate.asked_for_objects and self._job.pace.watched <= self._views.watched_by(replica.gate.process)

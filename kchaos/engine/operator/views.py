@@ -100,6 +100,8 @@ class Views:
             changes += [change] * (1 + self.doubled)
             if how != "BOOKMARK":
                 self._recording.told(watch.process, resource, revision, how, key_of(obj))
+            elif obj["metadata"].get("annotations"):  # the end of the initial events
+                self._recording.told(watch.process, resource, revision, "LIST")
         if changes:
             watch.events(changes)
 

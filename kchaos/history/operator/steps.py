@@ -48,7 +48,10 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     key: str = ""
     """The object that it hits, as ``namespace/name``. A ``*`` stands for a generated part of the name."""
     until: int | None = None
-    """A later operation: a view stands still until all is quiet after it, or the old list is given then."""
+    """A later operation: a view stands still until all is quiet after it, or the old list is given then.
+
+    Without it, an old list follows a crash at the request.
+    """
 
 
 class FaultKind(NamedTuple):
