@@ -32,6 +32,7 @@ from kchaos.properties import store
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
 from kchaos.properties.etcd.auth import GRANTED
+from kchaos.properties.operator.declared import ORACLES
 from kchaos.scenario import Scenario
 from kchaos.sim.noise import Deviations, Seeded
 
@@ -77,7 +78,8 @@ def _properties() -> Iterator[str]:
     yield "Each name links to its source. Brackets say when the real system guarantees the property."
     on_etcd = {one.id: one for one in store.PROPERTIES}
     of_etcd = {GRANTED.id: GRANTED, **ETCD}
-    for title, properties in (("Kubernetes", CATALOG), ("Real etcd", of_etcd), ("Kubernetes on etcd", on_etcd)):
+    groups = {"Kubernetes": CATALOG, "Real etcd": of_etcd, "Kubernetes on etcd": on_etcd}
+    for title, properties in {**groups, "Controllers under test": ORACLES}.items():
         yield f"## {title}"
         for _, one in sorted(properties.items()):
             yield f"- **{one.id}** {_source(one.name, one.source)} ({one.guarantee.value}): {one.claim}"

@@ -1,4 +1,4 @@
-"""A controller's result as JUnit XML: one test case per finding, per kind of fault, and for the run without faults."""
+"""A controller's result as JUnit XML: a test case for each finding, oracle and kind of fault."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections import Counter
 from xml.etree import ElementTree
 
 from kchaos.engine.operator.result import OperatorResult
+from kchaos.properties.operator.declared import ORACLES
 from kchaos.reports.junit import NAME, add_case, add_finding, document
 from kchaos.reports.operator import words
 
@@ -20,9 +21,9 @@ def junit(result: OperatorResult) -> bytes:
         more = [*one.details, words.proof(one), *([f"Replay: {words.replay_command(one)}"] if one.replay else [])]
         case = add_case(suite, name if names[name] == 1 else f"{name} ({names[name]})")
         add_finding(case, one, result.fail_on, more)
+    for ident in sorted(ORACLES.keys() - {one.id for one in result.findings}) if result.without_faults else ():
+        add_case(suite, f"{ident} {ORACLES[ident].name}: {result.name}")
     failing = [one for one in result.findings if one.fails(result.fail_on)]
-    if result.without_faults is not None and all(one.fault for one in failing):
-        add_case(suite, f"{result.name} without faults")
     for kind in result.faults:
         if not any(one.id in kind.found for one in failing):
             case = add_case(suite, f"{result.name} under {kind.kind}")

@@ -8,7 +8,6 @@ from functools import partial
 from kchaos.engine.operator.result import NOT_RUN, OperatorResult
 from kchaos.engine.support.words import counted
 from kchaos.history.operator.steps import CRASHES
-from kchaos.reports.headline import object_label
 from kchaos.reports.html_page import render_page
 from kchaos.reports.operator import words
 from kchaos.reports.operator.drawing import drawing
@@ -25,7 +24,6 @@ def html(result: OperatorResult) -> str:
         "counted": counted,
         "quote": shlex.quote,
         "tone": partial(_tone, result),
-        "object_label": object_label,
         "drawing": drawing,
         "role_lines": role_lines,
         "role_yaml": role_yaml,

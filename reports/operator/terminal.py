@@ -11,7 +11,6 @@ from kchaos.engine.operator.result_secrets import Hider
 from kchaos.engine.operator.story_views import plural
 from kchaos.engine.support.output import terminal_safe
 from kchaos.engine.support.words import counted, listed
-from kchaos.reports.headline import object_label
 from kchaos.reports.operator import words
 from kchaos.reports.rbac.operator_role import role_lines
 
@@ -69,7 +68,12 @@ def describe_replay(proof: Proof, shown: bool) -> list[str]:
     hider = Hider(outcome)
     if not shown:
         how = f" in {counted(runs, 'run')}" if runs else ""
-        return _safe([f"PASS: {case.id} did not come again{how}", f"  it was: {hider.text(case.summary)}"])
+        others = [f"error   {one.id} {one.name}: {hider.text(one.summary)}" for one in proof.instead]
+        verdict = f"{'FAIL' if others else 'PASS'}: {case.id} did not come again{how}"
+        verdict += f", but {counted(len(others), 'other error')} did" if others else ""
+        missed = ["  The request at which its fault strikes did not come, so the fault was not tried."]
+        was = [f"  It was: {hider.text(case.summary)}", *([] if proof.trace.struck else missed)]
+        return _safe([verdict, *was, *_block(others)])
     finding = finding_of(proof, outcome, hider)
     how = f" in {times} of {counted(runs, 'run')}" if runs else ""
     entry = _entry(finding, with_proof=False)
@@ -77,14 +81,13 @@ def describe_replay(proof: Proof, shown: bool) -> list[str]:
 
 
 def _entry(finding: OperatorFinding, with_proof: bool = True) -> Iterator[str]:
-    about = f"{object_label(finding)}: " if finding.object else ""
     where = f"  [{finding.file}:{finding.line}]" if finding.file else ""
-    yield f"{finding.severity.value:7} {finding.id} {about}{finding.summary}{where}"
+    yield f"{finding.severity.value:7} {finding.id} {finding.property}: {words.claim(finding)}{where}"
     yield from (f"{INDENT}  {one}" for one in finding.details[:DETAILS])
     if len(finding.details) > DETAILS:
         yield f"{INDENT}  … {len(finding.details) - DETAILS} more"
     if with_proof:
-        yield INDENT + (f"After {finding.fault}. " if finding.fault else "") + words.proof(finding)
+        yield INDENT + words.proof(finding)
     if finding.advice:
         yield f"{INDENT}→ {finding.advice}"
     if finding.accepted:

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 
 from kchaos.check.property import Severity
 from kchaos.engine.operator.result import NOT_RUN, OperationResult, OperatorFinding, OperatorResult, WithoutFaults
+from kchaos.engine.operator.story import subject
 from kchaos.engine.support.words import counted, listed
 from kchaos.history.operator.steps import CRASHES
 
@@ -31,15 +32,22 @@ def headline(result: OperatorResult) -> str:
     return f"{result.verdict.upper()}{' (interrupted)' * result.interrupted}: {found}"
 
 
+def claim(finding: OperatorFinding) -> str:
+    """Return a finding's summary, with its object if the summary does not name it."""
+    about = subject(finding.object, finding.summary)
+    return f"{about}: {finding.summary}" if about else finding.summary
+
+
 def repeated(fault: str, repeats: tuple[int, int], controls: tuple[int, int]) -> str:
     """Say how often a finding came again, and how often without its fault."""
     (shown, runs), (unprovoked, control_runs) = repeats, controls
+    under = f" with {fault}" if fault else ""
     if not runs:
-        text = "Seen once, and not repeated"
+        text = f"Seen once{under}, and not repeated"
     elif not shown:
-        text = f"Seen once, and never again: 0 of {counted(runs, 'repeat')}"
+        text = f"Seen once{under}, and never again: 0 of {counted(runs, 'repeat')}"
     else:
-        text = f"Came again in {shown} of {counted(runs, 'run')}"
+        text = f"Came again in {shown} of {counted(runs, 'run')}{under}"
     if not fault:
         return f"{text}. It needs no fault."
     if unprovoked:
@@ -50,7 +58,7 @@ def repeated(fault: str, repeats: tuple[int, int], controls: tuple[int, int]) ->
 def proof(finding: OperatorFinding) -> str:
     """Say how sure a finding is, and which other faults show it."""
     others = [one for one in finding.faults if one not in finding.fault.split(" + ")]
-    also = f" Also shown by: {listed(others, 4)}." if others and finding.fault else ""
+    also = f" Other faults that show it: {listed(others, 4)}." if others and finding.fault else ""
     return repeated(finding.fault, finding.repeats, finding.controls) + also
 
 
@@ -65,7 +73,7 @@ def pytest_command(finding: OperatorFinding) -> str:
 
 
 def kinds(objects: Iterable[str]) -> str:
-    """Return ``1 Deployment, 2 Service`` as ``1 Deployment, 2 Services``, from ``Kind/namespace/name``."""
+    """Return ``1 Deployment, 2 Services``, from ``Kind/namespace/name``."""
     found = Counter(one.partition("/")[0] for one in objects)
     return listed([f"{count} {kind if count == 1 else _plural(kind)}" for kind, count in found.items()], 6)
 
@@ -83,13 +91,13 @@ def ending(one: OperationResult) -> str:
 
 
 def end_state(plain: WithoutFaults) -> str:
-    """Say what the controller had made at most, and what was left in the end."""
+    """Say what the controller had made at most, and what a deletion left."""
     ran = [one for one in plain.operations if one.ended != NOT_RUN]
     fullest = max((one.made for one in ran), key=len, default=())
     if not fullest:
         return "it made no object"
-    last = ran[-1].made
-    return f"it made {kinds(fullest)}" + ("" if last == fullest else f"; left in the end: {kinds(last) or 'nothing'}")
+    left = [kinds(one.made) or "nothing" for one in ran if one.verb == "delete"]
+    return f"it made {kinds(fullest)}" + (f"; left after the last deletion: {left[-1]}" if left else "")
 
 
 def no_crash_points(plain: WithoutFaults) -> str:

@@ -9,7 +9,6 @@ import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from pathlib import PurePath
-from typing import TypeVar
 
 import msgspec
 
@@ -22,7 +21,7 @@ from kchaos.engine.operator.outcome import Outcome, Proof, Tried
 from kchaos.engine.operator.result_secrets import Hider
 from kchaos.engine.operator.role import RoleResult
 from kchaos.engine.operator.story import story
-from kchaos.engine.operator.story_views import Past
+from kchaos.engine.operator.story_views import Past, Scene
 from kchaos.engine.operator.view_chart import ViewChart, view_chart
 from kchaos.history.operator.steps import CRASHES, KINDS, Fault
 from kchaos.history.operator.trace import ACTOR, WRITES, Call, Trace
@@ -34,7 +33,6 @@ CASE = ".case.json"
 NOT_RUN = "not run"
 OUTPUT_LINES, LINE = 30, 500
 """Of each process, the last lines that are kept, and the characters of each."""
-T = TypeVar("T")
 
 
 class Output(msgspec.Struct, frozen=True, kw_only=True):
@@ -54,7 +52,7 @@ class OperatorFinding(Finding, frozen=True, kw_only=True):
     t: float = 0.0
     """When it showed, in real seconds since its run began."""
     faults: tuple[str, ...] = ()
-    """All kinds of fault that have shown it."""
+    """The kind of the first fault of each run that has shown it, once each."""
     examples: int = 1
     """How many runs of the search showed it."""
     replay: str = ""
@@ -95,6 +93,8 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
 
     title: str
     """What the user does."""
+    verb: str
+    """``start``, ``apply``, ``patch`` or ``delete``."""
     ended: str
     """``quiet``, ``restless``, ``not-ready``, ``refused`` or ``not run``."""
     why: str = ""
@@ -223,11 +223,11 @@ def result_of(outcome: Outcome, fail_on: Severity | str, replays: Mapping[int, s
     return OperatorResult(
         verdict=verdict.value,
         exit_code=int(verdict.exit_code),
-        reasons=tuple(map(hider.text, reasons)),
+        reasons=tuple(map(hider.quoted, reasons)),
         interrupted=outcome.interrupted,
         fail_on=level,
         name=outcome.setup.name,
-        controller=hider.text(shlex.join(outcome.setup.command), short=False),
+        controller=hider.text(shlex.join(outcome.setup.command)),
         findings=tuple(findings),
         without_faults=None if outcome.baseline is None else _without_faults(outcome, outcome.baseline, hider),
         faults=tuple(_fault_counts(outcome)),
@@ -241,7 +241,7 @@ def result_of(outcome: Outcome, fail_on: Severity | str, replays: Mapping[int, s
             for one in outcome.tried
             if one.faults and one.ended != NOT_RUN
         ),
-        role=outcome.role,
+        role=outcome.role and msgspec.structs.replace(outcome.role, verdict=hider.quoted(outcome.role.verdict)),
         waits=tuple(map(hider.text, outcome.waits)),
         notes=tuple(map(hider.text, outcome.notes)),
         agreement=agreement(outcome.baseline),
@@ -265,7 +265,8 @@ def pytest_file_of(case: str) -> str:
 
 def finding_of(proof: Proof, outcome: Outcome, hider: Hider, replay: str = "") -> OperatorFinding:
     """Return the finding of a proof."""
-    problem, chart = proof.problem, view_chart(proof.trace, proof.problem)
+    problem, scene = proof.problem, Scene(proof.trace, proof.problem, hider.quoted)
+    chart = view_chart(scene)
     file, _, line = outcome.setup.places.get(problem.object, "").rpartition(":")
     shown_by = proof.also or [proof.case.faults]
     return OperatorFinding(
@@ -280,28 +281,24 @@ def finding_of(proof: Proof, outcome: Outcome, hider: Hider, replay: str = "") -
         fault=_kinds(proof.case.faults),
         t=round(problem.t, 3),
         affected=(problem.object,) if problem.object else (),
-        faults=tuple(dict.fromkeys(one.kind for faults in shown_by for one in faults)),
+        faults=tuple(dict.fromkeys(one.kind for faults in shown_by for one in faults[:1])),
         examples=len(shown_by),
-        advice=hider.text(problem.advice, short=False),
-        story=tuple(map(hider.text, story(proof, getattr(proof, "control", None) or outcome.baseline))),
+        advice=hider.text(problem.advice),
+        story=tuple(map(hider.text, story(scene, proof.control or outcome.baseline, proof.waited_s))),
         replay=replay,
         test=pytest_file_of(replay) if replay else "",
         accepted=accepted(outcome.setup, problem),
-        details=tuple(map(hider.text, problem.details)),
+        details=tuple(hider.quoted(one) for one in problem.details if one not in problem.summary),
         repeats=proof.repeats,
         controls=proof.controls,
         waited_s=round(proof.waited_s, 1),
-        chart=None if chart is None else _hidden(chart, hider),
+        chart=chart and msgspec.convert(hider.tree(msgspec.to_builtins(chart)), ViewChart),
         output=tuple(
-            Output(process=process, lines=tuple(hider.text(one)[:LINE] for one in lines[-OUTPUT_LINES:]))
+            Output(process=process, lines=tuple(hider.quoted(one)[:LINE] for one in lines[-OUTPUT_LINES:]))
             for process, lines in sorted(proof.trace.output.items())[-3:]
             if lines
         ),
     )
-
-
-def _hidden(record: T, hider: Hider) -> T:
-    return msgspec.convert(hider.tree(msgspec.to_builtins(record)), type(record))
 
 
 def _kinds(faults: tuple[Fault, ...]) -> str:
@@ -313,7 +310,7 @@ def _ended(one: Tried) -> str:
 
 
 def _without_faults(outcome: Outcome, trace: Trace, hider: Hider) -> WithoutFaults:
-    past = Past(trace)
+    past = Past(trace, hider.quoted)
     crashes = {
         (fault.kind, fault.operation, fault.at): _ended(one)
         for one in outcome.tried
@@ -365,16 +362,17 @@ def _operations(past: Past, hider: Hider) -> Iterator[OperationResult]:
     trace = past.trace
     for index, (one, stage) in enumerate(zip(trace.operations, trace.stages, strict=False)):
         yield OperationResult(
-            title=hider.text(one.title, short=False),
+            title=hider.text(one.title),
+            verb=one.verb,
             ended=stage.ended,
-            why=hider.text(stage.why),
+            why=hider.quoted(stage.why),
             duration_s=round(stage.ended_s - stage.began_s, 3),
             made=tuple(
                 f"{past.kind(table)}/{'/' * ('/' not in key)}{key}" for table, key in made_by_controller(trace, index)
             ),
         )
     for one in trace.operations[len(trace.stages) :]:
-        yield OperationResult(title=hider.text(one.title, short=False), ended=NOT_RUN)
+        yield OperationResult(title=hider.text(one.title), verb=one.verb, ended=NOT_RUN)
 
 
 def _fault_counts(outcome: Outcome) -> Iterator[FaultCount]:

@@ -38,7 +38,7 @@ def made_objects(outcome: Outcome) -> tuple[str, list[Obj]]:
                 one if kind.endswith("Class") else {**one, "metadata": {**one["metadata"], "namespace": namespace}}
             )
     stand_ins, hider = StandIns(), Hider(outcome)
-    hidden = [hider.tree(stand_ins.secret(one) if is_secret(one) else one, short=False) for one in made]
+    hidden = [hider.tree(stand_ins.secret(one) if is_secret(one) else one) for one in made]
     return hider.text(trace.operations[index].title), hidden
 
 

@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import math
+import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.operator.outcome import Proof
 from kchaos.engine.operator.recording import key_of_call
-from kchaos.engine.operator.story_views import Past, View, difference, number, plural, problem_key
+from kchaos.engine.operator.story_views import Scene, Twin, View, mark_words, plural
 from kchaos.engine.support.words import counted, listed
-from kchaos.history.operator.steps import Obj
-from kchaos.history.operator.trace import Call, Problem, Trace
-from kchaos.history.record import Mark
+from kchaos.history.operator.steps import CRASHES, Obj
+from kchaos.history.operator.trace import ACTOR, Call, Trace
 
 MOST = 10
 """Sentences of a story."""
+_CAUSE = re.compile("^After [^,]*, ")
+"""A summary begins with the fault, which the story has told by then."""
+_SEARCHED = 20
+_SKIPPING = ("missed-events", "downtime")
+"""Faults after which a list takes the place of events."""
 
 
 class _Sentence(NamedTuple):
@@ -26,193 +31,182 @@ class _Sentence(NamedTuple):
     spare: int = 0
 
 
-def story(proof: Proof, control: Trace | None) -> tuple[str, ...]:
-    """Return the story. ``control`` is a run of the same operations without faults, if there is one."""
-    past, problem = Past(proof.trace), proof.problem
-    write = the_write(past, problem)
-    timed = [*_operations(past, problem), *_marks(past, problem, write), *_writes(past, problem, write)]
+def story(scene: Scene, control: Trace | None, waited_s: float = 0.0) -> tuple[str, ...]:
+    """Return the story. ``control`` is a run without faults, and ``waited_s`` how long the damage was seen to last."""
+    twin = _twin(scene, control)
+    timed = [*_operations(scene), *_marks(scene, twin), *_writes(scene), *_skipped(scene)]
     timed.sort(key=lambda one: one.t)
-    ending = [_damage(proof), *_instead(past, problem, control)]
+    ending = [_damage(scene, waited_s), *([instead] if twin and (instead := _instead(scene, twin)) else [])]
     while len(timed) + len(ending) > MOST:
         timed.remove(max(timed, key=lambda one: one.spare))
     texts = [*(one.text for one in timed), *ending]
     return tuple(f"{index}. {text.rstrip('.')}." for index, text in enumerate(texts, 1))
 
 
-def first_operation(trace: Trace, problem: Problem) -> int:
-    """Return the operation with which the story begins."""
-    return min([problem.operation, *(one.operation for one in trace.faults)])
+def subject(name: str, summary: str) -> str:
+    """Return ``Pod default/a`` for a problem's object, unless its summary names that kind or it is the process."""
+    kind, _, key = name.partition("/")
+    return "" if kind == "Process" or f"{kind} " in summary else f"{kind} {key.strip('/')}".strip()
 
 
-def the_write(past: Past, problem: Problem) -> Call | None:
-    """Return the request that did the damage: the oracle's, else the last write of the object since the fault."""
-    if problem.call is not None:
-        return past.trace.calls[problem.call]
-    since = next((one.t for one in past.trace.marks if one.what == "fault"), 0.0)
-    own = (
-        one
-        for one in reversed(_changes(past, problem))
-        if one.t > since and (one.resource, key_of_call(one)) == (problem.resource, problem_key(problem))
-    )
-    return next(own, None)
+# -- what happened -----------------------------------------------------------------------------------------------------
 
 
-def _changes(past: Past, problem: Problem) -> list[Call]:
-    """Return the controller's writes that changed something, in the operations of the story."""
-    first = first_operation(past.trace, problem)
-    return [
-        one
-        for one in past.trace.calls
-        if past.is_write(one) and one.revision and first <= one.operation <= problem.operation
-    ]
-
-
-def _operations(past: Past, problem: Problem) -> Iterator[_Sentence]:
-    trace = past.trace
-    first = first_operation(trace, problem)
+def _operations(scene: Scene) -> Iterator[_Sentence]:
+    trace, first, last = scene.trace, scene.operations[0], scene.operations[-1]
     if earlier := [one.title for one in trace.operations[1:first]]:
-        yield _Sentence(-1.0, f"So far, without a fault: {listed(earlier, 3, '; ')}", 3)
-    for index in range(first, min(problem.operation + 1, len(trace.operations))):
-        one = trace.operations[index]
+        yield _Sentence(-1.0, f"Earlier operations: {listed(earlier, 3, '; ')}", 3)
+    for index, one in enumerate(trace.operations[first : last + 1], first):
         text = f"The user's operation: {one.title}" if index else "The controller starts"
-        began = trace.stages[index].began_s if index < len(trace.stages) else ended_s(trace, index - 1)
-        yield _Sentence(
-            began, text + (f" ({one.place})" if one.place else ""), 0 if index in (first, problem.operation) else 2
-        )
+        began_s = max((stage.ended_s for stage in trace.stages[:index]), default=0.0)
+        yield _Sentence(began_s, text, 0 if index in (first, last) else 1)
 
 
-def ended_s(trace: Trace, operation: int) -> float:
-    """Return when an operation, or the last that has a stage, had come to rest."""
-    return max((one.ended_s for one in trace.stages[: operation + 1]), default=0.0)
-
-
-def marks_of(trace: Trace, problem: Problem) -> list[Mark]:
-    """Return the marks of the story's operations, without the first start."""
-    return [
-        one
-        for one in trace.marks
-        if first_operation(trace, problem) <= one.data["operation"] <= problem.operation
-        and (one.what, one.data.get("process")) != ("started", 1)
-    ]
-
-
-def mark_words(mark: Mark) -> str:
-    """Describe a mark."""
-    if mark.what in ("fault", "healed"):
-        return f"{'Fault' if mark.what == 'fault' else 'End of'} {mark.data['kind']}: {mark.data['text']}"
-    if mark.what == "exited":
-        return f"The controller exits with code {mark.data['code']}"
-    return "The controller is killed" if mark.what == "killed" else "The controller is started again"
-
-
-def _marks(past: Past, problem: Problem, write: Call | None) -> Iterator[_Sentence]:
-    for mark in marks_of(past.trace, problem):
+def _marks(scene: Scene, twin: Twin | None) -> Iterator[_Sentence]:
+    for mark in scene.marks:
         if mark.what == "fault":
             yield _Sentence(mark.t, mark_words(mark))
+            if twin is not None and mark.data["kind"] in CRASHES and "call" in mark.data:
+                yield from _cut_short(scene.trace.calls[mark.data["call"]], twin, mark.t)
         elif mark.what in ("started", "exited", "healed"):
-            yield _Sentence(mark.t, mark_words(mark), 4 if write is not None and mark.t > write.t else 1)
+            yield _Sentence(mark.t, mark_words(mark), 4 if scene.write and mark.t > scene.write.t else 2)
 
 
-def _writes(past: Past, problem: Problem, write: Call | None) -> Iterator[_Sentence]:
-    """Yield what the controller wrote before the fault, and then the write that did the damage, or the lack of one."""
-    faults = [one for one in marks_of(past.trace, problem) if one.what == "fault"]
-    until = min([*(one.t for one in faults), *([write.t] if write is not None else [])], default=float("inf"))
-    changes = _changes(past, problem)
-    if before := [one for one in changes if past.when(one) < until]:
-        yield _Sentence(before[0].t, f"The controller writes: {_several(past, before, last=True)}", 2)
+def _cut_short(struck: Call, twin: Twin, t: float) -> Iterator[_Sentence]:
+    """Yield the write that a crash has kept the controller from."""
+    calls = iter(one for one in twin.trace.calls if one.operation == struck.operation and twin.is_write(one))
+    if any(one.point == struck.point for one in calls) and (then := next((one for one in calls if one.revision), None)):
+        yield _Sentence(t, f"So it does not get to its next write: {twin.did(then)}", 1)
+
+
+def _writes(scene: Scene) -> Iterator[_Sentence]:
+    """Yield what the controller wrote before and after the fault, and the write that did the damage or its lack."""
+    write = scene.write or _stale_write(scene)
+    until = scene.when(write) if write is not None else math.inf
+    struck = next((one.t for one in scene.marks if one.what == "fault"), math.inf)
+    changes = [one for one in scene.writes if one.revision and scene.when(one) < until]
+    before, after = (
+        [one for one in changes if scene.when(one) < struck],
+        [one for one in changes if scene.when(one) >= struck],
+    )
+    if before:
+        yield _Sentence(before[0].t, f"The controller writes: {_several(scene, before)}", 2)
+    if write is None or _lag(scene, write) is None:
+        yield from _misled(scene, after[:_SEARCHED])
     if write is not None:
-        if between := [one for one in changes if until <= past.when(one) < past.when(write)]:
-            yield _Sentence(past.when(between[-1]), f"It writes: {_several(past, between, last=True)}", 2)
-        yield from _decisive(past, problem, write)
-    elif faults:
-        after = [one for one in changes if past.when(one) >= until]
-        what = f"After the fault it writes: {_several(past, after)}" if after else "After the fault it changes nothing"
-        end = max(ended_s(past.trace, problem.operation), problem.t)
-        yield _Sentence(end, what + _refusals(past, problem, until))
-        yield from _knowledge(past, problem)
+        if after:
+            yield _Sentence(after[0].t, f"It writes: {_several(scene, after)}", 2)
+        yield from _decisive(scene, write)
+    elif struck < math.inf:
+        what = (
+            f"From the fault on it writes only: {_several(scene, after)}"
+            if after
+            else "From the fault on it changes nothing"
+        )
+        yield _Sentence(math.inf, what + _refusals(scene, struck))
+        yield from _knowledge(scene)
 
 
-def _several(past: Past, calls: list[Call], last: bool = False) -> str:
-    texts = [past.did(one) for one in calls]
-    if last and len(texts) > 3:
-        return f"{counted(len(texts) - 2, 'earlier change')}, then {'; '.join(texts[-2:])}"
-    return listed(texts, 2, "; ")
+def _several(scene: Scene, calls: Sequence[Call]) -> str:
+    if len(calls) > 3:
+        return f"{counted(len(calls) - 2, 'change')}, then {'; '.join(map(scene.did, calls[-2:]))}"
+    return "; ".join(map(scene.did, calls))
 
 
-def _refusals(past: Past, problem: Problem, since: float) -> str:
+def _refusals(scene: Scene, since: float) -> str:
     """Describe the last of the writes that were refused for no fault. A controller that is stuck repeats that one."""
-    refused = [
-        one
-        for one in past.trace.calls
-        if past.is_write(one)
-        and one.code >= 400
-        and not one.fault
-        and one.t > since
-        and one.operation <= problem.operation
-    ]
+    refused = [one for one in scene.writes if one.code >= 400 and not one.fault and one.t > since]
     if not refused:
         return ""
     last = refused[-1]
     times = sum((one.verb, one.resource, one.code) == (last.verb, last.resource, last.code) for one in refused)
-    often = f" {times} times" if times > 1 else ""
-    return f"; its request to {past.did(last)} is refused{often} with {last.code}: {last.message}"
+    return f"; its {_refused(scene, last, f' {times} times' if times > 1 else '')}"
 
 
-def _decisive(past: Past, problem: Problem, write: Call) -> Iterator[_Sentence]:
-    t = past.when(write)
+def _refused(scene: Scene, call: Call, often: str = "") -> str:
+    return f"request to {scene.did(call)} is refused{often} with {call.code}: {scene.hide(call.message)}"
+
+
+def _stale_write(scene: Scene) -> Call | None:
+    """Return the last write of the problem's object, if it was made on a view that a fault had hit."""
+    wanted = (scene.problem.resource, scene.key)
+    last = next(
+        (one for one in reversed(scene.writes) if one.revision and (one.resource, key_of_call(one)) == wanted), None
+    )
+    lag = None if last is None else _lag(scene, last)
+    return last if lag is not None and scene.is_spoilt(lag.table) else None
+
+
+def _misled(scene: Scene, writes: Sequence[Call]) -> Iterator[_Sentence]:
+    """Yield the first write on a view that a fault had hit. The damage may have come only later."""
+    for write in writes:
+        if (lag := _lag(scene, write)) is not None and scene.is_spoilt(lag.table):
+            view = f"its view of {plural(lag.table)} was at revision {lag.revision}: {lag.told}"
+            text = f"At its {write.verb} of {scene.name(write.resource, key_of_call(write))}, {view}"
+            yield _Sentence(scene.when(write), f"{text}. What was true: {lag.true}", 1)
+            return
+
+
+def _decisive(scene: Scene, write: Call) -> Iterator[_Sentence]:
+    t, table = scene.when(write), write.resource
     if write.code >= 400 and not write.revision:
-        yield _Sentence(t, f"Its request to {past.did(write)} is refused with {write.code}: {write.message}")
+        yield _Sentence(t, f"Its {_refused(scene, write)}")
         return
     at = f", at revision {write.revision}" if write.revision else ""
-    yield _Sentence(t, f"The write that matters: {past.did(write)}{at}")
-    related = past.related(problem)
-    hit = [one.resource or (one.at.resource if one.at else "") for one in past.trace.faults]
-    views = [
-        (table, told, past.true(table, related[table], write.before))
-        for table in dict.fromkeys([*hit, write.resource, *related])
-        if table in related and (told := past.told(table, related[table], write.process, write.t)) is not None
-    ]
-    for table, told, true in views:
-        if (both := _contrast(past, table, told, true, key_of_call(write), table in hit)) is not None:
-            since = past.true(table, both.keys, write.before).revision
-            yield _Sentence(t, f"By then its view of {plural(table)} was at revision {told.revision}: {both.told}")
-            yield _Sentence(t, f"What was true: {both.true}, since revision {since}")
-            return
-    own = next((true for table, _, true in views if table == write.resource), None)
-    if own is not None and write.verb == "create" and own.objects:
-        there = (
-            f"{number(len(own.objects), write.resource, past.kind(write.resource))} ({listed(list(own.objects), 2)})"
-        )
-        yield _Sentence(t, f"Its view of {plural(write.resource)} was not behind: it had been told of {there}")
-    elif write.resource in related and write.resource not in past.seen:
-        yield _Sentence(t, f"It had never read {plural(write.resource)}", 1)
-    elif views:
-        yield _Sentence(t, f"Its view of {listed([plural(one[0]) for one in views], 3)} was not behind", 1)
+    yield _Sentence(t, f"The write that matters: {scene.did(write)}{at}")
+    if (lag := _lag(scene, write)) is not None:
+        yield _Sentence(t, f"By then its view of {plural(lag.table)} was at revision {lag.revision}: {lag.told}")
+        yield _Sentence(t, f"What was true: {lag.true}")
+    elif (told := scene.told(table, scene.related.get(table, ()), write.process, write.t)) is None:
+        yield _Sentence(t, f"It had not read any {plural(table)}{' since its restart' * (write.process > 1)}", 1)
+    else:
+        names = f" ({listed(list(told.objects), 2)})" if told.objects else ""
+        there = scene.number(len(told.objects), table) + names
+        yield _Sentence(t, f"Its view of {plural(table)} was at revision {told.revision}: {there}, which was true")
 
 
-class _Contrast(NamedTuple):
+# -- what it knew ------------------------------------------------------------------------------------------------------
+
+
+class _Lag(NamedTuple):
+    """How the view of a table, as of ``revision``, differs from the truth."""
+
+    table: str
+    revision: int
     told: str
     true: str
-    keys: list[str]
 
 
-def _contrast(past: Past, table: str, told: View, true: View, written: str, hit: bool) -> _Contrast | None:
-    """Say how a view differs from the truth. A status that lags is normal, unless a fault has hit that table."""
-    kind = past.kind(table)
-    odd = [key for key in {**true.objects, **told.objects} if (key in told.objects) != (key in true.objects)]
-    if odd and len(told.objects) != len(true.objects) and max(len(told.objects), len(true.objects)) > 1:
-        return _Contrast(number(len(told.objects), table, kind), number(len(true.objects), table, kind), odd)
-    for key in sorted({**true.objects, **told.objects}, key=lambda one: (one not in odd, one != written)):
-        old, new, name = told.objects.get(key), true.objects.get(key), past.name(table, key)
+def _lag(scene: Scene, write: Call) -> _Lag | None:
+    """Return the view that was behind at a write: first of those that a fault has hit, then the written table's."""
+    for table in sorted(scene.related, key=lambda one: (not scene.is_spoilt(one), one != write.resource)):
+        keys = sorted(scene.related[table], key=lambda one: one != key_of_call(write))
+        told = scene.told(table, keys, write.process, write.t)
+        if told is not None and (lag := _compared(scene, table, keys, told, write.before, scene.is_spoilt(table))):
+            return lag
+    return None
+
+
+def _compared(scene: Scene, table: str, keys: Sequence[str], told: View, revision: int, exact: bool) -> _Lag | None:
+    """Compare a view with the truth. A status that lags is normal, and counts only if ``exact``."""
+    true = scene.true(table, keys, revision).objects
+
+    def lag(old: str, new: str, *changed: str) -> _Lag:
+        return _Lag(table, told.revision, old, f"{new}, since revision {scene.true(table, changed, revision).revision}")
+
+    odd = dict.fromkeys(key for key in keys if (key in told.objects) != (key in true))
+    if len(told.objects) != len(true) and max(len(told.objects), len(true)) > 1:
+        return lag(scene.number(len(told.objects), table), scene.number(len(true), table), *odd)
+    for key in odd or [one for one in keys if one in true]:
+        old, new, name = told.objects.get(key), true.get(key), scene.name(table, key)
         if old is None or new is None:
-            texts = (f"no {name}", f"{name} existed") if old is None else (f"{name} existed", f"{name} was gone")
-            return _Contrast(*texts, [key])
+            return lag(f"no {name}", "it existed", key) if old is None else lag(f"{name} existed", "it was gone", key)
+        then = scene.difference(table, new, old)
         if old["metadata"].get("uid") != new["metadata"].get("uid"):
-            return _Contrast(f"the earlier {name}, which had been deleted", f"a new {name} had its place", [key])
-        if not hit and _wanted(old) == _wanted(new):
-            continue
-        if newer := difference(table, old, new, 2):
-            return _Contrast(f"{name} with {difference(table, new, old, 2)}", f"{name} had {newer}", [key])
+            going = ", being deleted" if old["metadata"].get("deletionTimestamp") else ""
+            return lag(f"the earlier {name}{going}", "that one was gone, and a new one had its name", key)
+        if then and (exact or _wanted(old) != _wanted(new)):
+            return lag(f"{name} with {then}", f"it had {scene.difference(table, old, new)}", key)
     return None
 
 
@@ -221,77 +215,74 @@ def _wanted(obj: Obj) -> tuple[object, ...]:
     return obj.get("spec"), obj.get("data"), meta.get("deletionTimestamp"), meta.get("finalizers")
 
 
-def _knowledge(past: Past, problem: Problem) -> Iterator[_Sentence]:
-    """Say whether a controller that did nothing about an object knew its state."""
-    table, key = problem.resource, problem_key(problem)
-    history = past.commits.get(table, {}).get(key)
-    if not history or problem.operation >= len(past.trace.stages):
+def _knowledge(scene: Scene) -> Iterator[_Sentence]:
+    """Say whether a controller that did nothing about somebody else's change of an object knew of it."""
+    table, key, end_s = scene.problem.resource, scene.key, scene.ended_s
+    changes = [one for one in scene.during() if (one.resource, one.key) == (table, key) and one.actor != ACTOR]
+    if not changes:
         return
-    stage = past.trace.stages[problem.operation]
-    process = max((one.process for one in past.trace.calls if one.t <= stage.ended_s), default=1)
-    told, true = past.told(table, [key], process, stage.ended_s), past.true(table, [key], stage.revision)
-    end = max(stage.ended_s, problem.t)
-    both = None if told is None else _contrast(past, table, told, true, key, True)
-    if told is not None and both is None:
-        yield _Sentence(
-            end, f"It had been told of the last change of {past.name(table, key)}, at revision {true.revision}", 1
-        )
-    elif told is None or both is None:
-        yield _Sentence(end, f"It had neither watched nor read {plural(table)}{' since its restart' * (process > 1)}")
+    process = scene.process_at(end_s)
+    if (told := scene.told(table, [key], process, end_s)) is None:
+        yield _Sentence(math.inf, f"It has neither watched nor read {plural(table)}")
+    elif (lag := _compared(scene, table, [key], told, scene.revision_at(end_s), True)) is None:
+        yield _Sentence(math.inf, f"It has been told of {scene.name(table, key)} up to its last change", 1)
     else:
-        unwatched = "" if table in past.watched else ", which it does not watch,"
-        yield _Sentence(end, f"Its view of {plural(table)}{unwatched} stayed at revision {told.revision}: {both.told}")
-        yield _Sentence(end, f"What was true: {both.true}, since revision {true.revision}")
+        view = f"Its view of {plural(table)}{'' if table in scene.watched else ', which it does not watch,'}"
+        yield _Sentence(math.inf, f"{view} stayed at revision {lag.revision}: {lag.told}")
+        yield _Sentence(math.inf, f"What was true: {lag.true}")
 
 
-def _damage(proof: Proof) -> str:
-    kind, _, key = proof.problem.object.partition("/")
-    name = f"{kind} {key.strip('/')}".strip()
-    lasting = f"; that had not changed after {proof.waited_s:.0f} s" if proof.waited_s >= 1 else ""
-    return f"The damage: {f'{name}: ' if name else ''}{proof.problem.summary.rstrip('.')}{lasting}"
-
-
-def _instead(past: Past, problem: Problem, control: Trace | None) -> Iterator[str]:
-    """Yield what the run without faults has in place of the damage."""
-    trace, index, table = past.trace, problem.operation, problem.resource
-    if not trace.faults or control is None or control.operations[: index + 1] != trace.operations[: index + 1]:
+def _skipped(scene: Scene) -> Iterator[_Sentence]:
+    """Yield the first event that a fault has kept from the controller, and what it was told in its place."""
+    if not any(one.kind in _SKIPPING for one in scene.trace.faults):
         return
-    if index >= min(len(control.stages), len(trace.stages)):
-        return
-    wanted, got = (one.stages[index].state.get(table, {}) for one in (control, trace))
-    key, kind = problem_key(problem), past.kind(table)
-    name = problem.object.partition("/")[0] + f" {key}"
-    if problem.call is None and (omitted := _omitted(past, Past(control), problem)):
-        yield f"The run without faults goes on to {omitted}, which never comes here"
-    elif len(wanted) != len(got) and max(len(wanted), len(got)) > 1:
-        yield f"The run without faults has {number(len(wanted), table, kind)} there, not {len(got)}"
-    elif len(wanted) != len(got):
-        yield f"The run without faults has {'' if wanted else 'no '}{name} there"
-    elif problem.call is not None:
-        call = trace.calls[problem.call]
-        sort = (index, call.verb, call.resource, call.subresource)
-        there, here = (
-            sum(
-                (one.operation, one.verb, one.resource, one.subresource) == sort and one.revision > 0
-                for one in run.calls
-            )
-            for run in (control, trace)
-        )
-        if there < here:
-            same = f"{there or 'no'} {call.verb}{'s' * (there > 1)} of {plural(call.resource)}"
-            yield f"The run without faults has {same} in that operation, not {here}"
+    delivered = {(one.key, one.revision) for one in scene.trace.seen if one.how in ("MODIFIED", "DELETED")}
+    for commit in scene.during():
+        table = commit.resource
+        lists = (one for one in scene.seen.get(table, ()) if one.t > commit.t and one.revision >= commit.rv)
+        first = next((one for one in lists if one.how != "GET"), None)
+        if table in scene.watched and first and first.how == "LIST" and (commit.key, commit.rv) not in delivered:
+            shown = scene.number(len(scene.true(table, scene.related[table], first.revision).objects), table)
+            yield _Sentence(commit.t, f"It gets no event when {scene.happened(commit)}, at revision {commit.rv}")
+            yield _Sentence(first.t, f"All it is told is a list at revision {first.revision}: {shown}")
+            return
 
 
-def _omitted(past: Past, control: Past, problem: Problem) -> str:
-    """Describe the first write to the problem's table that the run without faults makes, and this one does not."""
+# -- how it ended ------------------------------------------------------------------------------------------------------
 
-    def changes(run: Past) -> list[Call]:
-        own = (one for one in run.trace.calls if (one.operation, one.resource) == (problem.operation, problem.resource))
-        return [one for one in own if one.revision]
 
-    made = Counter((one.verb, one.subresource) for one in changes(past))
-    for one in changes(control):
-        made[one.verb, one.subresource] -= 1
-        if made[one.verb, one.subresource] < 0:
-            return control.did(one)
+def _damage(scene: Scene, waited_s: float) -> str:
+    text = _CAUSE.sub("", scene.problem.summary).rstrip(".")
+    about = subject(scene.problem.object, text)
+    lasting = f"; it was still so after {waited_s:.0f} s" if waited_s >= 1 else ""
+    return f"The damage: {f'{about}: ' if about else ''}{text}{lasting}"
+
+
+def _twin(scene: Scene, control: Trace | None) -> Twin | None:
+    """Return a run without faults, if it has had the same operations up to the problem."""
+    trace, length = scene.trace, scene.operations.stop
+    if control is None or not trace.faults or min(len(control.stages), len(trace.stages)) < length:
+        return None
+    return Twin(control, scene.hide) if control.operations[:length] == trace.operations[:length] else None
+
+
+def _instead(scene: Scene, twin: Twin) -> str:
+    """Say what the run without faults has in place of the damage."""
+    table, write = scene.problem.resource, scene.write
+    wanted, got = (len(one.trace.stages[scene.operations[-1]].state.get(table, {})) for one in (twin, scene))
+    theirs, own = (
+        [one for one in run.trace.calls if one.operation in scene.operations and one.resource == table and one.revision]
+        for run in (twin, scene)
+    )
+    more = Counter((one.verb, one.subresource) for one in own)
+    for one in theirs:
+        more[one.verb, one.subresource] -= 1
+        if write is None and more[one.verb, one.subresource] < 0:
+            return f"The run without faults goes on to {twin.did(one)}, which never comes here"
+    if wanted != got:
+        return f"The run without faults has {(twin if wanted else scene).number(wanted, table)} there, not {got}"
+    if write is not None and more[write.verb, write.subresource] > 0:
+        there = sum((one.verb, one.subresource) == (write.verb, write.subresource) for one in theirs)
+        same = f"{counted(there, write.verb) if there else f'no {write.verb}'} of {plural(table)}"
+        return f"The run without faults has {same} there, not {there + more[write.verb, write.subresource]}"
     return ""

@@ -5,17 +5,14 @@ The clock is no use as an axis: what matters often happens within milliseconds o
 
 from __future__ import annotations
 
-import math
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 import msgspec
 
 from kchaos.engine.operator.recording import key_of_call
-from kchaos.engine.operator.story import ended_s, first_operation, mark_words, marks_of, the_write
-from kchaos.engine.operator.story_views import Past, View, field, number, plural, problem_key, telling
-from kchaos.history.operator.trace import ACTOR, STRANGER, Call, Problem, Trace
-from kchaos.history.record import Write
+from kchaos.engine.operator.story_views import Scene, View, mark_words, plural
+from kchaos.history.operator.trace import ACTOR, STRANGER
 
 EVENTS, LANES = 14, 4
 NOT_RUNNING, NOT_READ = "not running", "not read"
@@ -65,7 +62,7 @@ class ViewChart(msgspec.Struct, frozen=True, kw_only=True):
 
 class _Lane(NamedTuple):
     table: str
-    keys: list[str]
+    keys: Collection[str]
     counts: bool
     title: str
 
@@ -78,64 +75,45 @@ class _Moment(NamedTuple):
     spare: int
 
 
-def view_chart(trace: Trace, problem: Problem) -> ViewChart | None:
+def view_chart(scene: Scene) -> ViewChart | None:
     """Return the drawing of a finding, or None if no object matters to it."""
-    past = Past(trace)
-    write = the_write(past, problem)
-    first = first_operation(trace, problem)
-    began = ended_s(trace, first - 1) if first else 0.0
-    end = ended_s(trace, problem.operation) if problem.operation < len(trace.stages) else math.inf
-    lanes = _lanes(past, problem, write, began, end)
-    moments = sorted(_moments(past, problem, write, lanes, began, end), key=lambda one: one.event.t)
+    lanes = _lanes(scene)
+    moments = sorted([*_marks(scene), *_writes(scene, lanes), *_changes(scene, lanes)], key=lambda one: one.event.t)
     if not lanes or not moments:
         return None
-    focus = next((one.event.t for one in moments if one.event.decisive or one.event.sort == "fault"), end)
-    kept = _fewest(moments, write.t if write is not None else focus, EVENTS - len(lanes))
-    shown = sorted([*kept, *_news(past, lanes, kept, end)], key=lambda one: one.event.t)
-    times = [*(one.event.t for one in shown), end]
-    revisions = [_revision_before(past, moment) for moment in shown] + [_revision_at(past, end)]
+    kept = _fewest(moments, EVENTS - len(lanes))
+    shown = sorted([*kept, *_news(scene, lanes, kept)], key=lambda one: one.event.t)
+    points = [*(_just_before(scene, one) for one in shown), (scene.ended_s, scene.revision_at(scene.ended_s))]
     return ViewChart(
         events=tuple(msgspec.structs.replace(one.event, t=round(one.event.t, 4)) for one in shown),
-        lanes=tuple(_drawn(past, lane, times, revisions) for lane in lanes),
+        lanes=tuple(_drawn(scene, lane, points) for lane in lanes),
         left_out=len(moments) - len(kept),
     )
 
 
-def _lanes(past: Past, problem: Problem, write: Call | None, began: float, end: float) -> list[_Lane]:
+def _lanes(scene: Scene) -> list[_Lane]:
     """Return the lanes, those first that the problem and the faults name."""
-    related = past.related(problem)
-    named = [(problem.resource, problem_key(problem)), *([(write.resource, key_of_call(write))] if write else [])]
-    struck = [past.trace.calls[one.data["call"]] for one in past.trace.marks if one.data.get("call") is not None]
-    named += [(one.resource, key_of_call(one)) for one in struck]
-    during = [one for one in past.trace.commits if began < one.t <= end and one.key in related.get(one.resource, ())]
-    hit = {one.resource for one in past.trace.faults}
-    named += [(table, key) for table in related if table in hit for key in related[table][:1]]
-    named += [(one.resource, one.key) for one in sorted(during, key=lambda one: one.actor != "user")]
-    lanes: list[_Lane] = []
-    if problem.resource and problem_key(problem) not in related.get(problem.resource, ()):  # it was never made
-        lanes.append(_Lane(problem.resource, [problem_key(problem)], False, problem.object.replace("/", " ", 1)))
-    for table, key in dict.fromkeys(named):
-        if key not in related.get(table, ()):
-            continue
-        own = [one for one in during if one.resource == table]
-        comes_or_goes = any(one.key == key and one.type != "MODIFIED" for one in own)
-        edited = any(
-            one.key == key and one.type == "MODIFIED" and one.actor != "user" and _by_client(one) for one in own
-        )
-        counts = len(related[table]) > 1 and comes_or_goes and not edited
-        lane = (
-            _Lane(table, related[table], True, plural(table))
-            if counts
-            else _Lane(table, [key], False, past.name(table, key))
-        )
-        if lane not in lanes:
-            lanes.append(lane)
-    return lanes[:LANES]
-
-
-def _by_client(commit: Write) -> bool:
-    """Return whether the controller or a fault has changed an object, other than by beginning to delete it."""
-    return commit.actor in (ACTOR, STRANGER) and not commit.obj["metadata"].get("deletionTimestamp")
+    problem, related, during = scene.problem, scene.related, scene.during()
+    calls = [
+        *filter(None, [scene.write]),
+        *(scene.trace.calls[one.data["call"]] for one in scene.marks if "call" in one.data),
+    ]
+    hit = {one.resource for one in scene.trace.faults}
+    named = [(problem.resource, scene.key), *((one.resource, key_of_call(one)) for one in calls)]
+    by_weight = sorted(during, key=lambda one: (one.actor != "user", one.resource not in hit))
+    named += [(one.resource, one.key) for one in by_weight]
+    passing = {(one.resource, one.key) for one in during if one.type != "MODIFIED"}
+    edits = (one for one in during if one.type == "MODIFIED" and not one.obj["metadata"].get("deletionTimestamp"))
+    passing -= {(one.resource, one.key) for one in edits if one.actor in (ACTOR, STRANGER)}
+    lanes: dict[str, _Lane] = {}
+    for table, key in named:
+        if (table, key) in passing and len(related[table]) > 1:  # of objects that only come and go, the number tells
+            lanes.setdefault(table, _Lane(table, related[table], True, plural(table)))
+        elif key in related.get(table, ()):
+            lanes.setdefault(f"{table}/{key}", _Lane(table, (key,), False, scene.name(table, key)))
+        elif table and (table, key) == named[0]:  # it was never made
+            lanes[f"{table}/{key}"] = _Lane(table, (key,), False, f"{problem.object.partition('/')[0]} {key}")
+    return list(lanes.values())[:LANES]
 
 
 def _lane_of(lanes: list[_Lane], table: str, key: str) -> int | None:
@@ -143,138 +121,107 @@ def _lane_of(lanes: list[_Lane], table: str, key: str) -> int | None:
     return min(fitting, key=lambda index: lanes[index].counts, default=None)
 
 
-def _moments(
-    past: Past, problem: Problem, write: Call | None, lanes: list[_Lane], began: float, end: float
-) -> Iterator[_Moment]:
-    trace = past.trace
-    for mark in marks_of(trace, problem):
+def _marks(scene: Scene) -> Iterator[_Moment]:
+    for mark in scene.marks:
         word = {"started": "restart", "exited": "exit"}.get(mark.what, mark.what)
-        yield _Moment(
-            ChartEvent(t=mark.t, sort=mark.what, word=word, text=mark_words(mark)), 0, int(mark.what != "fault")
-        )
-    for call in trace.calls:
-        lane = _lane_of(lanes, call.resource, key_of_call(call))
-        if call is write or (
-            past.is_write(call) and began < call.t <= end and lane is not None and (call.revision or call.code >= 400)
-        ):
-            refused = call.code >= 400 and not call.revision
-            outcome = (
-                f"refused with {call.code}"
-                if refused
-                else f"revision {call.revision}"
-                if call.revision
-                else "no change"
-            )
-            text = f"The controller: {past.did(call)}; {outcome}"
-            sort = "refused" if refused else "write"
+        yield _Moment(ChartEvent(t=mark.t, sort=mark.what, word=word, text=mark_words(mark)), 0, mark.what != "fault")
+
+
+def _writes(scene: Scene, lanes: list[_Lane]) -> Iterator[_Moment]:
+    for call in scene.writes:
+        commit, decisive = scene.by_revision.get(call.revision), call is scene.write
+        lane = _lane_of(lanes, call.resource, key_of_call(call) if commit is None else commit.key)
+        refused = commit is None and call.code >= 400
+        if decisive or (lane is not None and (commit is not None or refused)):
+            outcome = f"; refused with {call.code}" if refused else f"; revision {call.revision}" if commit else ""
             event = ChartEvent(
-                t=past.when(call), sort=sort, word=call.verb, text=text, lane=lane, decisive=call is write
+                t=scene.when(call),
+                sort="refused" if refused else "write",
+                word=call.verb.removesuffix("collection"),
+                text=f"The controller: {scene.did(call)}{outcome}",
+                lane=lane,
+                decisive=decisive,
             )
-            yield _Moment(event, call.revision, 0 if call is write else 1 if call.fault else 2)
-    for commit in trace.commits:
-        lane = _lane_of(lanes, commit.resource, commit.key)
-        if commit.actor == ACTOR or not began < commit.t <= end or (lane is None and commit.actor != "user"):
-            continue
-        if lane is not None and lanes[lane].counts and commit.type == "MODIFIED" and commit.actor != "user":
-            continue
-        who = {"user": "The user", STRANGER: "Another client"}.get(commit.actor, f"The cluster ({commit.actor})")
-        verb = {"ADDED": "creates", "MODIFIED": "changes", "DELETED": "removes"}[commit.type]
-        what = f" ({_change(commit)})" if commit.type == "MODIFIED" else ""
-        text = f"{who} {verb} {past.name(commit.resource, commit.key)}{what}; revision {commit.rv}"
-        sort, word = {"user": ("operation", "user"), STRANGER: ("change", "other")}.get(
-            commit.actor, ("change", "cluster")
-        )
-        spare = 1 if commit.actor in ("user", STRANGER) else 3 if commit.type == "MODIFIED" else 2
-        yield _Moment(ChartEvent(t=commit.t, sort=sort, word=word, text=text, lane=lane), commit.rv, spare)
+            yield _Moment(event, call.revision, 0 if decisive else 1 if call.fault else 2)
 
 
-def _fewest(moments: list[_Moment], focus: float, most: int) -> list[_Moment]:
-    """Keep the events that matter most, and of equals those nearest to the focus, in their order."""
-    middle = sum(one.event.t < focus for one in moments)
+def _changes(scene: Scene, lanes: list[_Lane]) -> Iterator[_Moment]:
+    """Yield what others do. Of a lane that counts, only what changes the count."""
+    for commit in scene.during():
+        lane, asked = _lane_of(lanes, commit.resource, commit.key), commit.actor in ("user", STRANGER)
+        shows = lane is not None and not (lanes[lane].counts and commit.type == "MODIFIED")
+        if commit.actor != ACTOR and (shows or commit.actor == "user"):
+            text = scene.happened(commit)
+            event = ChartEvent(
+                t=commit.t,
+                sort="operation" if commit.actor == "user" else "change",
+                word={"user": "user", STRANGER: "other"}.get(commit.actor, "cluster"),
+                text=f"{text[0].upper()}{text[1:]}; revision {commit.rv}",
+                lane=lane,
+            )
+            yield _Moment(event, commit.rv, 1 if asked else 3 if commit.type == "MODIFIED" else 2)
+
+
+def _fewest(moments: list[_Moment], most: int) -> list[_Moment]:
+    """Keep the events that matter most, and of equals those nearest to the damage or the fault, in their order."""
+    middle = max((index for index, one in enumerate(moments) if not one.spare), default=len(moments))
     best = sorted(range(len(moments)), key=lambda index: (moments[index].spare, abs(index - middle)))
     return [moments[index] for index in sorted(best[:most])]
 
 
-def _news(past: Past, lanes: list[_Lane], kept: list[_Moment], end: float) -> Iterator[_Moment]:
-    """Yield the moment at which each lane's view last caught up, unless the end of a fault or a restart shows it."""
+def _news(scene: Scene, lanes: list[_Lane], kept: list[_Moment]) -> Iterator[_Moment]:
+    """Yield the moment at which each view that a fault has hit last moved on, unless another event shows it."""
     for index, lane in enumerate(lanes):
-        late = [at for at, one in enumerate(kept) if _is_behind(past, lane, one.event.t, _revision_before(past, one))]
-        if not late or kept[late[-1]].event.sort in ("healed", "killed", "exited"):
-            continue
-        since, until = [*(one.event.t for one in kept), end][late[-1] : late[-1] + 2]
-        if news := [one for one in past.seen[lane.table] if since < one.t < until]:
-            text = f"Its view of {plural(lane.table)} moves on, to revision {news[-1].revision}"
-            yield _Moment(ChartEvent(t=news[0].t, sort="told", word="told", text=text, lane=index), 0, 0)
+        late = [at for at, one in enumerate(kept) if _is_behind(scene, lane, *_just_before(scene, one))]
+        if late and scene.is_spoilt(lane.table) and kept[late[-1]].event.sort not in ("healed", "killed", "exited"):
+            since, until = [*(one.event.t for one in kept), scene.ended_s][late[-1] : late[-1] + 2]
+            if news := [one for one in scene.seen[lane.table] if since < one.t < until]:
+                text = f"Its view of {plural(lane.table)} moves on, to revision {news[-1].revision}"
+                yield _Moment(ChartEvent(t=news[0].t, sort="told", word="told", text=text, lane=index), 0, 0)
 
 
-def _revision_at(past: Past, t: float) -> int:
-    return max((one.rv for one in past.trace.commits if one.t <= t), default=0)
+def _just_before(scene: Scene, moment: _Moment) -> tuple[float, int]:
+    """Return an event's time, and the revision before it."""
+    revision = scene.revision_at(moment.event.t)
+    return moment.event.t, min(revision, moment.revision - 1) if moment.revision else revision
 
 
-def _revision_before(past: Past, moment: _Moment) -> int:
-    found = _revision_at(past, moment.event.t)
-    return min(found, moment.revision - 1) if moment.revision else found
+def _told(scene: Scene, lane: _Lane, t: float) -> View | None:
+    return scene.told(lane.table, lane.keys, scene.process_at(t), t)
 
 
-def _process(past: Past, t: float) -> int | None:
-    """Return the process that runs just before a time. Of two replicas it is the one that wrote last."""
-    trace = past.trace
-    alive = {one.data["process"] for one in trace.marks if one.what == "started" and one.t < t}
-    alive -= {one.data["process"] for one in trace.marks if one.what in ("killed", "exited") and one.t < t}
-    writers = (
-        one.process for one in reversed(trace.calls) if one.t <= t and one.process in alive and past.is_write(one)
-    )
-    return next(writers, max(alive, default=None))
+def _is_behind(scene: Scene, lane: _Lane, t: float, revision: int) -> bool:
+    told, true = _told(scene, lane, t), scene.true(lane.table, lane.keys, revision).objects
+    return told is not None and (told.objects.keys() != true.keys() if lane.counts else told.objects != true)
 
 
-def _told(past: Past, lane: _Lane, t: float) -> View | None:
-    process = _process(past, t)
-    return None if process is None else past.told(lane.table, lane.keys, process, t)
+def _drawn(scene: Scene, lane: _Lane, points: list[tuple[float, int]]) -> ChartLane:
+    def told(t: float) -> str:
+        if (view := _told(scene, lane, t)) is not None:
+            return _label(scene, lane, view)
+        return NOT_RUNNING if scene.process_at(t) is None else NOT_READ
 
-
-def _is_behind(past: Past, lane: _Lane, t: float, revision: int) -> bool:
-    told = _told(past, lane, t)
-    if told is None:
-        return False
-    true = past.true(lane.table, lane.keys, revision).objects
-    return told.objects.keys() != true.keys() if lane.counts else told.objects != true
-
-
-def _drawn(past: Past, lane: _Lane, times: list[float], revisions: list[int]) -> ChartLane:
-    told = [
-        NOT_RUNNING
-        if _process(past, t) is None
-        else NOT_READ
-        if (view := _told(past, lane, t)) is None
-        else _label(past, lane, view)
-        for t in times
-    ]
     return ChartLane(
         title=lane.title,
-        true=tuple(_label(past, lane, past.true(lane.table, lane.keys, revision)) for revision in revisions),
-        told=tuple(told),
-        behind=tuple(_is_behind(past, lane, t, revision) for t, revision in zip(times, revisions, strict=True)),
+        true=tuple(_label(scene, lane, scene.true(lane.table, lane.keys, revision)) for _, revision in points),
+        told=tuple(told(t) for t, _ in points),
+        behind=tuple(_is_behind(scene, lane, *point) for point in points),
     )
 
 
-def _label(past: Past, lane: _Lane, view: View) -> str:
+def _label(scene: Scene, lane: _Lane, view: View) -> str:
     """Return the number of a lane's objects, or the last change of its one object."""
     if lane.counts:
-        return number(len(view.objects), lane.table, past.kind(lane.table))
-    obj = view.objects.get(lane.keys[0])
-    if obj is None:
-        return "absent"
-    commit = next((one for one in past.commits[lane.table][lane.keys[0]] if one.obj is obj), None)
-    return "exists" if commit is None else _change(commit)
-
-
-def _change(commit: Write) -> str:
-    if commit.prev is None:
-        return "created"
-    found = telling(commit.prev, commit.obj)
-    if not found:
-        return "touched"
-    path, value = found[0]
-    if path == "metadata.deletionTimestamp":
-        return "being deleted"
-    return field(commit.resource, path.removeprefix("metadata."), value)
+        return scene.number(len(view.objects), lane.table)
+    for key, obj in view.objects.items():
+        commit = next((one for one in scene.commits[lane.table][key] if one.obj is obj), None)
+        if obj["metadata"].get("deletionTimestamp"):
+            return "being deleted"
+        if commit is None or (
+            commit.t <= scene.began_s and obj is scene.at(lane.table, key, scene.revision_at(scene.began_s))
+        ):
+            return "exists"
+        if commit.prev is None:
+            return "created"
+        return next(iter(scene.fields(lane.table, commit.prev, obj)), "touched")
+    return "absent"

@@ -105,7 +105,8 @@ class Script:
         self.write("create", "secrets", "a", {"data": {"password": base64.b64encode(PASSWORD.encode()).decode()}})
 
     def create_pods(self, *names: str) -> int:
-        return [self.write("create", "pods", name, POD) for name in names][0]
+        """Return the index of the first request."""
+        return min([self.write("create", "pods", name, POD) for name in names])
 
 
 def problem(**fields: Any) -> Problem:
