@@ -131,8 +131,21 @@ def run(paths: tuple[str, ...], **options: Any) -> int:
     return do(paths, options)
 
 
-@cli.command()
+class _CommandLast(click.Command):
+    """Takes a command only after ``--``, so that the second of several files is never run as one."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Return what is left over (a callback of click)."""
+        after = len(args) - args.index("--") - 1 if "--" in args else 0
+        rest = super().parse_args(ctx, args)
+        if len(words := ctx.params.get("command") or ()) > after and not ctx.resilient_parsing:
+            ctx.fail(f"Got unexpected extra argument ({words[0]}): give one file, and a command only after --")
+        return rest
+
+
+@cli.command(cls=_CommandLast)
 @click.argument("file", type=PATH)
+@click.argument("command", nargs=-1, metavar="[-- CMD...]")
 @click.option(
     "--with",
     "paths",
@@ -144,20 +157,30 @@ def run(paths: tuple[str, ...], **options: Any) -> int:
 @click.option("--backend", type=BACKENDS, help="For a scenario on etcd: how to run the members. Default: as saved.")
 @binary_option
 @image_option
-@click.option("--json", "as_json", is_flag=True, help="Print digest and violations as JSON.")
+@click.option("--times", type=click.IntRange(1, 1000), help="For a case of a controller: runs to make. Default: 3.")
+@click.option("--json", "as_json", is_flag=True, help="Print digest and violations, or a case's finding, as JSON.")
 @click.option("--save", type=PATH, help="Write the run (JSON Lines) to this file.")
-def replay(file: Path, paths: tuple[str, ...], as_json: bool, save: Path | None, **options: Any) -> int:
+def replay(
+    file: Path,
+    command: tuple[str, ...],
+    paths: tuple[str, ...],
+    times: int | None,
+    as_json: bool,
+    save: Path | None,
+    **options: Any,
+) -> int:
     """Reproduce a saved scenario with the same digest, or use --with to check whether your current files fix it.
 
     Without --with it runs on the objects, nodes and assumptions saved in FILE; options that set them are rejected.
     The steps of a run with --store etcd run on a new etcd, and may go differently.
+    A case of `kchaos operator` starts the command that is saved in it, or CMD.
 
     \b
     Exit codes: 0 no error, 1 an error, 2 wrong usage, 3 unknown: no step had an effect on the current files.
     """
     from kchaos.commands.replay import replay as do
 
-    return do(file, as_json, save, paths, options)
+    return do(file, as_json, save, paths, options, command, times)
 
 
 @cli.command()
@@ -177,7 +200,7 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
 @cli.command()
 @click.argument("what")
 def explain(what: str) -> int:
-    """Show what happened in a saved scenario or run, or describe a rule such as KC202 and its source."""
+    """Show what happened in a saved scenario, run or case, or describe a rule such as KC202 and its source."""
     from kchaos.commands.replay import explain as do
 
     return do(what)

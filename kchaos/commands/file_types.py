@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -13,6 +15,8 @@ from kchaos.errors import InvalidScenario, Location
 from kchaos.history.record import FORMAT as RUN
 from kchaos.scenario import FORMAT as SCENARIO
 
+CASE = "kchaos-operator-case"
+"""The ``format`` of ``case_file``, which takes too long to import for this."""
 HEAD = 65_536
 """Bytes to inspect of a file that is not a JSON document."""
 
@@ -39,6 +43,9 @@ LOG = FileType("the log of an etcd member", "read it as text; `kchaos etcd check
 RESULT = FileType(
     "the result of a run", "`kchaos report {file}` writes reports from it, `kchaos explain {file}` shows the findings"
 )
+CASE_FILE = FileType(
+    "a case of `kchaos operator`", "`kchaos replay {file}` runs it again, `kchaos explain {file}` lists its steps"
+)
 OPERATOR_RESULT = FileType(
     "the result of `kchaos operator`", "`kchaos report {file}` writes its reports; each finding's `replay` is its case"
 )
@@ -55,6 +62,8 @@ PATCH = FileType("a patch", "`git apply {file}` changes your files; `kchaos run`
 TEST = FileType("a pytest file", "`python -m pytest {file}` runs it")
 SETTINGS = FileType("a kchaos.yaml", "`kchaos run PATH --config {file}` uses it")
 MANIFESTS = FileType("YAML", "`kchaos run {file}` tests manifests")
+_CASE_HEAD = re.compile(rb'\W*"format":\s*"%s"' % CASE.encode())
+"""It also fits a file that is cut off, or that an editor has saved with a byte order mark."""
 _TEXTS = (
     (re.compile(rb'(?s:.)*^\{"level":"\w+","ts":"[^"]*","caller":', re.MULTILINE), LOG),
     (re.compile(rb"<\?xml[^>]*>\s*<testsuites? "), JUNIT),
@@ -62,6 +71,7 @@ _TEXTS = (
     (re.compile("### (✅|⚠️|❌|❔) ".encode()), MARKDOWN),
     (re.compile(rb"(diff --git |--- (a/|/dev/null))"), PATCH),
     (re.compile(rb"(?s:.)*^from kchaos import ", re.MULTILINE), TEST),
+    (re.compile(rb'"""Written by `kchaos operator`'), TEST),
 )
 
 
@@ -71,6 +81,8 @@ def type_of(file: Path) -> FileType | None:
         head = stream.read(HEAD)
         if head.startswith(b"{") and b"\n" not in head:  # a run's first line holds all objects
             head += stream.readline()
+    if _CASE_HEAD.match(head.replace(b"\0", b"")):
+        return CASE_FILE
     first = _json(head.partition(b"\n")[0])
     if isinstance(first, dict) and first.get("format") == RUN:
         scenario = first.get("scenario")
@@ -79,6 +91,8 @@ def type_of(file: Path) -> FileType | None:
     found = _json(file.read_bytes()) if head.lstrip()[:1] == b"{" else None
     if isinstance(found, dict):
         return _document(found)
+    if file.name.endswith(".case.json"):
+        return CASE_FILE
     if file.suffix in (".yaml", ".yml"):
         return SETTINGS if file.name == "kchaos.yaml" else MANIFESTS
     return next((file_type for pattern, file_type in _TEXTS if pattern.match(head)), None)
@@ -102,6 +116,14 @@ def require_type(file: Path, *wanted: FileType) -> FileType | None:
     return found
 
 
+def refuse_case(paths: Sequence[str]) -> None:
+    """Raise InvalidScenario if a case is all that is given as manifests. Among others it is skipped, as reports are."""
+    if len(paths) == 1 and paths[0].endswith(".json") and Path(paths[0]).is_file():
+        with suppress(OSError):  # reading the manifests says why
+            if type_of(Path(paths[0])) == CASE_FILE:
+                require_type(Path(paths[0]), MANIFESTS._replace(name="manifests"))
+
+
 def _json(data: bytes) -> Any:
     try:
         return msgspec.json.decode(data)
@@ -111,8 +133,8 @@ def _json(data: bytes) -> Any:
 
 def _document(found: dict[str, Any]) -> FileType | None:
     scenario = STEPS_ON_ETCD if found.get("system") == ON_ETCD else SCENARIO_FILE
-    by_format = {SCENARIO: scenario, "kchaos-session": SESSION}
-    if found.get("format") in by_format:
+    by_format = {SCENARIO: scenario, "kchaos-session": SESSION, CASE: CASE_FILE}
+    if str(found.get("format")) in by_format:
         return by_format[found["format"]]
     if str(found.get("format")).startswith("kchaos-operator/"):
         return OPERATOR_RESULT

@@ -17,7 +17,9 @@ from kchaos.commands.application import application
 from kchaos.commands.etcd import LIBRARIES
 from kchaos.commands.extras import require_extra
 from kchaos.commands.file_types import (
+    CASE_FILE,
     CLUSTER_RUN,
+    OPERATOR_RESULT,
     RESULT,
     RUN_FILE,
     SCENARIO_FILE,
@@ -56,6 +58,7 @@ from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
 from kchaos.properties.etcd.auth import GRANTED
 from kchaos.properties.model_checks import downgrade_model_bugs
+from kchaos.properties.operator.declared import ORACLES
 from kchaos.properties.user.declared import property_of, undecided
 from kchaos.reports.rules import ON_ETCD
 from kchaos.reports.terminal import show
@@ -131,10 +134,24 @@ def replay(
     save: Path | None,
     paths: Sequence[str] = (),
     options: Mapping[str, Any] = MappingProxyType({}),
+    command: Sequence[str] = (),
+    times: int | None = None,
 ) -> int:
     """Replay a scenario, on ``paths`` if given. Exit 1 for a violation of level error, 3 if the outcome is unknown."""
     reject_special_file(file)
-    file_type = require_type(file, SCENARIO_FILE, STEPS_ON_ETCD)
+    file_type = require_type(file, SCENARIO_FILE, STEPS_ON_ETCD, CASE_FILE)
+    if file_type == CASE_FILE:
+        from kchaos.commands.replay_case import replay_case
+
+        _refuse_for_case(file, save, paths, options)
+        return replay_case(file, command, times, as_json)
+    if command or times is not None:
+        load_scenario(file)  # a file that is missing or damaged is the first thing to know
+        raise InvalidScenario(
+            f"{'a command' if command else '--times'} is for a case of `kchaos operator`, and this is a scenario",
+            location=Location(str(file)),
+            hint="leave it out",
+        )
     if not paths and (names := given_options(options)):
         raise InvalidScenario(
             f"{FLAGS[names[0]]} is for --with: a scenario contains its own objects and nodes",
@@ -176,6 +193,17 @@ def replay(
         )
     click.echo(f"digest {replayed.run.digest}")
     return int(code)
+
+
+def _refuse_for_case(file: Path, save: Path | None, paths: Sequence[str], options: Mapping[str, Any]) -> None:
+    others = {"with": paths, "save": save, **{name: options.get(name) for name in ("backend", "binary", "image")}}
+    flags = [*(f"--{name}" for name, value in others.items() if value), *map(FLAGS.__getitem__, given_options(options))]
+    if flags:
+        raise InvalidScenario(
+            f"{flags[0]} is not for a case of `kchaos operator`, which has its own objects and nodes",
+            location=Location(str(file)),
+            hint="leave it out; to try another build of the controller, write its command after --",
+        )
 
 
 def _replay_on_etcd(
@@ -257,12 +285,16 @@ def explain(what: str) -> int:
         raise InvalidScenario(
             f"neither a rule nor a file that can be read: {error.strerror}",
             location=Location(what),
-            hint="write KC202, or a .scenario.json, .run.jsonl or result.json file",
+            hint="write KC202, or a .scenario.json, .case.json, .run.jsonl or result.json file",
         ) from error
     if file_type in (RUN_FILE, CLUSTER_RUN):
         return _story(path, on_etcd=file_type == CLUSTER_RUN)
     if file_type == STEPS_ON_ETCD:
         return _list_steps(path)
+    if file_type in (CASE_FILE, OPERATOR_RESULT):
+        from kchaos.commands.replay_case import explain_case, explain_result
+
+        return explain_case(path) if file_type == CASE_FILE else explain_result(path)
     if file_type == RESULT:
         show(read_any_result(path), Console(), "", quiet=False)
         return 0
@@ -313,11 +345,12 @@ def _print_property(prop: Property) -> None:
     safety = "safety: checked by `kchaos etcd auth`" if prop is GRANTED else safety
     kind = "liveness: checked after healing" if prop.liveness else safety
     kind += f"; guaranteed {prop.guarantee.value}" if not prop.file else ""
+    kind = "checked by `kchaos operator`" if prop.id in ORACLES else kind
     click.echo(terminal_safe(f"{prop.id} {prop.name}\n\n{prop.claim}\n\n{kind}\nsource: {prop.source}"))
 
 
 def _rule(ident: str) -> int:
-    prop = CATALOG.get(ident) or ON_ETCD.get(ident) or {GRANTED.id: GRANTED}.get(ident)
+    prop = CATALOG.get(ident) or ON_ETCD.get(ident) or ORACLES.get(ident) or {GRANTED.id: GRANTED}.get(ident)
     if prop is not None:
         _print_property(prop)
         return 0

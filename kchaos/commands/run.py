@@ -15,6 +15,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 
 from kchaos.check.property import Severity
 from kchaos.commands.application import application
+from kchaos.commands.file_types import refuse_case
 from kchaos.commands.printing import print_result, warn
 from kchaos.commands.report import read_result
 from kchaos.engine.campaign.examples import Example
@@ -102,6 +103,7 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
     formats = parse(options["formats"])
     _check_store_options(options)
     _check_corpus_name(options["corpus"])
+    refuse_case(paths)
     asked, helm = application(paths, options)
     corpus = _corpus(options["corpus"], paths)
     kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
