@@ -66,6 +66,8 @@ def tool(name: str) -> str | None:
         return _docker("image", "inspect", images.ETCD, images.TOXIPROXY)
     if name == "mount":  # of a disk in memory: root, on Linux, and not in every container
         return _mounts()
+    if name == "netns":
+        return _networks()
     if name == "toxiproxy":
         name = "toxiproxy-server"
     own = TOOLS / name
@@ -96,6 +98,13 @@ def _mounts() -> str | None:
         [unshare, "--mount", mount, "-t", "tmpfs", "tmpfs", "/mnt"], capture_output=True, check=False
     )
     return mount if tried.returncode == 0 else None
+
+
+@cache
+def _networks() -> str | None:
+    unshare = shutil.which("unshare")
+    tried = unshare and subprocess.run([unshare, "--map-root-user", "--net", "true"], capture_output=True, check=False)
+    return unshare if tried and tried.returncode == 0 else None
 
 
 @cache
