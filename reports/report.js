@@ -161,3 +161,15 @@ class Diagram {
 
 const diagrams = [...document.querySelectorAll("svg.run")].map((svg) => new Diagram(svg));
 addEventListener("beforeprint", () => { for (const one of diagrams) one.stretch(1); });
+
+// On a narrow screen, a controller's drawing opens at the write that matters, and its lane names stay in view.
+for (const svg of document.querySelectorAll("svg.view")) {
+  const box = svg.parentElement;
+  const unit = () => svg.getBoundingClientRect().width / svg.viewBox.baseVal.width;
+  const names = svg.querySelector(".names");
+  const keepNames = () => names.setAttribute("transform", `translate(${box.scrollLeft / unit()})`);
+  const focus = svg.querySelector("line.decisive") ?? svg.querySelector("line.fault");
+  if (focus) box.scrollLeft = focus.x1.baseVal.value * unit() - box.clientWidth * 0.65;
+  keepNames();
+  box.addEventListener("scroll", keepNames);
+}

@@ -39,6 +39,11 @@ class Shot(NamedTuple):
 
 SPIKE = "situations/load/spike-outruns-start"
 SPIKE_OPTIONS = ("--config", f"fixtures/{SPIKE}.kchaos.yaml", "--faults", "load-spike", "--budget", "2")
+POOLS = "operators/manifests/pools"
+POOLS_OPTIONS = (
+    *("--crds", f"fixtures/{POOLS}/crd.yaml", "--sample", f"fixtures/{POOLS}/sample.yaml"),
+    *("--faults", "stale-view", "--budget", "2", "--", ".tools/bin/sample-operators", "pools"),
+)
 SHOTS = (
     Shot("report-pass", "guestbook", 960, 500),
     Shot("report-fail", "wordpress", 960, 500),
@@ -47,6 +52,7 @@ SHOTS = (
     Shot("matrix", "guestbook", 1300, 230, "table.wide"),
     Shot("load", f"{SPIKE}.yaml", 900, 540, "figure.load", SPIKE_OPTIONS),
     Shot("on-etcd", "guestbook", 820, 860, ".scroll", ("--store", "etcd", "--budget", "30s")),
+    Shot("operator", POOLS, 1100, 900, "article", POOLS_OPTIONS),
 )
 
 
@@ -61,10 +67,12 @@ def browser() -> str:
 
 
 def report(application: str, options: tuple[str, ...], folder: Path) -> Path:
-    """Run an application; return its report."""
-    out = folder / "".join((application, *options))
+    """Run an application, or an operator; return its report."""
+    out = Path(tempfile.mkdtemp(dir=folder))
     path = f"fixtures/{application}" if "/" in application else f"fixtures/applications/{application}"
     command = ["run", path, "--corpus", "none", "--quiet", "--out", str(out)]
+    if application == POOLS:
+        command, application = ["operator", "--quiet", "--out", str(out)], "pools"
     done = subprocess.run([sys.executable, "-m", "kchaos.cli", *command, *options], cwd=ROOT, check=False)
     if done.returncode not in (0, 1):
         raise SystemExit(done.returncode)

@@ -24,6 +24,8 @@ class Bar(NamedTuple):
     style: str
     text: str
     lines: list[str]
+    at_end: bool
+    """Whether the text is at its end, beside the write that matters."""
 
 
 class Line(NamedTuple):
@@ -59,31 +61,38 @@ def drawing(chart: ViewChart) -> Drawing:
         )
         for index, one in enumerate(chart.events, 1)
     ]
+    cut = next((index for index, one in enumerate(chart.events, 1) if one.decisive), 0)
     return Drawing(
         width=LEFT + step * spaces,
         height=TOP + LANE * len(tops),
         lanes=[(top, lane.title) for top, lane in zip(tops, chart.lanes, strict=True)],
-        bars=[bar for top, lane in zip(tops, chart.lanes, strict=True) for bar in _bars(lane, top + 28, step)],
+        bars=[bar for top, lane in zip(tops, chart.lanes, strict=True) for bar in _bars(lane, top + 28, step, cut)],
         lines=lines,
     )
 
 
-def _bars(lane: ChartLane, y: int, step: int) -> Iterator[Bar]:
+def _bars(lane: ChartLane, y: int, step: int, cut: int) -> Iterator[Bar]:
+    """Yield a lane's two rows. Both are cut before the state ``cut``, and say there what they are."""
     true = [(text, "none" if text == "absent" else "true") for text in lane.true]
     told = [
         (text, "behind" if behind else "none" if text in (NOT_READ, NOT_RUNNING, "absent") else "true")
         for text, behind in zip(lane.told, lane.behind, strict=True)
     ]
     for row, states in enumerate((true, told)):
-        x = LEFT
-        for (text, style), same in groupby(states):
-            width = step * len(list(same))
-            yield Bar(x + 2, y + row * (BAR + 2), width - 4, style, text, _fitted(text, int((width - 10) / CHARACTER)))
-            x += width
+        start = 0
+        for (text, style), same in (one for part in (states[:cut], states[cut:]) for one in groupby(part)):
+            end = start + len(list(same))
+            width = step * (end - start) - 4
+            lines = _fitted(text, int((width - 6) / CHARACTER))
+            yield Bar(LEFT + step * start + 2, y + row * (BAR + 2), width, style, text, lines, end == cut)
+            start = end
 
 
 def _fitted(text: str, room: int) -> list[str]:
-    """Return two lines at most. Of a field's path the end says most."""
+    """Return two lines at most. Of a field's path the end says most, and of a count the number."""
+    count, _, noun = text.partition(" ")
+    if count.isdecimal() and len(noun) > room:
+        return [count]
     path, colon, value = text.partition(": ")
     if len(text) > room and "." in path and " " not in path:
         text = path.rpartition(".")[2] + colon + value

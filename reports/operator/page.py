@@ -11,7 +11,7 @@ from kchaos.history.operator.steps import CRASHES
 from kchaos.reports.html_page import render_page
 from kchaos.reports.operator import words
 from kchaos.reports.operator.drawing import drawing
-from kchaos.reports.rbac.operator_role import role_lines, role_yaml
+from kchaos.reports.rbac.operator_role import role_yaml
 
 DRAWN = 20
 """Findings that get a drawing and the controller's output."""
@@ -25,7 +25,6 @@ def html(result: OperatorResult) -> str:
         "quote": shlex.quote,
         "tone": partial(_tone, result),
         "drawing": drawing,
-        "role_lines": role_lines,
         "role_yaml": role_yaml,
     }
     return render_page("operator.html.j2", helpers, {"r": result, "drawn": DRAWN, "crashes": CRASHES}, __package__)

@@ -20,6 +20,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 COMMAND: list[str] = shlex.split(os.environ.get("{variable}", ""))
 
 
@@ -31,8 +33,9 @@ def test_{name}(tmp_path: Path) -> None:
         case.write_text(CASE, encoding="utf-8")
     replay = [sys.executable, "-m", "kchaos", "replay", str(case), *(["--", *COMMAND] if COMMAND else [])]
     done = subprocess.run(replay, capture_output=True, text=True, errors="replace", check=False)
-    verdict = "the finding shows" if done.returncode == 1 else "the case could not be judged"
-    assert done.returncode == 0, f"{{verdict}}:\\n{{done.stdout}}{{done.stderr}}"
+    if done.returncode != 0:
+        why = "" if done.returncode == 1 else "The case could not be judged.\\n"
+        pytest.fail(why + done.stdout + done.stderr, pytrace=False)
 
 
 CASE = r"""

@@ -71,9 +71,7 @@ def describe_replay(proof: Proof, shown: bool) -> list[str]:
         others = [f"error   {one.id} {one.name}: {hider.text(one.summary)}" for one in proof.instead]
         verdict = f"{'FAIL' if others else 'PASS'}: {case.id} did not come again{how}"
         verdict += f", but {counted(len(others), 'other error')} did" if others else ""
-        missed = ["  The request at which its fault strikes did not come, so the fault was not tried."]
-        was = [f"  It was: {hider.text(case.summary)}", *([] if proof.trace.struck else missed)]
-        return _safe([verdict, *was, *_block(others)])
+        return _safe([verdict, f"  It was: {hider.text(case.summary)}", *_block(others)])
     finding = finding_of(proof, outcome, hider)
     how = f" in {times} of {counted(runs, 'run')}" if runs else ""
     entry = _entry(finding, with_proof=False)

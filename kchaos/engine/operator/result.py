@@ -179,7 +179,7 @@ class OperatorResult(msgspec.Struct, frozen=True, kw_only=True):
     name: str
     """The controller's name."""
     controller: str
-    """The command that starts the controller."""
+    """The command that starts the controller; empty if it ran inside a test."""
     findings: tuple[OperatorFinding, ...] = ()
     """All findings, the worst first."""
     without_faults: WithoutFaults | None = None

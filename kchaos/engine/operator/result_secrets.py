@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any
 from urllib.parse import quote
 
@@ -54,13 +54,13 @@ class Hider:
                 text = re.sub(word, HIDDEN, text)
         return text
 
-    def tree(self, value: Any) -> Any:
-        """Apply :meth:`text` to all strings of a JSON tree, apart from its keys."""
+    def tree(self, value: Any, free: Collection[str] = (), quoted: bool = False) -> Any:
+        """Hide the values in the strings of a JSON tree. Those below a key of ``free`` count as quoted."""
         if isinstance(value, str):
-            return self.text(value)
+            return self.quoted(value) if quoted else self.text(value)
         if isinstance(value, dict):
-            return {key: self.tree(below) for key, below in value.items()}
-        return [self.tree(below) for below in value] if isinstance(value, list | tuple) else value
+            return {key: self.tree(below, free, quoted or key in free) for key, below in value.items()}
+        return [self.tree(below, free, quoted) for below in value] if isinstance(value, list | tuple) else value
 
 
 def _forms(value: bytes) -> Iterator[str]:

@@ -6,6 +6,7 @@ import math
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from typing import NamedTuple
 
 from kchaos.engine.operator.recording import key_of_call
@@ -85,25 +86,26 @@ def _writes(scene: Scene) -> Iterator[_Sentence]:
     until = scene.when(write) if write is not None else math.inf
     struck = next((one.t for one in scene.marks if one.what == "fault"), math.inf)
     changes = [one for one in scene.writes if one.revision and scene.when(one) < until]
-    before, after = (
-        [one for one in changes if scene.when(one) < struck],
-        [one for one in changes if scene.when(one) >= struck],
-    )
-    if before:
-        yield _Sentence(before[0].t, f"The controller writes: {_several(scene, before)}", 2)
+    before = [one for one in changes if scene.when(one) < struck]
+    after = [one for one in changes if scene.when(one) >= struck]
+    for operation, calls in groupby(before, lambda one: one.operation):
+        text = f"The controller writes: {_several(scene, list(calls))}"
+        began_s = next(one.t for one in before if one.operation == operation)
+        yield _Sentence(began_s, text, 2 if operation == before[-1].operation else 3)
+    if after:
+        only = "From the fault on it writes only" if write is None else "It writes"
+        yield _Sentence(
+            scene.when(after[-1 if write is None else 0]),
+            f"{only}: {_several(scene, after)}",
+            0 if write is None else 2,
+        )
     if write is None or _lag(scene, write) is None:
         yield from _misled(scene, after[:_SEARCHED])
     if write is not None:
-        if after:
-            yield _Sentence(after[0].t, f"It writes: {_several(scene, after)}", 2)
         yield from _decisive(scene, write)
     elif struck < math.inf:
-        what = (
-            f"From the fault on it writes only: {_several(scene, after)}"
-            if after
-            else "From the fault on it changes nothing"
-        )
-        yield _Sentence(math.inf, what + _refusals(scene, struck))
+        yield from [] if after else [_Sentence(math.inf, "From the fault on it changes nothing")]
+        yield from _refusals(scene, struck)
         yield from _knowledge(scene)
 
 
@@ -113,14 +115,14 @@ def _several(scene: Scene, calls: Sequence[Call]) -> str:
     return "; ".join(map(scene.did, calls))
 
 
-def _refusals(scene: Scene, since: float) -> str:
-    """Describe the last of the writes that were refused for no fault. A controller that is stuck repeats that one."""
+def _refusals(scene: Scene, since: float) -> Iterator[_Sentence]:
+    """Yield the last of the writes that were refused for no fault. A controller that is stuck repeats that one."""
     refused = [one for one in scene.writes if one.code >= 400 and not one.fault and one.t > since]
     if not refused:
-        return ""
+        return
     last = refused[-1]
     times = sum((one.verb, one.resource, one.code) == (last.verb, last.resource, last.code) for one in refused)
-    return f"; its {_refused(scene, last, f' {times} times' if times > 1 else '')}"
+    yield _Sentence(last.t, f"Its {_refused(scene, last, f' {times} times' if times > 1 else '')}")
 
 
 def _refused(scene: Scene, call: Call, often: str = "") -> str:
@@ -178,11 +180,23 @@ class _Lag(NamedTuple):
 
 
 def _lag(scene: Scene, write: Call) -> _Lag | None:
-    """Return the view that was behind at a write: first of those that a fault has hit, then the written table's."""
-    for table in sorted(scene.related, key=lambda one: (not scene.is_spoilt(one), one != write.resource)):
+    """Return the view that was behind at a write, and most likely to have caused it.
+
+    A create follows from not seeing what is there, and any other write from what the user seems to want.
+    """
+    users = {one.resource for one in scene.trace.commits if one.actor == "user"}
+    first = {write.resource} if write.verb == "create" else users
+    tables = sorted(scene.related, key=lambda one: (not scene.is_spoilt(one), one not in first, one != write.resource))
+    spoilt = [one for one in tables if scene.is_spoilt(one)]
+    tries = [
+        *((one, False) for one in spoilt),
+        *((one, True) for one in spoilt),
+        *((one, False) for one in tables[len(spoilt) :]),
+    ]
+    for table, exact in tries:
         keys = sorted(scene.related[table], key=lambda one: one != key_of_call(write))
         told = scene.told(table, keys, write.process, write.t)
-        if told is not None and (lag := _compared(scene, table, keys, told, write.before, scene.is_spoilt(table))):
+        if told is not None and (lag := _compared(scene, table, keys, told, write.before, exact)):
             return lag
     return None
 

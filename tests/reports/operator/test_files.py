@@ -94,7 +94,7 @@ def test_the_test_of_a_finding_needs_no_other_file(code, tmp_path, monkeypatch):
     monkeypatch.setenv("KCHAOS_CONTROLLER", "./other 'a b'")
     test = runpy.run_path(str(moved))["test_kc502_made_once"]
     if code:
-        with pytest.raises(AssertionError, match="the finding shows" if code == 1 else "could not be judged"):
+        with pytest.raises(pytest.fail.Exception, match="^its story" if code == 1 else "could not be judged"):
             test(tmp_path)
     else:
         test(tmp_path)
@@ -112,11 +112,13 @@ def test_what_it_made_is_as_a_user_would_write_it():
         "envFrom": [{"configMapRef": {"name": "used"}}],
     }
     run.write("create", "pods", "a-1", {**POD, "spec": {"nodeName": "node-1", "containers": [container]}})
+    run.commit("user", "secrets", "short", {"data": {"pin": "aHVudGVyMg=="}})
+    run.write("create", "configmaps", "settings", {"data": {"ini": "pin = hunter2"}})
     run.write("create", "services", "a", {"spec": {"clusterIP": "10.0.0.1", "type": "ClusterIP"}})
     run.write("create", "services", "b", {"spec": {"clusterIP": "None"}})
     run.commit("replicaset-controller", "pods", "theirs", POD)
     given = tuple({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}} for name in ("used", "unused"))
     _, made = made_objects(Outcome(msgspec.structs.replace(SETUP, installed=given), run.end()))
-    assert [one["metadata"]["name"] for one in made] == ["a", "a-1", "a", "b", "used"]
-    assert [one["spec"] for one in made[2:4]] == [{"type": "ClusterIP"}, {"clusterIP": "None"}]
-    assert not any(word in yaml.safe_dump(made) for word in (PASSWORD, "uid", "status", "nodeName"))
+    assert [one["metadata"]["name"] for one in made] == ["a", "a-1", "settings", "a", "b", "used"]
+    assert [one["spec"] for one in made[3:5]] == [{"type": "ClusterIP"}, {"clusterIP": "None"}]
+    assert not any(word in yaml.safe_dump(made) for word in (PASSWORD, "hunter2", "uid", "status", "nodeName"))

@@ -39,7 +39,7 @@ def test_the_page_has_all_parts():
         "kchaos replay &#39;a b/KC502-0.case.json&#39;",
         "create Secret default/a KC501 not run create Pod default/a-1 held held",
         "No crash points: 1 Event, 2 Lease renewals, 1 refused write.",
-        "stale-view 1 of 4 KC502 (1)",
+        "a lagging API server 1 of 4 KC502 (1)",
         "Secret data.password",
         "delete nodes role.yaml:7",
         "What bounded the search It waits.",

@@ -111,12 +111,11 @@ def test_a_replay():
     assert describe_replay(replace(doubled(), repeats=(0, 3)), False)[0] == "PASS: KC502 did not come again in 3 runs"
 
 
-def test_a_replay_that_proves_less_says_so():
+def test_a_replay_with_another_error():
     other = replace(doubled(), repeats=(0, 1), instead=[abandoned().problem])
-    other.trace.struck = False
     text = "\n".join(describe_replay(other, False))
     assert text.startswith("FAIL: KC502 did not come again in 1 run, but 1 other error did")
-    assert "the fault was not tried" in text and "error   KC501" in text
+    assert "error   KC501" in text
 
 
 def test_a_controller_cannot_write_to_the_terminal():

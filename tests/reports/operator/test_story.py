@@ -95,7 +95,7 @@ def test_a_controller_that_is_stuck_on_a_refusal():
     for _ in range(3):
         run.call("create", "secrets", "a", 409, message="already exists")
     text = told(proof(problem(), run.end()))
-    assert "its request to create Secret default/a is refused 3 times with 409: already exists" in text
+    assert "Its request to create Secret default/a is refused 3 times with 409: already exists" in text
 
 
 def test_an_event_that_it_never_gets():
@@ -132,7 +132,15 @@ def test_an_earlier_write_on_a_stale_view_is_named():
     run.create_pods("a-1", "a-2")
     run.heal("stale-view")
     text = told(proof(problem(call=run.write("delete", "pods", "a-1", None)), run.end()))
-    assert "At its create of Pod default/a-2, its view of pods was at revision 212: no Pod default/a-1. What" in text
+    assert "At its create of Pod default/a-2, its view of pods was at revision 210: no Pod default/a-1. What" in text
+
+
+def test_a_fault_at_a_request_comes_before_that_write():
+    found = doubled()
+    struck = next(one for one in found.trace.calls if one.name == "a-1")
+    struck.t = next(one.t for one in found.trace.marks if one.what == "fault") - 0.0001
+    assert told(found) == told(doubled())
+    assert [one.word for one in chart_of(found).events] == [one.word for one in chart_of(doubled()).events]
 
 
 def busy():
