@@ -136,10 +136,7 @@ class _Test:
         outcome = Outcome(case.setup, proof.control or proof.trace, proof.controls[1], proofs=[proof] * shown)
         if not shown:
             outcome.reasons += [f"the case now shows {one.id}: {one.summary}" for one in proof.instead]
-            outcome.reasons += ["the request that its fault waits for never came"] * (not proof.trace.struck)
-        result = self._result(outcome, {0: str(path)})
-        lines = describe_replay(proof, shown)
-        return self._answer(result, [f"UNKNOWN: {one}" for one in result.reasons] or lines)
+        return self._answer(self._result(outcome, {0: str(path)}), describe_replay(proof, shown))
 
     def _result(self, outcome: Outcome, saved: dict[int, str]) -> OperatorResult:
         """Return the result. The test itself runs its cases again, so they have no pytest files."""

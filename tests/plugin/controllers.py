@@ -14,7 +14,7 @@ from http.client import HTTPResponse, HTTPSConnection
 from pathlib import Path
 from typing import Any
 
-from kchaos.engine.support.kubeconfig import entries, read
+from kchaos.engine.up.client_settings import own_entries
 from kchaos.models.api.tree import Obj
 
 CRD = """
@@ -44,8 +44,7 @@ MAPS = "/api/v1/namespaces/default/configmaps"
 
 @contextmanager
 def opened(kubeconfig: str | Path, method: str, path: str, body: Obj | None = None) -> Iterator[HTTPResponse]:
-    config = read(Path(kubeconfig))
-    (cluster,), (user,) = (entries(config, what).values() for what in ("cluster", "user"))
+    cluster, user = own_entries(Path(kubeconfig))
     headers = {"Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}
     headers["Authorization"] = f"Bearer {user['token']}"
     context = ssl.create_default_context(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())

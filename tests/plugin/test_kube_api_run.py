@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import importlib
 import logging
 import os
+import socket
 import sys
 import threading
 from collections.abc import Iterator
@@ -20,6 +22,7 @@ from kchaos.engine.operator.in_process import InProcess, function_of
 from kchaos.engine.operator.in_process_kopf import _of_file, _of_module
 from kchaos.engine.operator.process import Start
 from kchaos.errors import InvalidScenario
+from kchaos.pki.served import make_pki
 from kchaos.testing import kube_api_runs
 from tests.plugin.controllers import CRD, NOTE, polling, until, watching
 
@@ -107,7 +110,6 @@ def test_the_handlers_of_two_operators_do_not_mix(handlers: Path) -> None:
         function_of(os)
 
 
-@pytest.mark.filterwarnings("ignore::ResourceWarning")  # kopf does not close all that it opens
 @pytest.mark.parametrize("form", ["file", "registry"])
 def test_kopf_runs_in_this_process(kube_api: KubeApi, handlers: Path, form: str) -> None:
     import kopf
@@ -125,9 +127,11 @@ def test_kopf_runs_in_this_process(kube_api: KubeApi, handlers: Path, form: str)
     kube_api.apply(CRD, NOTE)
     with kube_api.run(registry if form == "registry" else handlers / "op_first.py"):
         kube_api.wait("Note/a", "status.phase=first")
+    gc.collect()  # nothing that it has opened is left to warn of
 
 
-def start(folder: Path, name: str) -> Start:
+def start(folder: Path, name: str, port: int = 1) -> Start:
+    (folder / name).write_text(make_pki().kubeconfig(f"https://127.0.0.1:{port}"), encoding="utf-8")
     return Start(folder / name, {"KUBECONFIG": str(folder / name), "POD_NAME": name}, folder / "log")
 
 
@@ -172,3 +176,20 @@ def test_killed_ones_that_never_end_stop_the_campaign(tmp_path: Path, monkeypatc
         with pytest.raises(InvalidScenario, match="does not end"):
             launcher.start(start(tmp_path, "a"))
         release.set()
+
+
+def test_a_client_that_survives_in_a_global_is_refused(tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:
+
+        def keeps_the_first(kubeconfig: str, stop: threading.Event) -> None:
+            socket.create_connection(first.getsockname()).close()
+
+        def run(launcher: InProcess, server: socket.socket) -> None:
+            assert launcher.start(start(tmp_path, "a", server.getsockname()[1])).wait(60)
+
+        with InProcess(keeps_the_first) as launcher:
+            run(launcher, first)
+            run(launcher, first)
+        with pytest.raises(InvalidScenario, match="of an earlier start"), InProcess(keeps_the_first) as launcher:
+            run(launcher, first)
+            run(launcher, second)

@@ -15,13 +15,14 @@ import traceback
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
 from os import PathLike
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
 from kchaos.engine.operator.process import LINE_CHARACTERS, OUTPUT_LINES, Start
-from kchaos.engine.up.client_settings import ClientSettings
+from kchaos.engine.up.client_settings import ClientSettings, own_entries
 from kchaos.errors import InvalidScenario
 
 Function = Callable[[str, Any], Any]
@@ -72,9 +73,11 @@ class InProcess:
         self._function = function
         self._settings = ClientSettings()
         self._started: list[Threaded] = []
+        self._servers: set[str] = set()
 
     def start(self, start: Start) -> Threaded:
-        """Raises InvalidScenario if the killed ones do not end."""
+        """Raises InvalidScenario if the killed ones do not end, or the last has kept the client of an earlier one."""
+        self._check_last()
         self._started = [one for one in self._started if not one.wait(0)]
         killed = [one for one in self._started if one.killed_s is not None]
         stuck = [one for one in killed if time.monotonic() - (one.killed_s or 0) > STUCK_S]
@@ -86,21 +89,56 @@ class InProcess:
                 killed[-1].wait(PREDECESSOR_S)
             if new.killed_s is None:
                 self._settings.point_at(start.environment)
+                _connections().note_for(new)
 
         new = Threaded(self._function, str(start.kubeconfig), prepare)
         self._started.append(new)
+        self._servers.add(new.server)
         return new.begin()
+
+    def _check_last(self) -> None:
+        """A controller that still talks to an earlier cluster would be blamed for all that follows from that."""
+        for last in self._started[-1:]:
+            if self._servers.intersection(last.peers()) - {last.server}:
+                raise InvalidScenario(
+                    "the controller talks to the cluster of an earlier start: a global keeps its client or kubeconfig",
+                    hint="make the client anew in each start, or run it as a process with cmd",
+                )
 
     def __enter__(self) -> InProcess:
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, failure: type[BaseException] | None, *_: object) -> None:
         until_s = time.monotonic() + PREDECESSOR_S
         for one in self._started:
             one.kill()
         for one in self._started:
             one.wait(max(0.0, until_s - time.monotonic()))
         self._settings.restore()
+        _connections().note_for(None)
+        if failure is None:
+            self._check_last()
+
+
+class _Connections:
+    """Tells one start where its thread connects to, and the threads that have begun since."""
+
+    def __init__(self) -> None:
+        self._owner: tuple[Threaded, set[threading.Thread]] | None = None
+        sys.addaudithook(self._audit)
+
+    def note_for(self, owner: Threaded | None) -> None:
+        self._owner = None if owner is None else (owner, set(threading.enumerate()) - {threading.current_thread()})
+
+    def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event != "socket.connect" or (owner := self._owner) is None:
+            return
+        if isinstance(address := arguments[1], tuple) and threading.current_thread() not in owner[1]:
+            owner[0].connected.add(":".join(map(str, address[:2])))
+
+
+_connections = cache(_Connections)
+"""There is only one, since an audit hook cannot be removed."""
 
 
 class _Lines(logging.Handler):
@@ -127,6 +165,8 @@ class Threaded:
 
     def __init__(self, function: Function, kubeconfig: str, prepare: Callable[[], None] = lambda: None) -> None:
         self._function, self._kubeconfig, self._prepare = function, kubeconfig, prepare
+        self.server = str(own_entries(Path(kubeconfig))[0]["server"]).removeprefix("https://")
+        self.connected: set[str] = set()
         self._stop = threading.Event()
         self._coroutine: tuple[asyncio.AbstractEventLoop, asyncio.Event, asyncio.Task[Any]] | None = None
         self._code: int | None = None
@@ -172,8 +212,13 @@ class Threaded:
         self._coroutine = (asyncio.get_running_loop(), stop, task)
         if self._stop.is_set():
             stop.set()
-        if self.killed_s is None:
-            await self._function(self._kubeconfig, stop)
+        try:
+            if self.killed_s is None:
+                await self._function(self._kubeconfig, stop)
+        finally:
+            # TLS takes its time to close, and what is open when the loop ends would give the test a ResourceWarning.
+            for transport in list(getattr(asyncio.get_running_loop(), "_transports", {}).values()):
+                transport.abort()
 
     def stop(self) -> None:
         """Set its stop signal."""
@@ -225,8 +270,8 @@ class Threaded:
         return ()
 
     def peers(self) -> tuple[str, ...]:
-        """Return none, for the same reason."""
-        return ()
+        """Return the addresses that it has connected to, if a launcher has started it."""
+        return tuple(sorted(self.connected.copy()))
 
 
 def _cpu_of_others_s() -> float:

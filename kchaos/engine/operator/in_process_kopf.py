@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import importlib.util
 import inspect
+import logging
 import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterable
@@ -17,7 +18,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from kchaos.engine.support.kubeconfig import entries, read
+from kchaos.engine.up.client_settings import own_entries
 from kchaos.errors import InvalidScenario, Location
 
 Handlers = list[tuple[str, Any]]
@@ -31,15 +32,20 @@ def kopf_function(source: Any) -> Callable[[str, asyncio.Event], Coroutine[Any, 
     if importlib.util.find_spec("kopf") is None:
         hint = "pip install kopf; or give a function(kubeconfig, stop), or a command as a list"
         raise InvalidScenario("a module or file is run by kopf, which is not installed", hint=hint)
-    find: Callable[[], Handlers]
-    if isinstance(source, str | PathLike):
-        find = partial(_of_file, Path(source).absolute())
-    else:
-        find = partial(_of_module if isinstance(source, ModuleType) else _of_registry, source)
-    if not find():
-        what = getattr(source, "__name__", source if isinstance(source, str | PathLike) else "the registry")
-        raise InvalidScenario(f"{what} has no handlers of kopf", hint="give the one with the @kopf.on… functions")
-    return partial(_operate, find)
+    if not isinstance(source, str | PathLike):
+        found = _of_module(source) if isinstance(source, ModuleType) else _of_registry(source)
+        return partial(_operate, _some(found, getattr(source, "__name__", "the registry")).copy)
+    file = Path(source).absolute()
+    if not file.is_file():
+        hint = "give the file with the handlers, or import a package and give that"
+        raise InvalidScenario("this is not a file", location=Location(str(source)), hint=hint)
+    return partial(_operate, lambda: _some(_of_file(file), file.name))  # not yet: it may load a kubeconfig
+
+
+def _some(handlers: Handlers, name: str) -> Handlers:
+    if not handlers:
+        raise InvalidScenario(f"{name} has no handlers of kopf", hint="give the one with the @kopf.on… functions")
+    return handlers
 
 
 async def _operate(find: Callable[[], Handlers], kubeconfig: str, stop: asyncio.Event) -> None:
@@ -57,8 +63,7 @@ async def _operate(find: Callable[[], Handlers], kubeconfig: str, stop: asyncio.
             sys.modules["kubernetes"].config.load_kube_config(kubeconfig)
         if "kubernetes_asyncio" in sys.modules:
             await sys.modules["kubernetes_asyncio"].config.load_kube_config(kubeconfig)
-        config = read(Path(kubeconfig))
-        (cluster,), (user,) = (entries(config, what).values() for what in ("cluster", "user"))
+        cluster, user = own_entries(Path(kubeconfig))
         return kopf.ConnectionInfo(
             server=cluster["server"],
             ca_data=cluster["certificate-authority-data"],
@@ -70,7 +75,24 @@ async def _operate(find: Callable[[], Handlers], kubeconfig: str, stop: asyncio.
     alone()
     kopf.on.startup(registry=registry, id="kchaos")(alone)  # again, after the handlers that may have set it
     kopf.on.login(registry=registry, id="kchaos-login")(login)
-    await kopf.operator(registry=registry, settings=settings, clusterwide=True, standalone=True, stop_flag=stop)
+    logging.getLogger("kopf._core.reactor.running").addFilter(_is_news)
+    operator = asyncio.create_task(
+        kopf.operator(registry=registry, settings=settings, clusterwide=True, standalone=True, stop_flag=stop)
+    )
+    try:
+        await asyncio.shield(operator)
+    except asyncio.CancelledError:  # it is killed, so it must not try its requests again, or finish its work
+        settings.networking.error_backoffs = ()
+        (getattr(settings, "queueing", None) or settings.batching).exit_timeout = 0  # it was renamed
+        operator.cancel()
+        await operator
+        raise
+    finally:
+        settings.execution.executor.shutdown(wait=False)
+
+
+def _is_news(record: logging.LogRecord) -> bool:
+    return "OS signals are ignored" not in str(record.msg)
 
 
 def _of_registry(registry: Any) -> Handlers:
@@ -116,9 +138,6 @@ def _of_file(file: Path) -> Handlers:
     """Run a file as a new module, and return its handlers."""
     import kopf
 
-    if not file.is_file():
-        hint = "give the file with the handlers, or import a package and give that"
-        raise InvalidScenario("this is not a file", location=Location(str(file)), hint=hint)
     module = ModuleType(f"__kopf_script__{file.stem}")
     module.__file__ = str(file)
     with _LOADING:

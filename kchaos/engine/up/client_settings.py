@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from kchaos.engine.support.kubeconfig import entries, read
+from kchaos.engine.up.kubeconfig import NAME
 
 OF_A_POD = ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "KUBERNETES_MASTER")
 """With these, a client would prefer the cluster that kchaos itself runs in, as in CI."""
@@ -57,6 +58,13 @@ class ClientSettings:
             configuration._default = self._defaults.get(configuration)
 
 
+def own_entries(kubeconfig: Path) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the cluster and the user that kchaos has written into a kubeconfig."""
+    config = read(kubeconfig)
+    clusters, users = entries(config, "cluster"), entries(config, "user")
+    return clusters[NAME], users.get(NAME) or next(iter(users.values()))
+
+
 def _set(name: str, value: str | None) -> None:
     if value is None:
         os.environ.pop(name, None)
@@ -76,8 +84,7 @@ def _configurations() -> list[Any]:
 
 def _configuration_for(configuration: Any, kubeconfig: Path) -> Any:
     """Return the settings of a client for a kubeconfig of kchaos. The loaders of some clients need an event loop."""
-    config, made = read(kubeconfig), configuration()
-    (cluster,), (user,) = (entries(config, what).values() for what in ("cluster", "user"))
+    (cluster, user), made = own_entries(kubeconfig), configuration()
     made.host = cluster["server"]
     for name, field in _FILES.items():
         if data := cluster.get(field) or user.get(field):
