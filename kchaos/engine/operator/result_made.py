@@ -9,7 +9,7 @@ from kchaos.engine.operator.outcome import Outcome
 from kchaos.engine.operator.result import made_by_controller
 from kchaos.engine.operator.result_secrets import Hider
 from kchaos.history.operator.steps import Obj
-from kchaos.models.api.tree import get
+from kchaos.models.api.tree import get, put
 from kchaos.models.manifests.stand_ins import StandIns, is_secret
 
 _NEEDED = frozenset({"ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim", "PriorityClass", "StorageClass"})
@@ -18,10 +18,17 @@ _FREE = ("value", "args", "command", "data", "annotations")
 """Fields into which a controller may have copied the value of a Secret."""
 _ASSIGNED = {
     "Service": ("clusterIP", "clusterIPs"),
+    "Job": ("selector",),
     "Pod": ("nodeName", "priority", "preemptionPolicy"),
     "PersistentVolumeClaim": ("volumeName",),
 }
 """Fields of a spec that the cluster fills in, and that would be wrong in another one."""
+_ADDED = (
+    *("deployment.kubernetes.io/", "pv.kubernetes.io/", "volume.kubernetes.io/selected-node"),
+    *("kubectl.kubernetes.io/last-applied-configuration", "batch.kubernetes.io/controller-uid", "controller-uid"),
+)
+"""The same for labels and annotations, by how they begin."""
+_TEMPLATE_LABELS = ("spec", "template", "metadata", "labels")
 
 
 def made_objects(outcome: Outcome) -> tuple[str, list[Obj]]:
@@ -50,29 +57,25 @@ def _identity(obj: Obj, namespace: str) -> tuple[str, str, str]:
 
 def _as_written(obj: Obj) -> Obj:
     """Return an object without what the cluster has added."""
-    meta = {
-        name: obj["metadata"][name]
-        for name in ("name", "namespace", "labels", "annotations")
-        if obj["metadata"].get(name)
-    }
-    if "annotations" in meta:
-        meta["annotations"] = {key: text for key, text in meta["annotations"].items() if not _is_the_clusters(key)}
+    kind, meta = obj["kind"], obj["metadata"]
+    written = {name: meta.get(name) for name in ("name", "namespace")}
+    written |= {name: _own(meta.get(name) or {}) for name in ("labels", "annotations")}
     out = {
         "apiVersion": obj["apiVersion"],
-        "kind": obj["kind"],
-        "metadata": {key: one for key, one in meta.items() if one},
+        "kind": kind,
+        "metadata": {name: one for name, one in written.items() if one},
     }
     out |= {name: value for name, value in obj.items() if name not in out and name != "status"}
-    if obj["kind"] in _ASSIGNED and "spec" in obj:
-        headless = get(obj, "spec", "clusterIP") == "None"
-        out["spec"] = {name: one for name, one in obj["spec"].items() if headless or name not in _ASSIGNED[obj["kind"]]}
+    chosen = get(obj, "spec", "clusterIP") == "None" or get(obj, "spec", "manualSelector")
+    if kind in _ASSIGNED and "spec" in obj and not chosen:
+        out["spec"] = {name: one for name, one in obj["spec"].items() if name not in _ASSIGNED[kind]}
+        if kind == "Job" and (labels := get(obj, *_TEMPLATE_LABELS)):
+            out = put(out, _own(labels), *_TEMPLATE_LABELS)
     return out
 
 
-def _is_the_clusters(annotation: str) -> bool:
-    return annotation.startswith(
-        ("deployment.kubernetes.io/", "pv.kubernetes.io/", "volume.kubernetes.io/selected-node")
-    )
+def _own(pairs: Obj) -> Obj:
+    return {key: text for key, text in pairs.items() if not key.startswith(_ADDED)}
 
 
 def _strings(value: Any) -> Iterator[str]:

@@ -135,11 +135,7 @@ class Past:
 
     def fields(self, table: str, before: Obj, after: Obj) -> list[str]:
         """Describe the fields that differ, those first that say most: a deletion, then what is wanted, then status."""
-        order = ("metadata.deletionTimestamp", "spec", "data", "metadata.finalizers", "status", "")
-        ranked = sorted(
-            _changes(before, after),
-            key=lambda one: (next(n for n, start in enumerate(order) if one[0].startswith(start)), "[" in one[0]),
-        )
+        ranked = sorted(_changes(before, after), key=lambda one: _rank(one[0]))
         return [self._field(table, path.removeprefix("metadata."), value) for path, value in ranked]
 
     def _field(self, table: str, path: str, value: Any) -> str:
@@ -224,6 +220,11 @@ def mark_words(mark: Mark) -> str:
     if mark.what == "exited":
         return f"The controller exits with code {mark.data['code']}"
     return "The controller is killed" if mark.what == "killed" else "A new process of the controller starts"
+
+
+def _rank(path: str) -> tuple[int, bool, bool]:
+    order = ("metadata.deletionTimestamp", "spec", "data", "metadata.finalizers", "status", "")
+    return next(index for index, start in enumerate(order) if path.startswith(start)), "Time" in path, "[" in path
 
 
 def _changes(before: Any, after: Any, path: str = "") -> Iterator[tuple[str, Any]]:

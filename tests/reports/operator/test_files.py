@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import runpy
 import subprocess
@@ -19,6 +20,7 @@ from kchaos.engine.operator.result_made import made_objects
 from kchaos.errors import InvalidScenario
 from tests.reports.hostile import NASTY
 from tests.reports.operator.traces import PASSWORD, POD, SETUP, Script, doubled, outcome
+from tests.up.test_local import in_cluster
 
 ALL = ("html", "json", "junit")
 
@@ -122,3 +124,32 @@ def test_what_it_made_is_as_a_user_would_write_it():
     assert [one["metadata"]["name"] for one in made] == ["a", "a-1", "settings", "a", "b", "used"]
     assert [one["spec"] for one in made[3:5]] == [{"type": "ClusterIP"}, {"clusterIP": "None"}]
     assert not any(word in yaml.safe_dump(made) for word in (PASSWORD, "hunter2", "uid", "status", "nodeName"))
+
+
+TEMPLATE = "template: {metadata: {labels: {app: %s}}, spec: {%scontainers: [{name: c, image: app}]}}"
+STORAGE = "{accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
+MADE = f"""
+- {{apiVersion: batch/v1, kind: Job, spec: {{{TEMPLATE % ("job", "restartPolicy: Never, ")}}}}}
+- {{apiVersion: apps/v1, kind: Deployment, spec: {{selector: {{matchLabels: {{app: d}}}}, {TEMPLATE % ("d", "")}}}}}
+- {{apiVersion: v1, kind: Service, spec: {{type: NodePort, selector: {{app: d}}, ports: [{{port: 80}}]}}}}
+- {{apiVersion: v1, kind: PersistentVolumeClaim, spec: {STORAGE}}}
+- {{apiVersion: v1, kind: Pod, spec: {{containers: [{{name: c, image: app}}]}}}}
+- {{apiVersion: v1, kind: Secret, type: kubernetes.io/dockerconfigjson, stringData: {{.dockerconfigjson: "{{}}"}}}}
+"""
+
+
+def test_what_a_served_cluster_has_stored_is_taken_by_a_simulation(capsys):
+    run = Script()
+
+    async def store(local):
+        for one in yaml.safe_load(MADE):
+            await local.apply(named := {**one, "metadata": {"name": "a"}}, "default")
+            table, key = await local.locate(named, "default")
+            run.write("create", table, "a", local.live.control.store.get(table, key))
+
+    asyncio.run(in_cluster(store))
+    result, _ = write_all(Outcome(SETUP, run.end()), "error", None, ())
+    run_cli(["run", result.files["made.yaml"], "--budget", "1", "--corpus", "none", "--json", "-o", "json"])
+    simulated = json.loads(capsys.readouterr().out)
+    assert simulated["objects"] == 6 and [one for one in simulated["findings"] if one["severity"] == "error"] == []
+    assert "uid" not in Path(result.files["made.yaml"]).read_text(encoding="utf-8")

@@ -68,7 +68,7 @@ class Script:
         key, objects = f"default/{name}", self.state.setdefault(table, {})
         prev = objects.pop(key, None)
         meta = {"name": name, "namespace": "default", "uid": f"uid-{self.revision}"}
-        obj = {"apiVersion": "v1", "kind": KINDS[table], "metadata": meta, **(prev or {}), **(fields or {})}
+        obj = {"apiVersion": "v1", "kind": KINDS.get(table), "metadata": meta, **(prev or {}), **(fields or {})}
         how = "DELETED" if fields is None else "MODIFIED" if prev else "ADDED"
         objects.update({} if fields is None else {key: obj})
         self.trace.commits.append(Write(self.now(), how, table, key, self.revision, actor, obj, prev))
