@@ -11,14 +11,15 @@ from kchaos.models.api.pods import ended, is_true
 from kchaos.models.apiserver.store import key_of
 from kchaos.properties.common import begins_deletion
 from kchaos.properties.operator import advice
-from kchaos.properties.operator.course import FOREIGN, LOSSES, Course, title
+from kchaos.properties.operator.course import FOREIGN, LOSSES, USER, Course, title
 from kchaos.properties.operator.declared import END_STATE, NO_ORPHANS, PROGRESS, RESTORES, REVERTS
 from kchaos.properties.operator.differences import Difference, Field
 from kchaos.properties.operator.progress import belongs_to, deleted_samples, subject
-from kchaos.properties.operator.reference import Reference
+from kchaos.properties.operator.reference import CLAIMS, Reference
 from kchaos.properties.operator.shapes import GONE, TERMINATING, Shaper, is_built_in, is_condition, text_of
 
 _MAX_DETAILS = 12
+_SERIES = frozenset({CLAIMS, "jobs", "configmaps", "secrets"})
 _SIZES = re.compile(r"(?i)replicas|ready|available|size|members|instances|nodes|pods$")
 """Numbers that tell how things are. Others may count what has happened."""
 
@@ -32,18 +33,40 @@ def wrong_in(course: Course, reference: Reference, operation: int) -> list[Diffe
     commits = course.during(range(operation + 1))
     if lost and any(one.t >= course.struck_s and _has_failed(one) for one in commits):
         return []
-    # A fault can make others write an object that has always been there, and that no run without faults has in view.
     first = {(one.resource, one.key): one for one in reversed(commits)}
-    bystanders = {identity for identity, one in first.items() if one.prev is not None} - reference.initial.keys()
     out = []
     for one in found:
         fields = [field for field in one.fields if (one.klass, field.path) not in ticking]
         fields = [field for field in fields if not (lost and _records_loss(field))]
         if one.how == "fields":
             out += [one._replace(fields=tuple(fields))] if fields else []
-        elif not (lost and _has_ended(one)) and (one.klass.table, key_of(one.obj)) not in bystanders:
+        elif not _is_accounted_for(course, reference, one, first.get((one.klass.table, key_of(one.obj)))):
             out.append(one)
     return sorted(out, key=lambda one: _rank(reference, one))
+
+
+def _is_accounted_for(course: Course, reference: Reference, one: Difference, first: Write | None) -> bool:
+    """Return whether an object is rightly missing or left. ``first`` is the run's first commit to its key."""
+    table = one.klass.table
+    if course.faults & LOSSES and _has_ended(one):
+        return True
+    if one.how == "missing":
+        # One of a series, such as a Job for each version, is not needed for an operation that it has never seen.
+        passed = [index for span in course.spans() for index in span[:-1]]
+        return table in _SERIES and _only_grows(course, reference, one, passed)
+    if first is None or first.actor in (ACTOR, USER) or (table, first.key) in reference.initial:
+        return False
+    # It has always been there, or Kubernetes has made it because of what another client did.
+    return first.prev is not None or bool(course.faults & (FOREIGN | LOSSES))
+
+
+def _only_grows(course: Course, reference: Reference, one: Difference, passed: Sequence[int]) -> bool:
+    """Return whether runs without faults add to a class in some operations, and never take from it."""
+    runs = [run for index in passed for run in reference.tallies(range(index, index + 1), one.klass)]
+    whole = reference.tallies(range(len(course.trace.stages)), one.klass)
+    return any(run.before and run.made for run in runs) and not any(
+        commit.actor == ACTOR for run in whole for commit, _ in run.deleted
+    )
 
 
 def _has_failed(commit: Write) -> bool:

@@ -13,7 +13,7 @@ from kchaos.properties.common import begins_deletion
 from kchaos.properties.operator import advice
 from kchaos.properties.operator.course import FOREIGN, LOSSES, STALE, USER, Course, title
 from kchaos.properties.operator.declared import KEPT, MADE_ONCE
-from kchaos.properties.operator.names import Class
+from kchaos.properties.operator.names import Class, Names
 from kchaos.properties.operator.reference import CLAIMS, Reference
 from kchaos.properties.operator.tally import Tallies, Tally, over
 
@@ -42,13 +42,22 @@ def _is_run(commit: Write) -> bool:
     return once or commit.resource == "jobs"
 
 
+def _needed(runs: Sequence[Tally], names: Names) -> tuple[int, int, int]:
+    """Return how many objects are rightly made, alive at once, and left at the end.
+
+    A run without faults that has made more than another, or more than it has kept, has made one twice itself.
+    """
+    spares = [(one, one.spare(names)) for one in runs]
+    made = min(len(one.made) - spare for one, spare in spares)
+    clean = [(one, spare) for one, spare in spares if len(one.made) - spare == made]
+    most = max(max(one.most - spare, len(one.before), len(one.after)) for one, spare in clean)
+    return made, most, max(len(one.after) for one, _ in clean)
+
+
 def _made_twice(
     course: Course, reference: Reference, klass: Class, got: Tally, wanted: Sequence[Tally]
 ) -> Problem | None:
-    fewest = min(len(one.made) for one in wanted)
-    # A run without faults that has made more than another has made one twice itself.
-    clean = [one for one in wanted if len(one.made) == fewest]
-    most, left = max(one.most for one in clean), max(len(one.after) for one in clean)
+    fewest, most, left = _needed(wanted, reference.names)
     if len(got.made) <= fewest:
         return None
     commit, alive = next(((one, alive) for one, alive in got.made if alive > most), got.made[fewest])
@@ -62,7 +71,7 @@ def _made_twice(
     operation, severity, root = course.operation_of(commit), "error", f"second {commit.obj['kind']}"
     if alive > most and (generated or (lasting and "*" in klass.pattern)):
         generated = True
-        text = f"created {title(commit.obj)} although it had enough: {got.most} at once, and {most} without faults"
+        text = f"created {title(commit.obj)} although it had enough: {got.most} at once instead of {most}"
     elif not fewest or not (generated or _is_run(commit)) or len(got.made) <= max(len(one.made) for one in wanted):
         return None
     else:

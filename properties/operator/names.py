@@ -42,12 +42,12 @@ class Names:
         self._given = {one.obj["metadata"]["name"] for one in commits if one.actor == USER and not _prefix(one.obj)}
         self._prefixes: tuple[str, ...] = ()
         for prefix in sorted({_prefix(one.obj) for one in commits} - {""}, key=lambda one: (len(one), one)):
-            self._prefixes += (self._masked(prefix),)
+            self._prefixes += (_RANDOM.sub("*", self._plain(prefix)),)
         # Only operations that two runs have reached can show what differs between runs.
         shared = sorted(len(one.trace.stages) for one in courses)[-2:][0] if courses else 0
         made = [
             {
-                (one.resource, self._masked(one.obj["metadata"]["name"]))
+                (one.resource, self._plain(one.obj["metadata"]["name"]))
                 for one in course.during(range(shared))
                 if one.type == "ADDED" and one.actor == ACTOR and not _prefix(one.obj)
             }
@@ -66,19 +66,18 @@ class Names:
             done = found.end()
         return out + text[done:]
 
-    def _masked(self, name: str) -> str:
-        return _RANDOM.sub("*", self.without_suffixes(UID.sub("*", name)))
+    def _plain(self, name: str) -> str:
+        return self.without_suffixes(UID.sub("*", name))
 
     def _unnumbered(self, name: str) -> str:
         """Return the pattern of a name, but with the number at its end."""
         if name in self._given:
             return name
-        name = self._masked(name)
-        if name in self._steady:
-            return name
-        for pattern, matcher in self._learnt:  # anywhere in a name, since its claims and pods are named after it
+        name = self._plain(name)
+        # Anywhere in a name, since an object's claims and pods are named after it.
+        for pattern, matcher in self._learnt if name not in self._steady else ():
             name = matcher.sub(pattern, name, count=1)
-        return name
+        return _RANDOM.sub("*", name)
 
     def pattern(self, obj: Obj) -> str:
         """Return an object's name with ``*`` for the parts that may differ."""

@@ -21,6 +21,8 @@ from kchaos.properties.operator.shapes import is_built_in
 
 _GAP_S = 0.5
 """Writes with longer pauses are a heartbeat, or retries that back off."""
+_IDLE_GAP_S = 0.09
+"""The same for writes that change nothing: a controller that polls may well repeat those."""
 _LOOP = 10
 """So many writes without such a pause are a loop."""
 _ROUNDS = 3
@@ -53,13 +55,16 @@ def endless(course: Course, operation: int) -> Problem | None:
         if counts and call.operation == operation and call.resource in tables:
             targets[call.resource, "" if call.verb in ("create", "delete") else call.name].append(call)
     silence_s = stage.ended_s - (stage.waited_s if stage.ended != "restless" else _LOOP * _GAP_S)
-    loops = [loop for calls in targets.values() if (loop := _loop(calls, silence_s, stage.ended_s))]
+    changing = [[one for one in calls if one.revision] for calls in targets.values()]
+    loops = [loop for calls in changing if (loop := _loop(calls, _GAP_S, silence_s, stage.ended_s))]
     if stage.ended == "restless" and not loops:
-        loops = [calls for calls in targets.values() if _churns(calls, (stage.began_s + stage.ended_s) / 2)]
+        loops = [calls for calls in changing if _churns(calls, (stage.began_s + stage.ended_s) / 2)]
+    idle = [[one for one in calls if not one.revision] for calls in targets.values()]
+    loops = loops or [loop for calls in idle if (loop := _loop(calls, _IDLE_GAP_S, silence_s, stage.ended_s))]
     if not loops:
         return None
-    calls = max(loops, key=lambda one: (any(call.revision for call in one), len(one)))
-    last = next((one for one in reversed(calls) if one.revision), calls[-1])
+    calls = max(loops, key=len)
+    last = calls[-1]
     commit = next((one for one in course.commits if one.rv == last.revision), None)
     fields = _fields(commit) if commit is not None else []
     effect = f", each time changing {', '.join(fields[:3])}" if fields else ""
@@ -84,19 +89,18 @@ def endless(course: Course, operation: int) -> Problem | None:
     return replace(problem, t=last.t, call=trace.calls.index(last))
 
 
-def _loop(calls: list[Call], silence_s: float, ended_s: float) -> list[Call]:
+def _loop(calls: list[Call], gap_s: float, silence_s: float, ended_s: float) -> list[Call]:
     """Return the last writes without a pause, if they are many and go on through the silence that ended a stage."""
     times = [one.t for one in calls] + [ended_s]
-    first = max((index + 1 for index, (t, later) in enumerate(pairwise(times)) if later - t >= _GAP_S), default=0)
+    first = max((index + 1 for index, (t, later) in enumerate(pairwise(times)) if later - t >= gap_s), default=0)
     loop = calls[first:]
     late = [one for one in loop if one.t > (silence_s + ended_s) / 2]
     return loop if len(loop) >= _LOOP and len(late) > 1 else []
 
 
 def _churns(calls: list[Call], since_s: float) -> bool:
-    verbs = [one.verb for one in calls if one.revision and one.t >= since_s]
-    is_job = calls[0].resource == "jobs"  # a schedule
-    return not is_job and min(verbs.count("create"), verbs.count("delete")) >= _ROUNDS
+    verbs = [one.verb for one in calls if one.t >= since_s and one.resource != "jobs"]  # those come by a schedule
+    return min(verbs.count("create"), verbs.count("delete")) >= _ROUNDS
 
 
 def _fields(commit: Write) -> list[str]:

@@ -35,7 +35,7 @@ _PARENTS = frozenset(
 _CHILDREN = frozenset({"pods", "replicasets", "jobs", "endpointslices"})
 _BUILT_IN = frozenset({"endpoints", "persistentvolumes", "volumeattachments", "ipaddresses", "csinodes", "apiservices"})
 _IN_EVERY_NAMESPACE = frozenset({("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt")})
-_BURST_S = 0.5
+_BURST_S = 0.9
 """Objects that are made further apart than this are made by a timer, and so their number depends on the time."""
 _TICK_S = 0.8
 _SHORTEST_COPY = 8
@@ -78,7 +78,7 @@ class Reference:
             reached = [one for one in courses if index < len(one.trace.stages)]
             settled = [one for one in reached if one.trace.stages[index].ended == "quiet"]
             self._snapshots[index] = [self._snapshot(self.state_of(one, index)) for one in settled or reached]
-        self.timed = self._timed()
+        self.timed = self._timed(courses)
         """The classes whose number depends on the time."""
         self._learnt: dict[Class, Learnt] = defaultdict(Learnt)
         self._learn_fields()
@@ -106,7 +106,9 @@ class Reference:
                 runs = [one for one in wanted if len(one.classes.get(klass, ())) == fewest]
             learnt = self._learnt.get(_scope(klass), Learnt())
             nearest = min((differences(klass, one, got, learnt) for one in runs), key=len)
-            out += nearest
+            # A claim that Kubernetes had no reason to make is not missed. One that was deleted is another oracle's.
+            unneeded = klass.table == CLAIMS and klass not in self._own
+            out += [one for one in nearest if not (unneeded and one.how == "missing")]
         return out or list(self._broken_copies(operation, got))
 
     def state_of(self, course: Course, operation: int) -> State:
@@ -192,14 +194,17 @@ class Reference:
                 classes[klass].append(Member(obj, shape))
         return Snapshot(dict(classes), shaper.versions)
 
-    def _timed(self) -> set[Class]:
+    def _timed(self, courses: Sequence[Course]) -> set[Class]:
         found = set()
         for index in self._snapshots:
-            for klass in self._own:
+            begins = [one.trace.stages[index].began_s for one in courses if index < len(one.trace.stages)]
+            for klass in (one for one in self._own if "*" in one.pattern):
                 runs = self.tallies(range(index, index + 1), klass)
-                gaps = (later.t - one.t for run in runs for (one, _), (later, _) in pairwise(run.made))
-                if len({len(one.made) for one in runs}) > 1 and any(gap > _BURST_S for gap in gaps):
-                    found.add(klass)
+                fewest = min(len(one.made) for one in runs)
+                for run, began_s in zip(runs, begins, strict=True):
+                    times = [began_s, *(one.t for one, _ in run.made)][fewest:]
+                    if any(later - t > _BURST_S for t, later in pairwise(times)):
+                        found.add(klass)
         return found
 
     def _learn_fields(self) -> None:

@@ -11,6 +11,7 @@ from kchaos.models.api.pods import terminating
 from kchaos.properties.common import begins_deletion
 from kchaos.properties.operator.course import Course
 from kchaos.properties.operator.names import Class, Names
+from kchaos.properties.operator.shapes import Shaper
 
 
 @dataclass(slots=True)
@@ -26,6 +27,19 @@ class Tally:
     """The controller's creations, each with the number alive after it. Not those for an owner that is going."""
     deleted: list[tuple[Write, int]] = field(default_factory=list)
     """The same of deletions, by anybody."""
+
+    def spare(self, names: Names) -> int:
+        """Return how many objects the controller has made and removed again beside an equal one that stays."""
+        if self.most <= max(len(self.before), len(self.after)):
+            return 0
+        removed = {one.key for one, _ in self.deleted if one.actor == ACTOR}
+        shapes = {
+            one.key: Shaper(names, {one.resource: {one.key: one.obj}}).shape(one.resource, one.obj, False)
+            for one, _ in self.made
+            if names.is_generated(one.obj)
+        }
+        staying = [shape for key, shape in shapes.items() if key in self.after]
+        return sum(key in removed and shape in staying for key, shape in shapes.items())
 
     def deletions(self) -> Counter[str]:
         """Return how often each key was deleted."""

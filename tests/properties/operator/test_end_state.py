@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.history.operator.trace import STRANGER
+from kchaos.history.operator.trace import ACTOR, STRANGER
 from kchaos.properties.operator.oracles import judge
 from kchaos.properties.operator.reference import Reference
 from tests.properties.operator.script import SAMPLE, Script, encoded, played, problems, reference_of, verdicts
@@ -199,10 +199,10 @@ def test_what_kubernetes_makes_beneath() -> None:
         run.create("replicasets", f"a-{len(run.fault)}", by="deployment", owner=owner, spec={"replicas": 1})
         if run.fault != "pod-loss":
             run.patch("pods", "a-0", metadata={"labels": {"role": "primary"}})
-        for index in range(1 + (run.fault == "downtime")):
+        for index in range(1 + (run.fault in ("downtime", "foreign-change"))):
             run.create("persistentvolumeclaims", f"data-a-{index}", by="statefulset")
 
-    assert verdicts(play, CRASH) == []
+    assert verdicts(play, CRASH) == verdicts(play, "foreign-change") == []
     assert verdicts(play, "pod-loss") == [("error", "KC501", "fields of Pod")]
     assert verdicts(play, "downtime") == [("error", "KC501", "surplus PersistentVolumeClaim")]
 
@@ -251,6 +251,24 @@ def test_only_end_states_after_the_fault_are_judged() -> None:
         run.strike()
 
     assert verdicts(play, "stale-view") == verdicts(play, CRASH) == []
+
+
+@pytest.mark.parametrize(("table", "by"), [("jobs", ACTOR), ("persistentvolumeclaims", "statefulset")])
+def test_an_operation_that_it_has_never_seen(table: str, by: str) -> None:
+    """What is only left from that one is not missed."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.create(table, "a-1", by=by)
+        run.operation("patch", size=3)
+        if run.strike():
+            run.end(judged=False)
+        else:
+            run.create(table, "a-2", by=by)
+        run.operation("patch", size=2)
+        run.status(size=2)
+
+    assert verdicts(play, "stale-view") == []
 
 
 def test_runs_of_different_lengths() -> None:

@@ -43,7 +43,7 @@ def test_made_twice(fault: str, tidies: bool, expected: tuple[str, ...], may_hea
     """It is one problem, whatever the status then says."""
     (found,) = problems(_doubling(tidies), fault)
     assert ((found.severity, found.id, found.root), found.may_heal) == (expected, may_heal)
-    assert "3 at once, and 2 without faults" in found.summary and advice in found.advice and found.call == 2
+    assert "3 at once instead of 2" in found.summary and advice in found.advice and found.call == 2
 
 
 def test_a_run_without_faults_that_doubles() -> None:
@@ -51,6 +51,25 @@ def test_a_run_without_faults_that_doubles() -> None:
     play = _doubling(False, seeds=(1,))
     assert (verdicts(play, seed=0), verdicts(play, seed=1), verdicts(play, CRASH)) == ([], [SECOND], [SECOND])
     assert reference_of(play).left_out == ()
+
+
+def test_all_runs_double() -> None:
+    """It shows without a comparison, if the controller removes the surplus."""
+    assert verdicts(_doubling(True, seeds=(0, 1, 2)), seed=0) == [SECOND]
+
+
+def test_a_rolling_replacement() -> None:
+    """One more for a moment is right if the runs without faults have it too."""
+
+    def play(run: Script) -> None:
+        for image in ("old", "new"):
+            run.operation("apply" if image == "old" else "patch")
+            old = run.names("pods")
+            run.create("pods", "a-", spec={"image": image})
+            for name in old:
+                run.delete("pods", name)
+
+    assert verdicts(play) == []
 
 
 def test_objects_of_a_timer() -> None:

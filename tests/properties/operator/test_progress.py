@@ -85,10 +85,11 @@ def test_writes_without_end() -> None:
         _writing([0.01, 0.97] * 20),
         _writing([0.005 * 2**n for n in range(12)]),
         _writing([0.02] * 30, silence_s=0.3),
+        _writing([0.2] * 30, changes=False),
     ],
 )
 def test_writes_that_are_no_loop(play: Callable[[Script], None]) -> None:
-    """A heartbeat, a back-off, and much work that comes to an end."""
+    """A heartbeat, a back-off, much work that comes to an end, and a poll that changes nothing."""
     assert problems(play) == []
 
 
