@@ -132,8 +132,9 @@ def what_ran(result: OperatorResult) -> str:
 
 
 def untried(result: OperatorResult) -> list[str]:
-    """Return the kinds of fault that were possible, and never struck."""
-    return [one.kind for one in result.faults if not one.tried]
+    """Return the kinds of fault that were possible, and never struck. If none struck, the headline says so."""
+    never = [one.kind for one in result.faults if not one.tried]
+    return never if len(never) < len(result.faults) else []
 
 
 def share(equal: int, of: int) -> str:

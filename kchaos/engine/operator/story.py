@@ -267,6 +267,7 @@ def _skipped(scene: Scene) -> Iterator[_Sentence]:
 
 def _damage(scene: Scene, waited_s: float) -> str:
     text = _CAUSE.sub("", scene.problem.summary).rstrip(".")
+    text = re.sub("^(The|An?|Another|It)(?= )", lambda found: found[0].lower(), text)
     about = subject(scene.problem.object, text)
     lasting = f"; it was still so after {waited_s:.0f} s" if waited_s >= 1 else ""
     return f"The damage: {f'{about}: ' if about else ''}{text}{lasting}"

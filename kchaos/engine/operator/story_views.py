@@ -115,6 +115,8 @@ class Past:
         """Describe a write: ``update Cache default/a (spec.size: 4)``."""
         if call.verb == "deletecollection":
             return f"delete the {plural(call.resource)} that a selector matches"
+        if not call.name:  # it was refused before a name was generated
+            return f"{call.verb} {plural(call.resource)}{f' in {call.namespace}' if call.namespace else ''}"
         part = f"the {call.subresource} of " if call.subresource else ""
         commit = self.by_revision.get(call.revision)
         what = self._edit(commit) if commit is not None and call.verb in ("update", "patch") else ""

@@ -111,7 +111,7 @@ def _lanes(scene: Scene) -> list[_Lane]:
             lanes.setdefault(table, _Lane(table, related[table], True, plural(table)))
         elif key in related.get(table, ()):
             lanes.setdefault(f"{table}/{key}", _Lane(table, (key,), False, scene.name(table, key)))
-        elif table and (table, key) == named[0]:  # it was never made
+        elif table and (table, key) == named[0] and scene.trace.faults and scene.write is None:  # it was never made
             lanes[f"{table}/{key}"] = _Lane(table, (key,), False, f"{problem.object.partition('/')[0]} {key}")
     return list(lanes.values())[:LANES]
 
