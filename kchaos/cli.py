@@ -138,7 +138,8 @@ class _CommandLast(click.Command):
         """Return what is left over (a callback of click)."""
         after = len(args) - args.index("--") - 1 if "--" in args else 0
         rest = super().parse_args(ctx, args)
-        if len(words := ctx.params.get("command") or ()) > after and not ctx.resilient_parsing:
+        words = list(ctx.params.get("command") or ())
+        if len(words) > after and not ctx.resilient_parsing:
             ctx.fail(f"Got unexpected extra argument ({words[0]}): give one file, and a command only after --")
         return rest
 

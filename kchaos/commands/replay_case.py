@@ -32,7 +32,7 @@ _NOT_STRUCK = "the request at which the fault strikes never came; `kchaos operat
 
 
 def replay_case(file: Path, command: Sequence[str], times: int | None, as_json: bool) -> int:
-    """Run a case, by ``command`` in the current folder if there is one. Exit 1 if its finding or another error shows."""
+    """Run a case, by ``command`` in the current folder if there is one. Exit 1 for its finding or another error."""
     case = load_case(file)
     if command:
         case = replace(case, setup=replace(case.setup, command=tuple(command), folder=str(Path.cwd())))

@@ -31,6 +31,8 @@ from kchaos.models.api.tree import merge
 from kchaos.models.manifests.load import Manifest
 
 _SCRIPT = re.compile(r"[^-].*\.(?:py|go|js|mjs|ts|jar|dll|rb|sh|exs|exe)")
+_INEXACT = re.compile(r"\\|\.\.|\.\*|\['")
+"""Paths that are not looked up in a schema."""
 _NO_NAMES = ("", "main", "manager", "index", "app", "run", "go", "cargo", "make", "npm", "dotnet")
 
 
@@ -85,7 +87,7 @@ def read_setup(
         script = Script(kinds, [one.obj for one in installed], objects, namespace, warn)
         operations += [one for step in steps for one in script.operations(step)]
     else:
-        generated = generate(objects, kinds)
+        generated = generate(objects, kinds, [one.obj for one in installed])
         operations += generated.operations
         if generated.left_out:
             warn(f"no operation changes {listed(generated.left_out, 5)} (--then FILE takes your own operations)")
@@ -121,11 +123,14 @@ def _name(command: Sequence[str]) -> str:
 def _once(manifests: Sequence[Manifest], warn: Warn) -> list[Manifest]:
     """Return each object once. The later one wins, as with `kubectl apply`."""
     found: dict[tuple[str, str], Manifest] = {}
+    twice: list[str] = []
     for one in manifests:
         key = one.id, one.obj["apiVersion"].rpartition("/")[0]
         if key in found and found[key].obj != one.obj:
-            warn(f"{place_of(one)}: {names([one])} is declared twice: this one is used, not {place_of(found[key])}")
+            twice.append(f"{names([one])} ({place_of(one)}, not {place_of(found[key])})")
         found[key] = one
+    if twice:
+        warn(f"declared twice, and the later one is used: {listed(twice, 1)}")
     return list(found.values())
 
 
@@ -187,7 +192,9 @@ def _fitted(condition: Condition, objects: Sequence[Obj], kinds: Kinds) -> Itera
         meant = [resource.kind]
     if not meant:
         raise InvalidScenario(f"{where}: no operation applies an object", hint="give one with --sample")
-    paths = [one[1:] for one in (condition.path or ".status.conditions", condition.other) if one and "\\" not in one]
+    paths = [
+        one[1:] for one in (condition.path or ".status.conditions", condition.other) if one and not _INEXACT.search(one)
+    ]
     lacks = {
         kind: [(path, hint) for path in paths if (hint := kinds.field_hint(by_kind[kind], path))] for kind in meant
     }

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from kchaos.engine.inputs.document import read_document
 from kchaos.engine.inputs.files import KUSTOMIZATION, HelmOptions, read_paths
+from kchaos.engine.support.words import counted
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.load import Manifest, Text, load
 from kchaos.models.manifests.notes import Note
 
 Warn = Callable[[str], None]
 
+_GOES_ON = re.compile(r"(?:; kchaos goes on|, and the application runs) without .*")
+"""What a note says of `kchaos run`, which does not stop."""
 _ONLY_LISTS = {"apiVersion", "kind", "metadata", "resources", "bases", "configurations"}
 _ONLY_PATCHES = {*_ONLY_LISTS, "patches", "patchesStrategicMerge", "patchesJson6902"}
 
@@ -26,22 +30,28 @@ def place_of(one: Manifest) -> str:
 def read_objects(paths: Sequence[str], namespace: str, warn: Warn, needed: Sequence[str] = ()) -> list[Manifest]:
     """Return the objects in their order, also those that are declared twice. Raises InvalidScenario.
 
-    With ``needed``, a mistake in an object of any other kind is only a warning.
+    With ``needed``, a mistake in an object of any other kind is only a warning, and a subfolder of samples is not read.
     """
-    found: list[Manifest] = []
-    counts: dict[str, int] = {}
+    read: dict[str, list[Manifest]] = {}
     # A shell's config/samples/*.yaml names the kustomization beside its own files.
     for path in [one for one in paths if Path(one).name not in KUSTOMIZATION] or paths:
-        for text in _texts(path, namespace, warn, ()):
-            if text.name not in counts:
-                objects = _objects(text, namespace, warn, needed)
-                counts[text.name] = len(objects)
-                found += objects
-            counts[f"given {path}"] = counts.get(f"given {path}", 0) + counts[text.name]
-        if not counts.get(f"given {path}"):
+        texts = list(_texts(path, namespace, warn, ()))
+        examples = [one for one in texts if needed and _is_example(one.name, path)]
+        if examples:
+            warn(f"left out: {counted(len(examples), 'file')} of examples in {path} (--sample takes those to test)")
+        texts = [one for one in texts if one not in examples]
+        for text in texts:
+            if text.name not in read:
+                read[text.name] = _objects(text, namespace, warn, needed)
+        if not any(read[text.name] for text in texts):
             hint = "give YAML or JSON manifests, a folder, a kustomization or a chart"
             raise InvalidScenario("there is no Kubernetes object in it", location=Location(path), hint=hint)
-    return found
+    return [one for objects in read.values() for one in objects]
+
+
+def _is_example(file: str, given: str) -> bool:
+    folders = Path(file).relative_to(given).parts if Path(file).is_relative_to(given) else ()
+    return bool({"samples", "examples"}.intersection(folders))
 
 
 def _objects(text: Text, namespace: str, warn: Warn, needed: Sequence[str]) -> list[Manifest]:
@@ -49,7 +59,7 @@ def _objects(text: Text, namespace: str, warn: Warn, needed: Sequence[str]) -> l
     for note in loaded.notes:
         where = Location(note.file, note.line)
         if note.level == "error" and _stops(note, needed):
-            raise InvalidScenario(note.message.partition("; kchaos goes on")[0], location=where, hint=note.hint)
+            raise InvalidScenario(_GOES_ON.sub("", note.message), location=where, hint=note.hint)
         if note.level != "info" and not (needed and note.rule == "KC308"):  # no image is ever pulled
             warn(f"{where}: {note.message}" + (f" ({note.hint})" if note.hint else ""))
     return sorted((*loaded.manifests, *loaded.custom), key=lambda one: one.line)

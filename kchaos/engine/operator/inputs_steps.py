@@ -132,8 +132,6 @@ def _no_step(one: Manifest) -> InvalidScenario:
         return InvalidScenario(f"there is no step {first}", location=where, hint=hint)
     if first in ("spec", "metadata", "data"):
         return InvalidScenario("this object has no kind", location=where, hint="write apiVersion, kind and its name")
-    if first == "op":
-        return InvalidScenario("a JSON patch is no step", location=where, hint=f"write {EXAMPLES['patch']}")
     message = f"there is no step {first}" if first else "this is no step"
     return InvalidScenario(message, location=where, hint=did_you_mean(first, EXAMPLES, forms))
 
@@ -141,6 +139,9 @@ def _no_step(one: Manifest) -> InvalidScenario:
 def _targets(verb: str, given: Manifest, beside: Manifest) -> Iterator[Target]:
     """Yield what follows a verb: a file, a name or an object, completed by the keys beside the verb."""
     value: Any = given.obj
+    if isinstance(value, dict) and {"op", "path"} <= value.keys():
+        hint = f"write {EXAMPLES['patch']}; null removes a field"
+        raise InvalidScenario("a JSON patch is not taken", location=Location(given.file, given.line), hint=hint)
     if isinstance(value, dict) and list(value) == ["file"]:
         value = str(value["file"])
     if isinstance(value, str) and (verb == "apply" or _FILE.fullmatch(value)):

@@ -10,7 +10,7 @@ from kchaos.engine.operator.inputs_files import Warn
 from kchaos.engine.operator.inputs_kinds import Kinds
 from kchaos.engine.operator.inputs_steps import EXAMPLES, MERGE, Step, Target
 from kchaos.engine.operator.operations import chosen, label, patch_for, reference_to
-from kchaos.engine.operator.operations_fields import FieldPath, Sort, changeable
+from kchaos.engine.operator.operations_fields import FieldPath, Sort, changeable, content_of
 from kchaos.engine.support.words import listed
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import did_you_mean
@@ -139,8 +139,8 @@ class Script:
 
     def _remark_on_omissions(self, one: Manifest, old: Obj) -> None:
         """Warn if a manifest looks like a whole new version that is meant to remove something."""
-        written, before = dict(leaves(_content(one.obj))), dict(leaves(_content(old)))
-        after = dict(leaves(_content(merge(old, one.obj))))
+        written, before = dict(leaves(content_of(one.obj))), dict(leaves(content_of(old)))
+        after = dict(leaves(content_of(merge(old, one.obj))))
         kept = [path for path in before if path not in written and path in after]
         if 0 < len(kept) <= sum(before.get(path) == value for path, value in written.items()):
             self._warn(
@@ -178,10 +178,6 @@ class Script:
                 return field.path
         hint = "name it beside the number, as in field: spec.size"
         raise InvalidScenario(f"no field of {label([obj])} looks like a count", location=step.where, hint=hint)
-
-
-def _content(obj: Obj) -> Obj:
-    return {key: value for key, value in obj.items() if key not in _HEAD}
 
 
 def _with_lists_of(patch: Any, merged: Any) -> Any:

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.engine.operator.inputs_kinds import Kinds
-from kchaos.engine.operator.operations_fields import Field, FieldPath, Sort, changeable, path_text
+from kchaos.engine.operator.operations_fields import Field, FieldPath, Sort, changeable, content_of, path_text
 from kchaos.history.operator.steps import Obj, Operation
-from kchaos.models.api.ids import object_id
+from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import leaves, merge
 
@@ -18,6 +18,8 @@ MOST = 8
 """Operations after the start. Each costs seconds in each of a hundred runs."""
 _CHEAP = 5
 """Up to so many, another deletion is added."""
+_REPEATED = 4
+"""How many sorts go ahead of the second field of one."""
 _SHOWN = 40
 
 
@@ -70,12 +72,16 @@ class Generated(NamedTuple):
     left_out: list[str]
 
 
-def generate(samples: Sequence[Obj], kinds: Kinds) -> Generated:
-    """Return operations that scale, change, delete and create again. Each is valid whichever others are dropped."""
+def generate(samples: Sequence[Obj], kinds: Kinds, around: Sequence[Obj] = ()) -> Generated:
+    """Return operations that scale, change, delete and create again. Each change is valid without the others.
+
+    A text that is the name of a sample, or of an object ``around`` them, is left alone.
+    """
     main = chosen(samples)
     plan = _Plan(main, kinds)
     room = MOST - 3
-    fields = list(_in_turns(main, kinds))
+    names = [given_name(obj) for obj in (*samples, *around)]
+    fields = [(obj, one) for obj, one in _in_turns(main, kinds) if one.sort is not Sort.TEXT or one.value not in names]
     for obj, field in fields:
         if field.sort is Sort.COUNT and plan.scale(obj, field):
             break
@@ -95,8 +101,8 @@ def generate(samples: Sequence[Obj], kinds: Kinds) -> Generated:
 
 
 def _in_turns(objects: Sequence[Obj], kinds: Kinds) -> Iterator[tuple[Obj, Field]]:
-    """Yield the fields of all objects, so that each sort has had its turn before any has a second."""
-    ranked: list[tuple[tuple[bool, int, Sort], Obj, Field]] = []
+    """Yield the fields of all objects, the most telling first. Each of a sort tells less than the one before."""
+    ranked: list[tuple[tuple[bool, int], Obj, Field]] = []
     turns: Counter[Sort] = Counter()
     own = [(obj, changeable(obj, kinds)) for obj in objects]
     for position in range(max(len(fields) for _, fields in own)):
@@ -104,7 +110,7 @@ def _in_turns(objects: Sequence[Obj], kinds: Kinds) -> Iterator[tuple[Obj, Field
             for field in fields[position : position + 1]:
                 # The first count is scaled, which leaves the turn to the second.
                 turn = max(0, turns[field.sort] - (field.sort is Sort.COUNT))
-                ranked.append(((field.sort is Sort.LABEL, turn, field.sort), obj, field))
+                ranked.append(((field.sort is Sort.LABEL, field.sort + _REPEATED * turn), obj, field))
                 turns[field.sort] += 1
     for _, obj, field in sorted(ranked, key=lambda one: one[0]):
         yield obj, field
@@ -134,11 +140,11 @@ class _Plan:
         # A patch replaces a whole list, so two in one list would undo or repeat each other.
         if any(name == object_id(obj) and _outer(path) == _outer(field.path) for name, path in self._changed):
             return False
-        values = (one for one in field.others if one != field.value)
-        return any(
-            not self._kinds.errors(merge(obj, patch_for(obj, field.path, one)), obj) and self.add(obj, field, one)
-            for one in values
-        )
+        for value in field.others:
+            valid_alone = value != field.value and self._takes(obj, patch_for(obj, field.path, value))
+            if valid_alone and self.add(obj, field, value):
+                return True
+        return False
 
     def add(self, obj: Obj, field: Field, value: Any) -> bool:
         """Set a field, and return True, if that is valid now."""
@@ -160,10 +166,7 @@ class _Plan:
         """Yield the fields of the samples that stay as they are. Where a whole part stays, only that is named."""
         for obj in self._samples:
             changed = [path_text(path) for name, path in self._changed if name == object_id(obj)]
-            content = {
-                key: value for key, value in obj.items() if key not in ("apiVersion", "kind", "metadata", "status")
-            }
-            parts = (_untouched(path, changed) for path, _ in leaves(content))
+            parts = (_untouched(path, changed) for path, _ in leaves(content_of(obj)))
             prefix = f"{obj['kind']} " if len(self._samples) > 1 else ""
             yield from (prefix + one for one in dict.fromkeys(parts) if one)
 

@@ -31,7 +31,8 @@ _NO_COUNT = _words(
 _REFERENCES = _words(
     "name names ref refs reference references class selector selectors port ports namespace namespaces host hosts "
     "hostname url uri endpoint endpoints address addresses ip cidr path dir key keys id uid gid account secret secrets "
-    "map kind group user domain issuer repository repo registry bucket region zone claim cluster source target"
+    "map kind group user domain issuer repository repo registry bucket region zone claim cluster source target "
+    "username project topic server servers service node volume command cmd entrypoint"
 )
 """Last words of fields whose values name something else."""
 _CLOSED = _words(
@@ -49,6 +50,9 @@ _SWITCHES = _words(
 _MAIN_SWITCHES = _words("enabled enable disabled disable active running")
 _CHOICES = _words("type mode policy strategy level format protocol provider engine method role state schedule timezone")
 """A text with such a name is one of a few, even if the schema does not list them."""
+_FIXED = re.compile(r"(?i)\bimmutable\b|\bcan(?:no|')t be (?:changed|updated|modified)|^deprecated")
+_NAMES = re.compile(r"(?i)\bname of\b|\breference|\brefers to\b|\bone of\b|\b(?:valid|possible|allowed) values")
+"""These two are looked for in descriptions: what they say may be enforced by a webhook, or by the controller."""
 _QUANTITY = re.compile(r"(\d+)([KMGT]i?|[km])?")
 _TEMPLATES = {
     **dict.fromkeys(("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"), ("spec", "template")),
@@ -84,14 +88,23 @@ def path_text(path: FieldPath) -> str:
     return "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in path)[1:]
 
 
+def content_of(obj: Obj) -> Obj:
+    """Return what a user wants of an object: mostly its spec."""
+    return {key: value for key, value in obj.items() if key not in ("apiVersion", "kind", "metadata", "status")}
+
+
 def changeable(obj: Obj, kinds: Kinds) -> list[Field]:
     """Return the fields of an object that may be changed. Of the counts, the likeliest is the first."""
     custom = kinds.custom(obj)
     found = list(_of_custom(obj, kinds) if custom else _of_built_in(obj))
     scale = custom.scale_paths[0] if custom and custom.scale_paths else ()
     counts = sorted((one for one in found if one.sort is Sort.COUNT), key=lambda one: _unlikely(one.path, scale))
-    rest = [one for one in found if one.sort is not Sort.COUNT]
+    rest = sorted((one for one in found if one.sort is not Sort.COUNT), key=_is_version)
     return [*counts, *rest, Field(Sort.LABEL, ("metadata", "labels", MARK), None, ["true"])]
+
+
+def _is_version(field: Field) -> bool:
+    return field.sort is Sort.IMAGE and _split(field.path[-1])[-1] == "version"
 
 
 def _unlikely(path: FieldPath, scale: FieldPath) -> tuple[bool, bool, int]:
@@ -102,16 +115,16 @@ def _of_custom(obj: Obj, kinds: Kinds) -> Iterator[Field]:
     custom, schema = kinds.custom(obj), kinds.schema(obj)
     assert custom is not None
     scale: FieldPath = custom.scale_paths[0] if custom.scale_paths else ()
-    for key, value in obj.items():
-        if key not in ("apiVersion", "kind", "metadata", "status"):
-            yield from (one for one in _walk(value, member(schema, key) or {}, (key,)) if one.path != scale)
+    written = [one for key, value in content_of(obj).items() for one in _walk(value, member(schema, key) or {}, (key,))]
+    yield from (one for one in written if one.path != scale)
+    has_count = bool(scale) or any(one.sort is Sort.COUNT for one in written)
     whole = custom.default({"spec": {}, **obj})
     for name, below in get(schema, "properties", "spec", "properties", default={}).items():
         if name in as_mapping(obj.get("spec")) or ("spec", name) == scale:
             continue
         if name in as_mapping(whole["spec"]) and below.get("type") not in ("object", "array"):
             yield from _walk(whole["spec"][name], below, ("spec", name))
-        elif below.get("type") == "integer" and name in ("replicas", "instances"):
+        elif below.get("type") == "integer" and name in ("replicas", "instances") and not has_count:
             yield count_field(("spec", name), max(1, int(below.get("minimum", 1))), below)
     if scale:
         for part in scale:
@@ -151,6 +164,8 @@ def _walk(value: Any, schema: Obj, path: FieldPath) -> Iterator[Field]:
     words = _split(name)
     if words[-1] in _CLOSED or _SWITCHES.intersection(words) or SECRET_NAME.search(name):
         return
+    if len(path) > 1 and _FIXED.search(schema.get("description", "")):
+        return
     if isinstance(value, dict):
         for key, below in value.items():
             yield from _walk(below, member(schema, key) or {}, (*path, key))
@@ -188,7 +203,7 @@ def _scalar(value: Any, schema: Obj, path: FieldPath, words: list[str]) -> Field
     if whole or isinstance(value, float):
         step, now = schema.get("multipleOf", 1), int(value) if isinstance(value, str) else value
         return Field(Sort.NUMBER, path, value, [type(value)(one) for one in (now + step, now - step)])
-    return _text(value, path)
+    return None if "format" in schema or _NAMES.search(schema.get("description", "")) else _text(value, path)
 
 
 def _listed(value: Any, schema: Obj) -> list[Any]:

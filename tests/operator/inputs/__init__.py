@@ -1,0 +1,1 @@
+"""What `kchaos operator` reads and saves."""
