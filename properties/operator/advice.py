@@ -113,7 +113,7 @@ def for_deletion(course: Course, replaced: bool) -> str:
     if course.faults & STALE or not course.faults:
         fresh = "read the owner from the API server, not a cache, and check its uid and its spec"
         if replaced:
-            return f"Delete with the uid that you have seen as a precondition. Before that, {fresh}."
+            return f"Before a deletion, {fresh}. Delete each object with the uid that you have seen as a precondition."
         return f"Before a deletion, {fresh}. Wait until the cache shows your own writes before you count again."
     if course.faults & REFUSALS:
         return "Do not take a failed request for a missing or broken object: only NotFound means that. Try again."

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import binascii
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from math import inf
@@ -55,6 +56,7 @@ _CAUSES = {
 _SHORTEST_SECRET = 4
 """Shorter values, such as ``1``, would be found in every text."""
 _LONGEST_TEXT = 160
+_ENDS = 15
 
 
 def is_lock(table: str, obj: Obj) -> bool:
@@ -117,6 +119,15 @@ class Course:
         """Return the controller's last commit to an object, up to the end of an operation."""
         own = [one for one in self.commits if (one.actor, one.resource, one.key) == (ACTOR, table, key)]
         return next((one for one in reversed(own) if self.operation_of(one) <= operation), None)
+
+    @cached_property
+    def edits(self) -> list[Write]:
+        """Return the controller's changes and deletions. Of a long series only the ends, since a loop has thousands."""
+        series = defaultdict[tuple[int, str, str], list[Write]](list)
+        for one in self.commits:
+            if one.actor == ACTOR and one.prev is not None:
+                series[self.operation_of(one), one.resource, one.key].append(one)
+        return [one for each in series.values() for one in (*each[:_ENDS], *each[_ENDS:][-_ENDS:])]
 
     @cached_property
     def struck(self) -> Call | None:

@@ -16,7 +16,7 @@ from kchaos.properties.operator.declared import END_STATE, NO_ORPHANS, PROGRESS,
 from kchaos.properties.operator.differences import Difference, Field
 from kchaos.properties.operator.progress import belongs_to, deleted_samples, subject
 from kchaos.properties.operator.reference import CLAIMS, Reference
-from kchaos.properties.operator.shapes import GONE, TERMINATING, Shaper, is_built_in, is_condition, text_of
+from kchaos.properties.operator.shapes import GONE, TERMINATING, is_built_in, is_condition, text_of
 
 _MAX_DETAILS = 12
 _SERIES = frozenset({CLAIMS, "jobs", "configmaps", "secrets"})
@@ -99,13 +99,12 @@ def _rank(reference: Reference, one: Difference) -> tuple[bool, int, int]:
 
 def unrepaired(course: Course, reference: Reference, found: Sequence[Difference], operation: int) -> Problem | None:
     """Return the problem of a deletion or a change by another client that the controller has left as it is."""
-    shaper = Shaper(reference.names, {})
     for commit in course.during(range(operation + 1)) if course.faults & FOREIGN else ():
         if commit.actor != STRANGER or commit.prev is None:
             continue
         table, watches = commit.resource, course.watches(commit.resource)
         mine = [one for one in found if one.klass == reference.names.class_of(table, commit.obj)]
-        before, after = (shaper.shape(table, one, False) for one in (commit.prev, commit.obj))
+        before, after = reference.sides(commit)
         fields = [field for one in mine for field in one.fields if before.get(field.path) != after.get(field.path)]
         unwatched = "" if watches else f"; it does not watch {table.partition('.')[0]}"
         if begins_deletion(commit) and any(one.how == "missing" for one in mine):
@@ -191,9 +190,9 @@ def different(course: Course, found: Sequence[Difference], operation: int) -> Pr
     one, severity = found[0], "error"
     kind, name = one.obj["kind"], title(one.obj)
     if one.how == "missing":
-        root, text = f"missing {kind}", f"{kind} {one.klass.pattern} is missing, which a run without faults ends with"
+        root, text = f"missing {kind}", f"{kind} {one.klass.pattern} is missing, unlike in a run without faults"
     elif one.how == "surplus":
-        root, text = f"surplus {kind}", f"{name} stays, which no run without faults ends with"
+        root, text = f"surplus {kind}", f"{name} is left over, unlike in a run without faults"
     else:
         root = f"{'status' if one.only_status else 'fields'} of {kind}"
         field = min(
@@ -260,7 +259,7 @@ def _details(course: Course, found: Sequence[Difference]) -> list[str]:
             if one.how == "missing":
                 yield f"{one.obj['kind']} {one.klass.pattern} is missing"
             elif one.how == "surplus":
-                yield f"{title(one.obj)} is one too many"
+                yield f"{title(one.obj)} is left over"
             for field in one.fields:
                 if not (is_condition(field.path) and field.path[-1] == "type"):
                     yield f"{title(one.obj)} {_describe(course, one, field)}"

@@ -19,8 +19,8 @@ from kchaos.properties.operator.course import USER, Course, title
 from kchaos.properties.operator.declared import FINALIZED, NO_ORPHANS, PROGRESS, RESTS
 from kchaos.properties.operator.shapes import is_built_in
 
-_GAP_S = 0.5
-"""Writes with longer pauses are a heartbeat, or retries that back off."""
+_GAP_S = 0.75
+"""Writes with longer pauses are a heartbeat. It is near one second, since a loop is slow on a busy machine."""
 _IDLE_GAP_S = 0.09
 """The same for writes that change nothing: a controller that polls may well repeat those."""
 _LOOP = 10

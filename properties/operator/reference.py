@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from bisect import bisect_right
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import combinations, pairwise
 
@@ -25,7 +26,7 @@ from kchaos.properties.operator.differences import (
 )
 from kchaos.properties.operator.names import Class, Names
 from kchaos.properties.operator.progress import unfinished
-from kchaos.properties.operator.shapes import Path, Shaper, is_condition, text_of
+from kchaos.properties.operator.shapes import Path, Shape, Shaper, is_condition, text_of
 from kchaos.properties.operator.tally import Tally, over, tallies_of
 
 CLAIMS = "persistentvolumeclaims"
@@ -37,7 +38,8 @@ _BUILT_IN = frozenset({"endpoints", "persistentvolumes", "volumeattachments", "i
 _IN_EVERY_NAMESPACE = frozenset({("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt")})
 _BURST_S = 0.9
 """Objects that are made further apart than this are made by a timer, and so their number depends on the time."""
-_TICK_S = 0.8
+_TICK_S, _TICKS = 0.8, 4
+"""So many changes, each so long after the last event, are a timer's. Fewer may be the phases of a slow controller."""
 _SHORTEST_COPY = 8
 """Shorter values, in their quotes, may be equal by chance."""
 
@@ -56,7 +58,7 @@ class Reference:
         self._replica = next((one.identity.user.rpartition(":")[2] for one in asked), "")
         self._tallies = [tallies_of(one, self.names) for one in courses]
         self._own: set[Class] = set()
-        self._others: set[Class] = set()
+        self._seen: set[Class] = set()
         self._touched: dict[Class, set[Path]] = {}
         """Of the objects that others have made, the fields that the controller writes."""
         self._with_status: set[str] = set()
@@ -128,49 +130,46 @@ class Reference:
         owner, klass, meta = controller_of(obj), self.names.class_of(table, obj), obj["metadata"]
         if table in _CHILDREN and owner and owner["kind"] in _PARENTS and "." not in owner["apiVersion"]:
             return True
-        if klass in self._own or klass in self._others:
+        if klass in self._seen:
             return klass not in self._own
         in_system = meta.get("namespace") == "kube-system" and table in ("deployments", "daemonsets")
         return in_system or table in _BUILT_IN or (table, meta["name"]) in _IN_EVERY_NAMESPACE
 
     def ticking(self, course: Course) -> set[Place]:
         """Return the fields that the controller changes again and again when nothing has happened, such as a count."""
-        shaper, ticks = Shaper(self.names, {}), defaultdict[tuple[int, str, Place], int](int)
+        ticks = Counter[tuple[int, str, Place]]()
         events = sorted([one.t for one in course.commits if one.actor != ACTOR] + [one.t for one in course.trace.marks])
-        for commit in course.commits:
-            if commit.actor != ACTOR or commit.type != "MODIFIED" or commit.prev is None:
-                continue
-            if any(commit.t - _TICK_S < t <= commit.t for t in events):
-                continue
-            klass = self.names.class_of(commit.resource, commit.obj)
-            before, after = (shaper.shape(commit.resource, one, True) for one in (commit.prev, commit.obj))
-            for one in changed(before, after):
-                ticks[course.operation_of(commit), commit.key, (klass, one.path)] += bool(one.wanted and one.got)
-        # Two or three changes in a row are also how a slow controller goes through its phases.
-        return {place for (_, _, place), count in ticks.items() if count > 3}
+        for commit in course.edits:
+            if bisect_right(events, commit.t - _TICK_S) == bisect_right(events, commit.t):
+                klass = self.names.class_of(commit.resource, commit.obj)
+                paths = (one.path for one in changed(*self.sides(commit)) if one.wanted and one.got)
+                ticks.update((course.operation_of(commit), commit.key, (klass, path)) for path in paths)
+        return {place for (_, _, place), count in ticks.items() if count >= _TICKS}
+
+    def sides(self, commit: Write) -> tuple[Shape, Shape]:
+        """Return the shapes of an object before and after a commit."""
+        shape = Shaper(self.names, {}).shape
+        return shape(commit.resource, commit.prev or commit.obj, True), shape(commit.resource, commit.obj, True)
 
     def _learn_writers(self, course: Course) -> None:
-        shaper, seen = Shaper(self.names, {}), dict[tuple[str, str], Write]()
         for index in range(len(course.trace.stages)):
             self.writes[index].append([one for one in course.during(range(index, index + 1)) if one.actor == ACTOR])
+        first = {(one.resource, one.key): one for one in reversed(course.commits)}
         for commit in course.commits:
-            table, klass = commit.resource, self.names.class_of(commit.resource, commit.obj)
-            first = seen.setdefault((table, commit.key), commit)
-            if (commit.actor == USER and commit.type != "DELETED") or (commit.actor, commit.type) == (ACTOR, "ADDED"):
-                self._own.add(klass)
+            given = commit.actor == USER and commit.type != "DELETED"
+            if given or (commit.actor, commit.type) == (ACTOR, "ADDED"):
+                self._own.add(klass := self.names.class_of(commit.resource, commit.obj))
                 if not course.operation_of(commit) and not commit.obj["metadata"].get("ownerReferences"):
                     self.at_start.add(klass)
-            elif first is commit:
-                self._others.add(klass)
-            if commit.actor != ACTOR or commit.prev is None:
-                continue
-            if first.prev is not None:
-                self.initial[table, commit.key] = first.prev
-            before, after = (shaper.shape(table, one, True) for one in (commit.prev, commit.obj))
+        self._seen.update(self.names.class_of(one.resource, one.obj) for one in first.values())
+        for commit in course.edits:
+            table, (before, after) = commit.resource, self.sides(commit)
+            if (initial := first[table, commit.key].prev) is not None:
+                self.initial[table, commit.key] = initial
             paths = {one.path for one in changed(before, after)}
             if table == "pods" and begins_deletion(commit):  # it replaces pods, as a rule to update them
                 paths = {path for path in after if path[0] == "spec" and path[-1] == "image"}
-            self._touched.setdefault(klass, set()).update(paths)
+            self._touched.setdefault(self.names.class_of(table, commit.obj), set()).update(paths)
             if any(path[0] == "status" for path in paths):
                 self._with_status.add(table)
 

@@ -40,11 +40,12 @@ _WORD = re.compile(r"(?<![\w*])[a-z0-9][a-z0-9-]*")
 _PLACE = re.compile(r"(?:node|control-plane)-\d+|zone-[a-z]")
 _TOKEN_VOLUME = "kube-api-access-"
 _NOISE = re.compile(
-    r"(?i)resource[-_.]?version|(?<![a-z])rv$|generation$|revision$|last-applied|last-handled|kopf\.zalando\.org/"
+    r"(?i)resource[-_.]?version|(?<![a-z])rv$|last-applied|last-handled|kopf\.zalando\.org/"
     r"|^kopf$|^(?:pv|volume|volume\.beta)\.kubernetes\.io/|^(?:nodePort|healthCheckNodePort|volumeName|nodeName)$"
     r"|^(?:clusterIPs?|caBundle)$"
 )
 """Keys whose values depend on the way by which a state was reached."""
+_COUNTER = re.compile(r"(?i)(?:generation|revision)$")
 _STATUS_NOISE = re.compile(
     r"(?i)retr(?:y|ies)|restart|attempt|backoff|collision|(?:reconcil|sync|heartbeat|error|fail)\w*count|reconcil\w+s$"
     r"|^(?:errors|failures)$|history$|^events$|^logs?$|duration|elapsed|uptime|^age$|revisions$"
@@ -110,7 +111,7 @@ class Shaper:
             for key, value in tree.items():
                 if in_status and key == "observedGeneration":
                     yield (*path, key), CURRENT if str(value) == str(generation) else BEHIND
-                elif _NOISE.search(key) or (in_status and _STATUS_NOISE.search(key)):
+                elif _is_noise(key, value, in_status):
                     continue
                 elif in_status and _TEXT.search(key) and isinstance(value, str):
                     if value and not is_condition(path):
@@ -150,6 +151,13 @@ class Shaper:
             return "<the controller's pod>"
         masked = self._names.without_suffixes(UID.sub("<uid>", word))
         return masked + GONE if masked.endswith("*") else masked
+
+
+def _is_noise(key: str, value: Any, in_status: bool) -> bool:
+    if isinstance(value, bool):  # restartRequired is no count of restarts
+        return False
+    counts = bool(_COUNTER.search(key)) and str(value).isdigit()
+    return counts or bool(_NOISE.search(key) or (in_status and _STATUS_NOISE.search(key)))
 
 
 def _address(text: str) -> str:

@@ -60,6 +60,8 @@ def test_what_a_fault_may_change(usual: dict[str, Any], after_fault: dict[str, A
         ({"observedGeneration": 1}, {"observedGeneration": 0}, "behind instead of current"),
         ({"conditions": [READY]}, {"conditions": [READY | {"status": "False"}]}, '[Ready].status "False" instead of'),
         ({"conditions": [READY]}, {"conditions": [READY, READY | {"type": "Degraded"}]}, "[Degraded].status"),
+        ({"revision": "v2"}, {"revision": "v1"}, '"v1" instead of "v2"'),
+        ({"pendingRestart": True}, {"pendingRestart": False}, "lacks status.pendingRestart"),
         ({"dns": "8.8.8.8"}, {"dns": "1.1.1.1"}, '"1.1.1.1" instead of "8.8.8.8"'),
     ],
 )
