@@ -25,8 +25,12 @@ import kchaos
 from kchaos import ChaosRun, ClusterMachine, SimulatedCluster, chaos, invariant
 
 
-def test_installed():
+def test_installed(kube_api):
+    from kchaos.server import serve
+
     assert "site-packages" in kchaos.__file__
+    assert type(serve.__loader__).__name__ == "SourceFileLoader"  # rewriting its asserts would take seconds
+    assert len(kube_api.list("Node")) == 3
 
 
 @chaos("../deploy/healthy.yaml", faults="drain,rollout,leader-crash", examples=20)
@@ -133,7 +137,7 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
     subprocess.run(command, check=True, capture_output=True)
     (site,) = [one.parent for one in (folder / "venv").rglob("kchaos") if (one / "plugin.py").is_file()]
     metadata = next(site.glob("kchaos-*.dist-info")).joinpath("METADATA").read_text(encoding="utf-8")
-    declared = re.findall(r"^Requires-Dist: ([\w-]+)[^;\n]*$", metadata, re.M)  # what extras need has a marker
+    declared = re.findall(r"^Requires-Dist: (?!.*\bextra ==)([\w-]+)", metadata, re.M)
     assert "hypothesis" in declared and "pytest" not in declared
     for one in needed(*BESIDE, *declared):
         lend(one, site)
