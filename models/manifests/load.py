@@ -16,7 +16,7 @@ from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
 from kchaos.models.api.schema import schema_errors
-from kchaos.models.api.tree import Obj, drop, get, put
+from kchaos.models.api.tree import Obj, as_mapping, drop, get, put
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import (
     folders,
@@ -335,7 +335,7 @@ class _Loader:
         for one in reversed(found):  # all of them unknown fields
             obj = without_field(obj, one.path)
         obj = without_values_in_keys(without_null_items(obj))
-        hook = str((get(obj, "metadata", "annotations", default={}) or {}).get("helm.sh/hook") or "")
+        hook = str(as_mapping(get(obj, "metadata", "annotations")).get("helm.sh/hook") or "")
         if hook and not self.all_hooks and not any(part.strip() in INSTALL_HOOKS for part in hook.split(",")):
             self._note(
                 "KC313",

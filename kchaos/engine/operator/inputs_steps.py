@@ -158,7 +158,7 @@ def _targets(verb: str, given: Manifest, beside: Manifest) -> Iterator[Target]:
 
 def _file(name: str, where: Location) -> list[Manifest]:
     """Return the objects of a file, which is looked for beside the steps, and then in the current folder."""
-    path = next((one for one in (Path(where.file).parent / name, Path(name)) if one.exists()), None)
+    path = next((one for one in (Path(where.file).parent / name, Path(name)) if one.is_file()), None)
     if path is None:
         hint = f"write {EXAMPLES['apply']}; the path begins at {Path(where.file).parent}/"
         raise InvalidScenario(f"there is no file {name}", location=where, hint=hint)

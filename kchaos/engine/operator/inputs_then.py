@@ -91,7 +91,7 @@ class Script:
             raise InvalidScenario(f"there is no kind {word}", location=where, hint=hint)
         else:
             head = {}
-        if not name and "apiVersion" in one.obj:
+        if head and not name and "apiVersion" in one.obj:
             return self._kinds.placed(one._replace(obj={**one.obj, **head}), self._namespace)
         pool = [*{**self._now, **self._own}.values()] if head and name else chosen(list(self._own.values()))
         fitting = [

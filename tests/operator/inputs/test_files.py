@@ -193,6 +193,8 @@ def test_other_refusals() -> None:
     assert "did you mean sample.yaml?" in refusal(samples=["sample.yml"])
     write("crd.yaml", put(definition(), "wrong", "metadata", "name"))
     assert "crd.yaml:4: CustomResourceDefinition wrong would be refused: metadata.name" in refusal()
+    write("crd.yaml", put(definition(), "text", "metadata", "annotations"))
+    assert "crd.yaml:1: CustomResourceDefinition caches.example.com would be refused" in refusal()
 
 
 def test_unfilled_sample() -> None:

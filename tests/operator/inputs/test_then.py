@@ -119,6 +119,7 @@ def test_containers_are_merged_by_name() -> None:
         ("- patch: Cache/a\n  spec:\n    replica: 3", "then.yaml:3: Cache a would be refused: its schema has no field"),
         ("- patch: [{op: remove, path: /spec}]", "a JSON patch"),
         ("- apply: gone.yaml", "there is no file gone.yaml"),
+        ("- apply: .", "there is no file ."),
         ("- apply:", "nothing follows apply:"),
         ("spec: {replicas: 3}", "this object has no kind"),
         (cache("{}", "b") + "---\n- scale: 3", "not clear which object is meant (write Kind/name, such as Cache/"),
