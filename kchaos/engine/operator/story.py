@@ -20,6 +20,8 @@ MOST = 10
 _CAUSE = re.compile("^After [^,]*, ")
 """A summary begins with the fault, which the story has told by then."""
 _SEARCHED = 20
+"""So many writes after a fault are checked for a view that was behind."""
+_FRESH_S = 0.1
 _SKIPPING = ("missed-events", "downtime")
 """Faults after which a list takes the place of events."""
 
@@ -93,10 +95,10 @@ def _writes(scene: Scene) -> Iterator[_Sentence]:
         began_s = next(one.t for one in before if one.operation == operation)
         yield _Sentence(began_s, text, 2 if operation == before[-1].operation else 3)
     if after:
-        only = "From the fault on it writes only" if write is None else "It writes"
+        start = "From the fault on it writes" if write is None else "It writes"
         yield _Sentence(
             scene.when(after[-1 if write is None else 0]),
-            f"{only}: {_several(scene, after)}",
+            f"{start}: {_several(scene, after)}",
             0 if write is None else 2,
         )
     if write is None or _lag(scene, write) is None:
@@ -106,12 +108,14 @@ def _writes(scene: Scene) -> Iterator[_Sentence]:
     elif struck < math.inf:
         yield from [] if after else [_Sentence(math.inf, "From the fault on it changes nothing")]
         yield from _refusals(scene, struck)
-        yield from _knowledge(scene)
+        yield from _knowledge(scene, struck)
 
 
 def _several(scene: Scene, calls: Sequence[Call]) -> str:
+    """Describe a few writes. Of many, only their objects."""
     if len(calls) > 3:
-        return f"{counted(len(calls) - 2, 'change')}, then {'; '.join(map(scene.did, calls[-2:]))}"
+        names = dict.fromkeys(scene.name(one.resource, key_of_call(one)) for one in calls)
+        return f"{counted(len(calls), 'change')} of {listed(list(names), 3)}"
     return "; ".join(map(scene.did, calls))
 
 
@@ -165,6 +169,18 @@ def _decisive(scene: Scene, write: Call) -> Iterator[_Sentence]:
         names = f" ({listed(list(told.objects), 2)})" if told.objects else ""
         there = scene.number(len(told.objects), table) + names
         yield _Sentence(t, f"Its view of {plural(table)} was at revision {told.revision}: {there}, which was true")
+        yield from _fresh_news(scene, write)
+
+
+def _fresh_news(scene: Scene, write: Call) -> Iterator[_Sentence]:
+    """Yield an event that was sent so shortly before a write that the controller may have decided without it."""
+    seen = [one for one in scene.seen[write.resource] if one.process == write.process and one.t < write.t]
+    listed_at = max((one.revision for one in seen if one.how == "LIST"), default=0)
+    news = [one for one in seen if one.how in ("ADDED", "DELETED") and one.revision > listed_at]
+    if news and (age_s := write.t - news[-1].t) < _FRESH_S:
+        event = f"the {news[-1].how} event of {scene.name(write.resource, news[-1].key)}"
+        text = f"But {event} was sent only {1000 * age_s:.0f} ms earlier, and may not have reached its cache"
+        yield _Sentence(scene.when(write), text, 1)
 
 
 # -- what it knew ------------------------------------------------------------------------------------------------------
@@ -229,11 +245,11 @@ def _wanted(obj: Obj) -> tuple[object, ...]:
     return obj.get("spec"), obj.get("data"), meta.get("deletionTimestamp"), meta.get("finalizers")
 
 
-def _knowledge(scene: Scene) -> Iterator[_Sentence]:
+def _knowledge(scene: Scene, since: float) -> Iterator[_Sentence]:
     """Say whether a controller that did nothing about somebody else's change of an object knew of it."""
     table, key, end_s = scene.problem.resource, scene.key, scene.ended_s
     changes = [one for one in scene.during() if (one.resource, one.key) == (table, key) and one.actor != ACTOR]
-    if not changes:
+    if not changes or changes[-1].t < since:
         return
     process = scene.process_at(end_s)
     if (told := scene.told(table, [key], process, end_s)) is None:

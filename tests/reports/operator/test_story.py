@@ -143,6 +143,16 @@ def test_a_fault_at_a_request_comes_before_that_write():
     assert [one.word for one in chart_of(found).events] == [one.word for one in chart_of(doubled()).events]
 
 
+def test_a_race_with_its_own_cache_needs_no_fault():
+    for pause_s in (0, 1):
+        run = Script()
+        run.create_pool()
+        run.create_pods("a-1")
+        run.t += pause_s
+        text = told(proof(problem(call=run.create_pods("a-3")), run.end()))
+        assert ("the ADDED event of Pod default/a-1 was sent only 1 ms earlier" in text) == (not pause_s)
+
+
 def busy():
     run = Script(Fault(kind="stale-view", operation=1, resource="pods"))
     run.create_pool()
