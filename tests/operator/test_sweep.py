@@ -59,7 +59,9 @@ def swept(count, after_waiting, control="right", strikes=True, jobs=3):
         seen.sweep = sweep = Sweep(
             lab, known, known.traces[0], 65, seen.sightings.append, lambda _: None, lambda: False
         )
-        faults = [(Fault(kind="server-error", operation=1, at=Point("create", "pods", "", at)),) for at in range(count)]
+        faults = [
+            (Fault(kind="crash-answered", operation=1, at=Point("create", "pods", "", at)),) for at in range(count)
+        ]
         seen.ended = [one.ended for one in await together(map(sweep.attempt, faults))]
         await sweep.close()
 
@@ -70,7 +72,7 @@ def swept(count, after_waiting, control="right", strikes=True, jobs=3):
 def test_a_back_off_is_waited_for_in_every_run():
     seen = swept(2 * WAITERS + 1, lambda _: "right")
     assert (set(seen.ended), seen.sightings, seen.waited) == ({"healed late"}, [], 2 * WAITERS + 1)
-    assert seen.sweep.healed_after_s == {"server-error": 60.0}
+    assert seen.sweep.healed_after_s == {"crash-answered": 60.0}
 
 
 def test_a_problem_that_stands_is_waited_for_once():

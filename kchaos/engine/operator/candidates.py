@@ -85,7 +85,14 @@ class _Plan:
         self._trace, self._twins = baseline, twins
         self._last = len(baseline.stages) - 1
         self.writes = [call for call in baseline.calls if _is_write(call)]
-        self._working = [call for call in self.writes if call.operation]
+        points = [{(call.operation, call.point) for call in twin.calls} for twin in twins]
+        self._usual = [
+            call
+            for call in baseline.calls
+            if call.operation and call.point and all((call.operation, call.point) in one for one in points)
+        ]
+        """The requests that do not depend on timing."""
+        self._working = [call for call in self._usual if call.verb in WRITES]
         watches = (call for call in baseline.calls if (call.verb, call.code) == ("watch", 200))
         self._watched = {call.resource for call in watches} - HOUSEKEEPING
         creates = (call for call in self._working if call.verb == "create" and self._is_random(call))
@@ -141,7 +148,7 @@ class _Plan:
 
     def others(self) -> Iterator[tuple[str, Iterable[Fault]]]:
         writes, operations = self._worst_first(self._working), self._operations
-        reads = [call for call in self._trace.calls if call.operation and call.point and call.verb not in WRITES]
+        reads = [call for call in self._usual if call.verb not in WRITES]
         requests = _varied([*writes, *reads], self._sort)
         firsts = _varied(self._working, lambda call: call.operation)[: len({one.operation for one in self._working})]
         watching = operations if self._watched else []

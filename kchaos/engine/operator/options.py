@@ -11,19 +11,13 @@ from kchaos.engine.operator.job import DOUBT_S, PATIENCE_S
 from kchaos.engine.operator.outcome import Outcome
 from kchaos.engine.support.durations import seconds_of
 from kchaos.errors import InvalidScenario
-from kchaos.history.operator.steps import CRASHES, KINDS
+from kchaos.history.operator.steps import FAMILIES, KINDS
 from kchaos.history.operator.trace import Problem
 
 OTHERS = 60
 """How many faults are tried beside the crash points, unless a budget is given."""
 REPEATS = 20
-GROUPS = {
-    "crash": CRASHES,
-    "views": ("stale-view", "old-list", "missed-events", "late-events", "doubled-events", "bookmarks-only"),
-    "errors": ("conflict", "timeout", "throttled", "server-error", "expired-watch", "webhook-down"),
-    "others": ("foreign-delete", "foreign-change", "pod-loss", "node-loss"),
-    "none": (),
-}
+GROUPS = {**FAMILIES, "none": ()}
 
 
 class Options(NamedTuple):

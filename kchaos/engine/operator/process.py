@@ -156,7 +156,7 @@ class _Process:
                         held.add(str(handle.readlink()))
             for table in ("tcp", "tcp6"):
                 with suppress(OSError):  # it has just ended, or there is no IPv6
-                    rows = map(str.split, (PROC / f"{pid}/net/{table}").read_text("ascii").splitlines()[1:])
+                    rows = map(str.split, (PROC / f"{pid}/net/{table}").read_text(encoding="ascii").splitlines()[1:])
                     yield from (row for row in rows if f"socket:[{row[9]}]" in held)
 
     def _known(self) -> list[int]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -106,7 +107,8 @@ class Prover:
     async def _surest(self, sightings: Sequence[Sighting]) -> _Trying:
         def rank(one: Sighting) -> tuple[object, ...]:
             kind = list(KINDS).index(one.faults[0].kind) if one.faults else len(KINDS)
-            return one.problem.severity, kind, length_of(one), one.problem.t
+            earlier = takewhile(lambda call: not call.fault, one.trace.calls)
+            return one.problem.severity, kind, length_of(one), sum(bool(call.revision) for call in earlier)
 
         ranked = list({one.faults: one for one in sorted(sightings, key=rank, reverse=True)}.values())[::-1]
         rivals = [(one, _Trying(self._known, length_of(one), one.faults)) for one in ranked[:RIVALS]]

@@ -44,14 +44,25 @@ class Quiet:
         self._change = (-1.0, 0.0)
         """When the last change was, in real time and on the cluster's clock."""
 
-    async def wait(self, silence_s: float, is_right: Callable[[], bool] | None, patience_s: float) -> Ending:
-        """Wait for a silence. While the state is not right, also wait for ``patience_s`` since the last change."""
+    async def wait(
+        self,
+        silence_s: float,
+        is_right: Callable[[], bool] | None,
+        patience_s: float,
+        enough: Callable[[], bool] = lambda: False,
+    ) -> Ending:
+        """Wait for a silence, or until it is ``enough``.
+
+        While the state is not right, also wait for ``patience_s`` since the last change.
+        """
         recording = self._recording
         began_s, idle, busy_since_s = recording.now(), 0, None
         while True:
             await asyncio.sleep(min(max(POLL_S, (recording.now() - recording.active_s) / 10), LONGEST_POLL_S))
             if await self._tend():
                 recording.active_s = began_s = recording.now()
+            elif enough():
+                return "quiet"
             now_s = recording.now()
             if recording.active_s - began_s > RESTLESS_S + (patience_s if is_right is not None else 0.0):
                 return "restless"

@@ -9,22 +9,15 @@ from typing import Any
 from kchaos.history.operator.steps import Point
 from kchaos.history.operator.trace import ACTOR, HOUSEKEEPING, WRITES, Call, Seen, State, Trace
 from kchaos.history.record import Mark, Write
-from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import Event, Store
 from kchaos.models.security.attributes import VIRTUAL
+from kchaos.properties.operator.course import is_lock
 
 HEARTBEAT = 6
 """A change of the same fields of one object is routine after so many in one operation."""
 POLL = 3
 """A request that changes nothing is routine after so many equal ones without a change between them."""
-LOCK = "control-plane.alpha.kubernetes.io/leader"
-"""The annotation of older leader elections, on a ConfigMap or Endpoints."""
 _IGNORED = frozenset({"events", "leases", *VIRTUAL})
-
-
-def is_lock(resource: str, obj: Obj) -> bool:
-    """Return whether an object is that of a leader election."""
-    return resource == "leases" or LOCK in (get(obj, "metadata", "annotations") or ())
 
 
 class Recording:

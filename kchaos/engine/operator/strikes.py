@@ -22,6 +22,8 @@ AFTER_ANSWER_S = 0.05
 """How long a controller lives after the answer, unless it sends its next request earlier."""
 HOLD_S = {"stale-view": 2.2, "old-list": 1.0}
 """Silence for so long ends such a fault. Many controllers look again after one or two seconds."""
+MAX_WRITES = 50
+"""So many end a fault too. A controller that does not see a deletion fights the garbage collector for ever."""
 TAKEOVER_S = 15.0
 """How long a second replica may take beyond the Lease's duration."""
 _AFTER_COMMIT = ("crash-unanswered", "crash-answered", "timeout", "foreign-delete", "foreign-change")
@@ -50,6 +52,7 @@ class Strikes:
         self._old: dict[Fault, tuple[int, Call]] = {}
         self._refusing: set[str] = set()
         self._doomed: Replica | None = None
+        self._calls_before = 0
         self.down = False
         """Whether the controller is to stay stopped."""
         self.last_struck = -1
@@ -76,9 +79,15 @@ class Strikes:
         now = self._recording.operation
         return any(one.operation <= now and (one not in self._old or (one.until or 0) <= now) for one in self.pending)
 
+    def has_done_enough(self) -> bool:
+        """Return whether what lasts keeps the controller writing, so that there will be no quiet to end it."""
+        writes = (call for call in self._recording.trace.calls[self._calls_before :] if call.verb in WRITES)
+        return self.active and sum(not self._recording.is_housekeeping(call) for call in writes) > MAX_WRITES
+
     def _struck(self, fault: Fault, text: str, call: Call | None = None) -> None:
         self.pending.remove(fault)
         self.last_struck = self._recording.operation
+        self._calls_before = len(self._recording.trace.calls)
         more = {}
         if call is not None:
             call.fault = fault.kind
@@ -273,4 +282,5 @@ class Strikes:
 def described(call: Call) -> str:
     """Return such as ``update caches.example.com/status default/a``."""
     below = f"/{call.subresource}" if call.subresource else ""
-    return f"{call.verb} {call.resource}{below} {key_of_call(call).strip('/')}".strip()
+    where = key_of_call(call) if call.name else f"in {call.namespace}" if call.namespace else ""
+    return f"{call.verb} {call.resource}{below} {where}".strip()

@@ -12,10 +12,11 @@ from kchaos.engine.operator.candidates import Faults, last_operation
 from kchaos.engine.operator.job import Job
 from kchaos.engine.operator.lab import Known, Lab, Slot
 from kchaos.engine.operator.outcome import Tried
+from kchaos.history.operator.steps import CRASHES, FAMILY_OF
 from kchaos.history.operator.trace import Problem, Trace
 
 ATTEMPTS = 3
-"""For a fault whose request does not come: the number of status writes, for one, depends on timing."""
+"""For a crash point that does not come: the number of status writes, for one, depends on timing."""
 WAITERS = 4
 """So many runs with one problem and one kind of fault wait at a time for it to heal."""
 Root = tuple[str, str]
@@ -78,8 +79,10 @@ class Sweep:
     ) -> None:
         self._lab, self._known, self._baseline, self._patience_s = lab, known, baseline, patience_s
         self._sighted, self._finished, self._spent = sighted, finished, spent
-        self._usual = {root_of(problem) for trace in known.traces for problem in known.problems(trace)}
-        self._doubts: dict[Root, _Doubt] = defaultdict(_Doubt)
+        self._usual = set.intersection(*({root_of(one) for one in known.problems(trace)} for trace in known.traces))
+        """What every run without faults has is no news. What only some have, a fault may show more surely."""
+        self._doubts: dict[tuple[Root, str], _Doubt] = defaultdict(_Doubt)
+        """By family too: what stays after a crash may heal after an error, by a back-off."""
         self._controls: dict[int, asyncio.Future[None]] = {}
         self.healed_after_s: dict[str, float] = {}
         """By kind of fault, the longest that the controller has taken to mend a wrong end state."""
@@ -109,7 +112,7 @@ class Sweep:
                 self._sighted(Sighting(problem, faults if problem.t >= struck_s else (), trace))
             if struck_s < float("inf") and (trace.struck or problems):
                 return self._tried(faults, trace, problems, attempt)
-            attempts += 1
+            attempts += 1 if faults[0].kind in CRASHES or problems else ATTEMPTS
         return Tried(faults, "not reached")
 
     def _tried(self, faults: Faults, trace: Trace, problems: list[Problem], attempt: _Attempt) -> Tried:
@@ -130,7 +133,7 @@ class Sweep:
                 return problem is not None and problem.may_heal
             if problem is None or not problem.may_heal or problem.severity == "info":
                 return False
-            attempt.so_far, attempt.doubt = so_far, (doubt := self._doubts[root_of(problem)])
+            attempt.so_far, attempt.doubt = so_far, (doubt := self._doubts[root_of(problem), FAMILY_OF[faults[0].kind]])
             if doubt.stands or list(doubt.waiters.values()).count(faults[0].kind) >= WAITERS:
                 return False
             attempt.waits, doubt.waiters[attempt.run] = True, faults[0].kind
@@ -167,7 +170,7 @@ class Sweep:
             await asyncio.shield(self._control(last))
             if not (problems := self._problems(trace)):
                 return False
-            stands = self._doubts[root_of(problems[0])]
+            stands = self._doubts[root_of(problems[0]), FAMILY_OF[trace.faults[0].kind]]
             stands.stands = True
             for run in stands.waiters:
                 run.cancel()

@@ -149,9 +149,11 @@ class _Trial:
             return await self._learn(index)
         disturbed = strikes.last_struck == index or any(one.operation == index and one.at for one in strikes.pending)
         silence_s = job.pace.alert_s(index) if disturbed else waits.CALM_S
-        ending = await self._quiet.wait(silence_s, lambda: strikes.active or self._is_right(), job.pace.doubt_s)
+        ending = await self._quiet.wait(
+            silence_s, lambda: strikes.active or self._is_right(), job.pace.doubt_s, strikes.has_done_enough
+        )
         if strikes.hold_s > silence_s and ending == "quiet":
-            return await self._quiet.wait(strikes.hold_s, None, 0.0)
+            return await self._quiet.wait(strikes.hold_s, None, 0.0, strikes.has_done_enough)
         return ending
 
     async def _learn(self, index: int) -> Ending:

@@ -94,8 +94,8 @@ KINDS: Mapping[str, FaultKind] = {
     "lost-leadership": FaultKind(
         "it is cut off from a write on, until a second replica has its Lease", "a partition of its node"
     ),
-    "foreign-delete": FaultKind("another client deletes an object that it made", "kubectl delete, or a GitOps prune"),
-    "foreign-change": FaultKind("another client changes an object that it made", "kubectl scale, or kubectl edit"),
+    "foreign-delete": FaultKind("another client deletes an object that it made", "a person, or a GitOps prune"),
+    "foreign-change": FaultKind("another client changes an object that it made", "a person in a hurry"),
     "pod-loss": FaultKind("a pod beneath what it made is evicted", "a drain, or a preemption"),
     "node-loss": FaultKind("a node beneath what it made is lost until its pods are evicted", "a power cut"),
     "resync": FaultKind(
@@ -104,3 +104,12 @@ KINDS: Mapping[str, FaultKind] = {
 }
 """By name, the worst first."""
 CRASHES = ("crash-unanswered", "crash-answered")
+FAMILIES: Mapping[str, tuple[str, ...]] = {
+    "crash": CRASHES,
+    "absence": ("downtime", "lost-leadership"),
+    "views": ("stale-view", "old-list", "missed-events", "late-events", "doubled-events", "bookmarks-only", "resync"),
+    "errors": ("conflict", "timeout", "throttled", "server-error", "expired-watch", "webhook-down"),
+    "others": ("foreign-delete", "foreign-change", "pod-loss", "node-loss"),
+}
+"""A controller usually deals with the kinds of one family by the same means."""
+FAMILY_OF: Mapping[str, str] = {kind: family for family, kinds in FAMILIES.items() for kind in kinds}
