@@ -10,7 +10,7 @@ from kchaos.models.api.ids import given_namespace
 from kchaos.reports.rbac.common import fitted
 from kchaos.reports.rbac.least_privilege import comment, object_lines
 
-SHOWN = 5
+SHOWN = 3
 
 
 def role_lines(role: RoleResult) -> list[str]:
@@ -46,21 +46,21 @@ def _heading(role: RoleResult) -> str:
 def _remarks(role: RoleResult, limit: int) -> Iterator[str]:
     if role.missing:
         verb = "was refused" if role.enforced else "would be refused in production"
-        yield f"  Not granted by its manifests, and so {verb}: {listed(role.missing, limit, '; ')}."
+        yield f"  Not granted by its manifests, and so {verb}: {listed(role.missing, 2 * limit, '; ')}."
     for why in dict.fromkeys(one.why for one in role.rules if one.why):
         texts = [one.text for one in role.rules if one.why == why]
         yield f"  {why[0].upper()}{why[1:]}: {listed(texts, limit, '; ')}."
     if role.beyond:
         shown = role.beyond if len(role.beyond) <= limit + 1 else role.beyond[:limit]
         yield "  Granted by its manifests, and not used in these runs:"
-        yield from (f"    {_unused(one)}" for one in shown)
+        yield from (f"    {_unused(one, limit - 1)}" for one in shown)
         if len(shown) < len(role.beyond):
             yield f"    and {len(role.beyond) - len(shown)} more, in role.yaml"
-    elif role.compared:
+    elif role.compared and not role.missing:
         yield "  Its manifests grant nothing beyond it."
     yield from (f"  {note}" for note in role.notes)
 
 
-def _unused(one: Unused) -> str:
+def _unused(one: Unused, limit: int) -> str:
     more = "; ".join(filter(None, (one.danger and f"with this, {one.danger}", one.remark)))
-    return f"{one.at}: {one.text}" + (f" ({more})" if more else "")
+    return f"{one.at}: {listed(one.text.split('; '), limit, '; ')}" + (f" ({more})" if more else "")

@@ -241,6 +241,12 @@ def test_the_report_says_what_a_fault_needed_what_is_missing_and_what_is_unused(
     assert '# needed only after a fault\n- apiGroups: ["apps"]' in text
 
 
+def test_after_a_refusal_no_rule_is_called_unused() -> None:
+    found = result_of([WATCH, call("create services default/a", code=403)], rights_of(MANAGER))
+    assert (found.missing, found.beyond) == (("create on services in namespace default",), ())
+    assert "nothing beyond" not in role_yaml(found)
+
+
 def test_a_role_that_has_not_worked_says_so() -> None:
     setup = setup_of()
     found = role_result(setup, [WATCH], smallest_rights(setup, [WATCH]), "a request was refused")

@@ -16,12 +16,14 @@ from kchaos.engine.rbac.smallest import Line, objects_of, rule_of, tidied
 from kchaos.engine.rbac.words import rule_text, rules_text
 from kchaos.engine.support.words import listed
 from kchaos.history.operator.trace import ACTOR, Call, Trace
-from kchaos.models.api.ids import given_name, given_namespace
+from kchaos.models.api.ids import given_namespace, object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.security.rules import Rule, uncovered
 
 __all__ = ["RoleResult", "binds", "distinct", "read_rights", "rights_objects", "role_result", "smallest_rights"]
 
+_ALL = 1000
+"""A limit that cuts no list short."""
 _READS = ("get", "list", "watch")
 _SECRETS, _WRITES, _HARMLESS, _ADVISED = 4, 20, 21, 22
 """Ranks among those of ``Gain``: the lowest is the most dangerous."""
@@ -74,7 +76,7 @@ class RoleResult(msgspec.Struct, frozen=True, kw_only=True):
     missing: tuple[str, ...] = ()
     """What it has asked for, and its manifests do not grant."""
     beyond: tuple[Unused, ...] = ()
-    """The most dangerous first."""
+    """The most dangerous first. Empty if a request was refused, since it may not have got to use its rights."""
     danger: str = ""
     """How it can become cluster-admin or root on the nodes even with the smallest role."""
     notes: tuple[str, ...] = ()
@@ -100,18 +102,18 @@ def role_result(
     compared = any(binds(setup.rights, one) for one in setup.rights.objects)
     missing = _missing(policy, calls) if compared or setup.rights.enforced else []
     notes = [*setup.rights.notes, *_owner_note(plain, setup)]
-    if setup.rights.enforced and missing:
+    if hindered := setup.rights.enforced and bool(missing):
         notes.append("After a refused request it may have asked for less than it needs: run again without --role.")
     return RoleResult(
         account=f"{who.namespace}/{who.name}",
         enforced=setup.rights.enforced,
-        rules=tuple(Needed(text=rule_text(one.rule, 1000), namespace=one.namespace, why=one.why) for one in lines),
+        rules=tuple(Needed(text=rule_text(one.rule, _ALL), namespace=one.namespace, why=one.why) for one in lines),
         objects=tuple(objects),
         verified=not verdict,
         verdict=verdict,
         compared=compared,
         missing=tuple(rule_text(one.rule) + _where(one.namespace) for one in missing),
-        beyond=tuple(_beyond(setup.rights, policy, lines)),
+        beyond=() if hindered else tuple(_beyond(setup.rights, policy, lines)),
         danger=danger(policy, who, objects),
         notes=tuple(notes),
     )
@@ -160,20 +162,18 @@ def _unused(rights: Rights, who: Subject, part: Surplus, lines: Sequence[Line]) 
     source, space = part.source, given_namespace(part.source.binding)
     rank, harm = _harm(who, space, part.unused)
     homes = [] if space else [one for one in lines if one.namespace and _overlap(one.rule, part.unused)]
-    remark = _remark(part.unused, lines)
-    text = rules_text(part.unused, 4) + _where(space)
-    if "*" in str(part.unused) and not part.whole:
-        text += ", beyond the smallest role"
-    elif homes:
+    never = uncovered([one.rule for one in homes], part.unused)
+    texts = [rules_text(never, _ALL) + _where(space)] if never else []
+    if any("*" in (*one.verbs, *one.groups, *one.resources) for one in never) and not part.whole:
+        texts[0] += ", beyond the smallest role"
+    if elsewhere := [one for one in part.unused if one not in never]:
         spaces = listed(sorted({one.namespace for one in homes}), 3)
-        if uncovered([one.rule for one in homes], part.unused):
-            remark = f"some of it was used in namespace {spaces}"
-        else:
-            text += f" outside namespace {spaces}"
+        texts.append(f"{rules_text(elsewhere, _ALL)} outside namespace {spaces}")
     at = rights.places.get(rule_key(source.holder, source.number))
-    at = at or rights.places.get(f"{source.binding['kind']}/{space}/{given_name(source.binding)}", "")
-    at = at if rule_key(source.holder, source.number) in rights.places else f"{title(source.role)}, {at}".strip(", ")
-    rank = _ADVISED if remark and not harm and not homes else rank
+    if at is None:  # a role of Kubernetes
+        at = ", ".join(filter(None, (rights.places.get(object_id(source.binding)), title(source.role))))
+    text, remark = "; ".join(texts), _remark(never, lines) if never else ""
+    rank = _ADVISED if remark and not harm else rank
     return rank, Unused(text=text, at=at, whole=part.whole, danger=harm, remark=remark)
 
 

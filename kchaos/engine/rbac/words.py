@@ -48,4 +48,4 @@ def rule_text(rule: Rule, limit: int = 6) -> str:
 def rules_text(rules: Iterable[Rule], limit: int) -> str:
     """Return the first of some rules: Secrets, then writes, then reads."""
     found = sorted(merged(rules), key=lambda rule: ("secrets" not in rule.resources, _READS.issuperset(rule.verbs)))
-    return listed([rule_text(rule, 4) for rule in found], limit, "; ")
+    return listed([rule_text(rule, max(limit, 4)) for rule in found], limit, "; ")
