@@ -11,7 +11,7 @@ from functools import cached_property
 from math import inf
 
 from kchaos.check.property import Property
-from kchaos.history.operator.steps import CRASHES
+from kchaos.history.operator.steps import CRASHES, Fault
 from kchaos.history.operator.trace import ACTOR, Call, Problem, Trace
 from kchaos.history.record import Write
 from kchaos.models.api.ids import object_id
@@ -55,7 +55,7 @@ _CAUSES = {
 }
 _SHORTEST_SECRET = 4
 """Shorter values, such as ``1``, would be found in every text."""
-_LONGEST_TEXT = 160
+_LONGEST_TEXT = 120
 _ENDS = 15
 
 
@@ -145,15 +145,17 @@ class Course:
         """Return a sentence that begins with the faults, if any: ``After a crash at "create pods", ...``."""
         if not self.faults:
             return f"{sentence[0].upper()}{sentence[1:]}."
-        causes = " and ".join(dict.fromkeys(_CAUSES.get(one.kind, one.kind) for one in self.trace.faults))
-        first = self.trace.faults[0]
-        if self.struck is not None and len(self.trace.faults) == 1 and first.kind not in STALE:
-            call = self.struck
-            target = "/".join(one for one in (call.resource.partition(".")[0], call.subresource) if one)
-            causes += f' at "{call.verb} {target}"' if target else ""
-        elif first.resource and len(self.trace.faults) == 1 and first.kind in STALE | {"missed-events"}:
-            causes += f" of {first.resource.partition('.')[0]}"
-        return f"After {causes}, {sentence}."
+        return f"After {' and '.join(dict.fromkeys(map(self._cause, self.trace.faults)))}, {sentence}."
+
+    def _cause(self, fault: Fault) -> str:
+        cause = _CAUSES[fault.kind]
+        if fault.kind in ("stale-view", "late-events", "missed-events") and fault.resource:
+            return f"{cause} of {fault.resource.partition('.')[0]}"
+        call = next((one for one in self.trace.calls if one.fault == fault.kind and one.resource), None)
+        if call is None or fault.kind not in RESTARTS | REFUSALS:
+            return cause
+        target = f"{call.resource.partition('.')[0]}/{call.subresource}".rstrip("/")
+        return f'{cause} at "{call.verb} {target}"'
 
     @cached_property
     def _secrets(self) -> list[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 
 from kchaos.history.operator.trace import ACTOR, STRANGER, Problem
 from kchaos.history.record import Write
@@ -89,12 +90,10 @@ def _records_loss(field: Field) -> bool:
 
 
 def _rank(reference: Reference, one: Difference) -> tuple[bool, int, int]:
-    """Order differences. Of missing objects the last made comes first, since each crash before it loses that one."""
+    """Order differences by sort, then as runs without faults make their objects."""
     beneath = reference.is_beneath(one.klass.table, one.obj)
     how = 3 if one.only_status else ("missing", "surplus", "fields").index(one.how)
-    made = [commit.resource for runs in reference.writes.values() for commit in runs[0] if commit.type == "ADDED"]
-    order = made.index(one.klass.table) if one.klass.table in made else -1
-    return beneath and how != 1, how, -order
+    return beneath and how != 1, how, reference.order.get(one.klass, len(reference.order))
 
 
 def unrepaired(course: Course, reference: Reference, found: Sequence[Difference], operation: int) -> Problem | None:
@@ -190,7 +189,12 @@ def different(course: Course, found: Sequence[Difference], operation: int) -> Pr
     one, severity = found[0], "error"
     kind, name = one.obj["kind"], title(one.obj)
     if one.how == "missing":
-        root, text = f"missing {kind}", f"{kind} {one.klass.pattern} is missing, unlike in a run without faults"
+        # The first is where the work has stopped. The last is the same wherever that was, so it is the root.
+        *_, last = takewhile(lambda other: other.how == "missing", found)
+        root, text = (
+            f"missing {last.obj['kind']}",
+            f"{kind} {one.klass.pattern} is missing, unlike in a run without faults",
+        )
     elif one.how == "surplus":
         root, text = f"surplus {kind}", f"{name} is left over, unlike in a run without faults"
     else:

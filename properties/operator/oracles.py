@@ -7,6 +7,7 @@ from kchaos.history.operator.trace import HOUSEKEEPING, Problem, Trace
 from kchaos.properties.operator.conduct import conduct
 from kchaos.properties.operator.course import Course
 from kchaos.properties.operator.declared import KEEPS_RUNNING
+from kchaos.properties.operator.differences import Difference
 from kchaos.properties.operator.end_state import different, idle, orphan, unrepaired, wrong_in
 from kchaos.properties.operator.lifecycle import lifecycle
 from kchaos.properties.operator.progress import endless, left_behind, not_ready, stuck
@@ -56,13 +57,20 @@ def _of_operations(course: Course, reference: Reference) -> list[Problem]:
         if repair or errors:
             return [*out, repair or errors[0]]
         out += harm[:1]
-        unfinished = [one for one in (stuck(course, last), not_ready(course, last)) if one is not None]
-        unfinished = [one for one in unfinished if _is_new(course, reference, one)]
-        if differences and (course.faults or not unfinished):
-            held = [one for one in unfinished if one.root != "not ready"]
-            cause = orphan(course, reference, differences, span) or idle(course, reference, differences, span)
-            return [*out, *(held or [cause or different(course, differences, last)])]
-        if unfinished:
-            return [*out, unfinished[0]]
+        if (problem := _of_end_state(course, reference, differences, span)) is not None:
+            return [*out, problem]
         out += [one for one in (loop, left_behind(course, last)) if one and _is_new(course, reference, one)]
     return out
+
+
+def _of_end_state(course: Course, reference: Reference, found: list[Difference], span: range) -> Problem | None:
+    """Return the problem that explains most of a wrong end state."""
+    last = span[-1]
+    held, unready = (
+        one if one is not None and _is_new(course, reference, one) else None
+        for one in (stuck(course, last), not_ready(course, last))
+    )
+    if held or not found or (unready and not course.faults):
+        return held or unready
+    cause = orphan(course, reference, found, span) or idle(course, reference, found, span)
+    return cause or different(course, found, last)

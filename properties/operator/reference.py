@@ -57,7 +57,8 @@ class Reference:
         asked = (one.asked for trace in traces for one in trace.calls if one.asked is not None)
         self._replica = next((one.identity.user.rpartition(":")[2] for one in asked), "")
         self._tallies = [tallies_of(one, self.names) for one in courses]
-        self._own: set[Class] = set()
+        self.order: dict[Class, int] = {}
+        """The classes that the user or the controller makes, numbered as they first come."""
         self._seen: set[Class] = set()
         self._touched: dict[Class, set[Path]] = {}
         """Of the objects that others have made, the fields that the controller writes."""
@@ -103,13 +104,13 @@ class Reference:
         out: list[Difference] = []
         for klass in sorted({klass for one in (*wanted, got) for klass in one.classes} - self.timed):
             runs = wanted
-            if "*" in klass.pattern and klass in self._own:  # a run that has more has made one twice
+            if "*" in klass.pattern and klass in self.order:  # a run that has more has made one twice
                 fewest = min(len(one.classes.get(klass, ())) for one in wanted)
                 runs = [one for one in wanted if len(one.classes.get(klass, ())) == fewest]
             learnt = self._learnt.get(_scope(klass), Learnt())
             nearest = min((differences(klass, one, got, learnt) for one in runs), key=len)
             # A claim that Kubernetes had no reason to make is not missed. One that was deleted is another oracle's.
-            unneeded = klass.table == CLAIMS and klass not in self._own
+            unneeded = klass.table == CLAIMS and klass not in self.order
             out += [one for one in nearest if not (unneeded and one.how == "missing")]
         return out or list(self._broken_copies(operation, got))
 
@@ -131,7 +132,7 @@ class Reference:
         if table in _CHILDREN and owner and owner["kind"] in _PARENTS and "." not in owner["apiVersion"]:
             return True
         if klass in self._seen:
-            return klass not in self._own
+            return klass not in self.order
         in_system = meta.get("namespace") == "kube-system" and table in ("deployments", "daemonsets")
         return in_system or table in _BUILT_IN or (table, meta["name"]) in _IN_EVERY_NAMESPACE
 
@@ -158,7 +159,8 @@ class Reference:
         for commit in course.commits:
             given = commit.actor == USER and commit.type != "DELETED"
             if given or (commit.actor, commit.type) == (ACTOR, "ADDED"):
-                self._own.add(klass := self.names.class_of(commit.resource, commit.obj))
+                klass = self.names.class_of(commit.resource, commit.obj)
+                self.order.setdefault(klass, len(self.order))
                 if not course.operation_of(commit) and not commit.obj["metadata"].get("ownerReferences"):
                     self.at_start.add(klass)
         self._seen.update(self.names.class_of(one.resource, one.obj) for one in first.values())
@@ -197,7 +199,7 @@ class Reference:
         found = set()
         for index in self._snapshots:
             begins = [one.trace.stages[index].began_s for one in courses if index < len(one.trace.stages)]
-            for klass in (one for one in self._own if "*" in one.pattern):
+            for klass in (one for one in self.order if "*" in one.pattern):
                 runs = self.tallies(range(index, index + 1), klass)
                 fewest = min(len(one.made) for one in runs)
                 for run, began_s in zip(runs, begins, strict=True):

@@ -173,7 +173,7 @@ def test_an_old_checksum() -> None:
 
 
 def test_one_root_for_each_crash_point() -> None:
-    """The object that all of them lose is named, and the status is a consequence."""
+    """Each names the first object that is missing, and the status is a consequence."""
 
     def crashing_after(count: int) -> Callable[[Script], None]:
         def play(run: Script) -> None:
@@ -187,7 +187,7 @@ def test_one_root_for_each_crash_point() -> None:
 
     (first,), (second,) = (problems(crashing_after(count), CRASH) for count in (1, 2))
     assert first.root == second.root == "missing Service"
-    assert first.summary.startswith('After a crash at "create secrets", Service default/a is missing')
+    assert first.summary.startswith('After a crash at "create secrets", ConfigMap default/a is missing')
 
 
 def test_what_kubernetes_makes_beneath() -> None:

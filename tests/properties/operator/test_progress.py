@@ -9,6 +9,7 @@ import pytest
 
 from kchaos.cli import run_cli
 from kchaos.engine.inputs.settings import IDS
+from kchaos.history.operator.steps import KINDS
 from kchaos.history.operator.trace import ACTOR
 from kchaos.properties.operator.declared import ORACLES
 from tests.properties.operator.script import SAMPLE, Script, encoded, problems, verdicts
@@ -29,6 +30,20 @@ def test_no_reaction() -> None:
     assert (found.id, found.object, found.may_heal) == ("KC504", "Cache/default/a", True)
     assert 'wrote nothing for "apply Cache default/a"; without faults it creates Pod default/a-*' in found.summary
     assert "Events can be lost" in found.advice
+
+
+@pytest.mark.parametrize("fault", KINDS)
+def test_each_fault_has_words(fault: str) -> None:
+    """The summary begins with it, and there is advice."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.status(phase="Starting")
+        if not run.strike(at_last_call=True):
+            run.status(phase="Ready")
+
+    (found,) = problems(play, fault)
+    assert found.summary.startswith("After ") and found.advice.endswith(".")
 
 
 def test_never_ready() -> None:
