@@ -49,6 +49,13 @@ nav:
       - up.md
       - api.md
       - webhooks.md
+  - Controllers:
+      - operator.md
+      - operator-inputs.md
+      - operator-oracles.md
+      - operator-role.md
+      - pytest-controllers.md
+      - operator-published.md
   - Security:
       - rbac.md
       - certificates.md
@@ -74,6 +81,7 @@ nav:
       - reference/result.md
       - reference/run.md
       - reference/etcd-run.md
+      - reference/operator.md
       - reference/clients.md
   - Trust:
       - limits.md
@@ -97,3 +105,4 @@ nav:
           - adr/0012-load-as-a-fluid.md
           - adr/0013-served-cluster.md
           - adr/0014-security-layer.md
+          - adr/0015-controllers-under-test.md

@@ -9,11 +9,14 @@ from collections.abc import Coroutine
 from contextlib import suppress
 from typing import Any, TypeVar
 
+from msgspec.structs import replace
+
 from kchaos.engine.operator import role
 from kchaos.engine.operator.candidates import Faults, candidates, in_order
 from kchaos.engine.operator.cluster_checks import unchecked
 from kchaos.engine.operator.job import Job
 from kchaos.engine.operator.lab import Known, Lab, Slot, together
+from kchaos.engine.operator.operations import is_guess
 from kchaos.engine.operator.options import OTHERS, Listener, Options
 from kchaos.engine.operator.outcome import Outcome, Proof, Tried
 from kchaos.engine.operator.process import Launcher
@@ -70,7 +73,7 @@ def _until_signal(work: Coroutine[Any, Any, T]) -> T:
 
 
 async def _replay(case: Case, times: int, launcher: Launcher | None) -> Proof:
-    lab, root = Lab(case.setup, None, launcher), (case.id, case.root)
+    lab, root = Lab(case.setup, case.jobs, launcher), (case.id, case.root)
     try:
         await lab.open()
         known = await lab.learn(case.setup.operations, REFERENCES, case.patience_s)
@@ -126,13 +129,26 @@ class _Campaign:
             self._listener.progress("starting the controller")
             await lab.open()
             self._listener.progress("running the operations without faults")
-            known = await lab.learn(outcome.setup.operations, REFERENCES, self._options.patience_s)
+            known = await self._learn()
             lab.fit_to(known.pace)
             baseline = self._take_in(known)
             await self._search(known, baseline)
             outcome.reasons += unchecked(outcome.setup, self._exercised)
         finally:
             await lab.close()
+
+    async def _learn(self) -> Known:
+        """Make the runs without faults. A generated change that keeps a sample from being ready was a bad guess."""
+        outcome = self._outcome
+        while True:
+            operations = outcome.setup.operations
+            known = await self._lab.learn(operations, REFERENCES, self._options.patience_s)
+            last = len(known.traces[0].stages) - 1
+            operation, stage = operations[last], known.traces[0].stages[last]
+            if stage.ended != "not-ready" or not is_guess(operation):
+                return known
+            outcome.notes.append(f"The generated operation “{operation.title}” was left out: after it, {stage.why}.")
+            outcome.setup = replace(outcome.setup, operations=(*operations[:last], *operations[last + 1 :]))
 
     def _take_in(self, known: Known) -> Trace:
         """Judge the runs without faults. Return the one whose writes the others are most likely to make too."""
@@ -218,7 +234,7 @@ class _Campaign:
         if is_news := old is None or old.problem.severity == "info" != problem.severity:
             operations = sighting.trace.operations[: length_of(sighting)]
             case = case_of(self._outcome.setup, operations, sighting.faults, problem, self._longest_pause_s(sighting))
-            self._proofs[root] = Proof(problem, case, sighting.trace)
+            self._proofs[root] = Proof(problem, replace(case, jobs=self._options.jobs), sighting.trace)
             self._outcome.proofs = list(self._proofs.values())
         proof = self._proofs[root]
         if sighting.faults and (problem.severity == "info") == (proof.problem.severity == "info"):

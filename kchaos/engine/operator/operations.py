@@ -38,6 +38,11 @@ def chosen(objects: Sequence[Obj]) -> list[Obj]:
     return custom or [obj for obj in objects if obj["kind"] != "Namespace"] or list(objects)
 
 
+def is_guess(operation: Operation) -> bool:
+    """Return whether an operation is a generated change of anything but a count, which a controller may reject."""
+    return operation.verb == "patch" and not operation.place and not operation.title.startswith("scale ")
+
+
 def reference_to(obj: Obj) -> Obj:
     """Return only what names an object."""
     names = {key: obj["metadata"][key] for key in ("name", "namespace") if key in obj["metadata"]}

@@ -64,6 +64,8 @@ class Replicas:
         self.alive: list[Replica] = []
         self._ended: list[Server] = []
         self.starts = 0
+        self._pod = 1
+        """A crashed container starts again in the same pod."""
         for name in ("own", "tmp"):
             (folder / name).mkdir()
         if (certificates := Path(tempfile.gettempdir(), WEBHOOK_CERTIFICATES)).is_dir():
@@ -96,7 +98,7 @@ class Replicas:
             kubeconfig.write_text(self._kubeconfig(names_of(sock)[0], token), encoding="utf-8")
             environment = {
                 "KUBECONFIG": str(kubeconfig),
-                "POD_NAME": f"{self._setup.rights.account}-{self.starts}",
+                "POD_NAME": f"{self._setup.rights.account}-{self._pod}",
                 "POD_NAMESPACE": self._setup.rights.namespace,
                 "KCHAOS_RUN_DIR": str(folder / "own"),
                 "TMPDIR": str(folder / "tmp"),  # it cannot clean up after SIGKILL
@@ -119,6 +121,12 @@ class Replicas:
             "users": [{"name": "controller", "user": {"token": token}}],
         }
         return json.dumps(document, indent=2)
+
+    def depose(self, leader: Replica) -> None:
+        """Cut a replica off, so that the next start is another pod's."""
+        leader.deposed = True
+        leader.gate.cut_off()
+        self._pod += 1
 
     def kill(self, replica: Replica) -> None:
         """End one at once. If it was the last, its Lease ends too, so that the next need not wait for that."""

@@ -65,6 +65,8 @@ class Case(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """These three are the finding's."""
     patience_s: float
     """How long to wait for a wrong end state to heal."""
+    jobs: int | None = None
+    """As -j was given."""
 
     def as_problem(self) -> Problem:
         """Return the finding, as far as the case has it."""

@@ -215,8 +215,7 @@ class Strikes:
                 leader.gate.reconnect()
 
         self._struck(fault, f"it is cut off at {described(call)}, and a second replica starts", call)
-        leader.deposed = True
-        leader.gate.cut_off()
+        self._replicas.depose(leader)
         self._lasting.append(
             _Lasting(
                 fault,
