@@ -98,7 +98,7 @@ def test_moved_alone() -> None:
     ("old", "new", "says"),
     [
         ('"version": 1', '"version": 2', "case version 2 is not known to this kchaos"),
-        ('"patience_s": 1.0\n }\n}', "", "the case is damaged"),
+        ('"jobs": null\n }\n}', "", "the case is damaged"),
         ('"nodes": 3', '"nodes": "3"', "case.setup.nodes: expected int"),
         ("crash-answered", "flood", "there is no fault flood"),
         ('"operation": 1', '"operation": 40', "in operation 40, which it does not have"),
