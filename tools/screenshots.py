@@ -42,7 +42,7 @@ SPIKE_OPTIONS = ("--config", f"fixtures/{SPIKE}.kchaos.yaml", "--faults", "load-
 POOLS = "operators/manifests/pools"
 POOLS_OPTIONS = (
     *("--crds", f"fixtures/{POOLS}/crd.yaml", "--sample", f"fixtures/{POOLS}/sample.yaml"),
-    *("--faults", "stale-view", "--budget", "2", "--", ".tools/bin/sample-operators", "pools"),
+    *("--faults", "stale-view", "--budget", "2", "--repeats", "2", "--", ".tools/bin/sample-operators", "pools"),
 )
 SHOTS = (
     Shot("report-pass", "guestbook", 960, 500),
@@ -52,7 +52,7 @@ SHOTS = (
     Shot("matrix", "guestbook", 1300, 230, "table.wide"),
     Shot("load", f"{SPIKE}.yaml", 900, 540, "figure.load", SPIKE_OPTIONS),
     Shot("on-etcd", "guestbook", 820, 860, ".scroll", ("--store", "etcd", "--budget", "30s")),
-    Shot("operator", POOLS, 1100, 900, "article", POOLS_OPTIONS),
+    Shot("operator", POOLS, 1100, 340, "article .scroll", POOLS_OPTIONS),
 )
 
 

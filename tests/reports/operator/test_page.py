@@ -67,6 +67,7 @@ def test_it_is_accessible(look, tmp_path):
     assert violations(tmp_path / "report.html", tmp_path, **look) == []
 
 
+@pytest.mark.soak
 @pytest.mark.needs("browser")
 def test_it_fits_a_phone_and_loads_nothing(tmp_path):
     (tmp_path / "report.html").write_text(page(HOSTILE), encoding="utf-8")
