@@ -53,6 +53,11 @@ class Pace(NamedTuple):
         return max(ALERT_S, 1.3 * self.pauses_s[operation] if operation < len(self.pauses_s) else 0.0)
 
     @property
+    def never_pauses(self) -> bool:
+        """Whether it is known to react at once."""
+        return max(self.pauses_s, default=1.0) < 0.5
+
+    @property
     def doubt_s(self) -> float:
         """How long an end state may be wrong before it is looked at."""
         return max(DOUBT_S, 2 * max(self.pauses_s, default=0.0))

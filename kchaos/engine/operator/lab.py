@@ -151,9 +151,15 @@ class Lab:
         """Make a run that mostly waits, at once if runs may overlap. Raises KchaosError."""
         return await (self.runner.run(job, _never) if self.jobs > 1 else self.run(job))
 
-    async def learn(self, operations: tuple[Operation, ...], runs: int, patience_s: float) -> Known:
-        """Make runs without faults."""
-        return Known(await together(self.run(Job(operations, patience_s=patience_s)) for _ in range(runs)))
+    async def learn(
+        self, operations: tuple[Operation, ...], runs: int, patience_s: float, pace: Pace | None = None
+    ) -> Known:
+        """Make runs without faults. They are shorter if the controller's ``pace`` is known."""
+        job, first = Job(operations, pace=pace or Pace(), patience_s=patience_s), []
+        if self.jobs == 1 and pace is None:
+            first = [await self.run(job)]
+            job = job._replace(pace=Pace.of(first))
+        return Known([*first, *await together(self.run(job) for _ in range(runs - len(first)))])
 
     def fit_to(self, pace: Pace) -> None:
         """Make twice as many runs at a time of a controller that pauses, unless their number is given."""

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import ctypes
+import errno
 import os
 import re
 import shlex
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -21,8 +24,11 @@ MARK = "KCHAOS_PROCESS"
 """In the environment of all that a command starts, so that a child that leaves its process group is found too."""
 OUTPUT_BYTES, OUTPUT_LINES, LINE_CHARACTERS = 256 * 1024, 200, 2000
 RESCAN_S = 0.5
+FLOOD_BYTES, FLOOD_S = 16 * 1024 * 1024, 5.0
+"""A log is emptied at this size. A command that fills it so quickly does nothing that is worth waiting for."""
 _COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 _LISTENING = "0A"
+_SET_CHILD_SUBREAPER = 36
 
 
 class Start(NamedTuple):
@@ -84,7 +90,10 @@ class _Process:
         own = {name: value for name, value in os.environ.items() if name not in OF_A_POD}
         # Without the first, SIGKILL would take the last lines of a Python program with it.
         environment = {"PYTHONUNBUFFERED": "1", **own, **start.environment, MARK: str(start.log)}
-        with start.log.open("wb") as log:
+        for name in ("no_proxy", "NO_PROXY"):  # clients in Python send even this to a proxy
+            if (direct := own.get(name) or own.get(name.swapcase())) != "*":
+                environment[name] = f"{direct},127.0.0.1" if direct else "127.0.0.1"
+        with start.log.open("ab") as log:
             try:
                 self._main = subprocess.Popen(
                     words,
@@ -108,15 +117,20 @@ class _Process:
         self._members: list[int] = []
         self._scanned_s = 0.0
         self._killed = False
+        self._earlier: list[str] = []
+        self._flooded_s = -FLOOD_S
 
     def exit_code(self) -> int | None:
+        if self._log.stat().st_size > FLOOD_BYTES:  # this is asked many times a second
+            self._earlier, self._flooded_s = last_lines(self._log), time.monotonic()
+            os.truncate(self._log, 0)
         return self._main.poll()
 
     def kill(self) -> None:
         if self._killed:
             return
         self._killed = True
-        with suppress(ProcessLookupError):
+        with suppress(ProcessLookupError, PermissionError):
             os.killpg(self._main.pid, signal.SIGKILL)  # the guard keeps this number from being given to others
         self._main.kill()
         for pid in self._scan():
@@ -126,7 +140,7 @@ class _Process:
         self._guard.communicate()
 
     def is_busy(self) -> bool:
-        for pid in self._known():
+        for pid in self._known() if time.monotonic() - self._flooded_s > FLOOD_S else ():
             with suppress(OSError):  # it has just ended
                 for thread in (PROC / f"{pid}/task").iterdir():
                     if (thread / "stat").read_bytes().rpartition(b") ")[2][:1] in (b"R", b"D"):
@@ -134,7 +148,7 @@ class _Process:
         return False
 
     def output(self) -> list[str]:
-        return last_lines(self._log)
+        return [*self._earlier, *last_lines(self._log)][-OUTPUT_LINES:]
 
     def ports(self) -> tuple[int, ...]:
         found = {int(row[1].rpartition(":")[2], 16) for row in self._sockets() if row[3] == _LISTENING}
@@ -167,12 +181,42 @@ class _Process:
     def _scan(self) -> list[int]:
         """Return its processes; none where there is no /proc."""
         found = []
-        for pid in map(int, filter(str.isdecimal, os.listdir(PROC) if PROC.is_dir() else ())):  # noqa: PTH208  # faster
+        for pid in _all_processes():
             with suppress(OSError):  # it has just ended, or is somebody else's
                 group = os.getpgid(pid)
                 if group == self._main.pid or (group and self._mark in (PROC / f"{pid}/environ").read_bytes()):
                     found.append(pid)
         return found
+
+
+def adopt_orphans() -> None:
+    """Become the parent of each daemon below this process, even of one that has dropped its environment (prctl(2))."""
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (1, 0, 0, 0)))
+
+
+def end_orphans() -> None:
+    """End all children of this process, and theirs. Only for a process that has no other use for children."""
+    while children := _children():
+        for pid in children:
+            try:
+                os.kill(pid, signal.SIGKILL)
+            except PermissionError:  # it has become another user
+                return
+            os.waitpid(pid, 0)
+
+
+def _children() -> list[int]:
+    found = []
+    for pid in _all_processes():
+        with suppress(OSError):  # it has just ended
+            if (PROC / f"{pid}/stat").read_bytes().rpartition(b") ")[2].split()[1:2] == [b"%d" % os.getpid()]:
+                found.append(pid)
+    return found
+
+
+def _all_processes() -> Iterator[int]:
+    return map(int, filter(str.isdecimal, os.listdir(PROC) if PROC.is_dir() else ()))  # noqa: PTH208  # faster
 
 
 def last_lines(log: Path) -> list[str]:
@@ -194,17 +238,30 @@ def _address(text: str) -> str:
     return f"[{plain}]:{int(port, 16)}" if plain.version == 6 else f"{plain}:{int(port, 16)}"
 
 
+def _lacks_interpreter(program: Path) -> tuple[str, str]:
+    line = b""
+    with suppress(OSError), program.open("rb") as file:  # it may be executable and not readable
+        line = file.readline(256)
+    if not line.startswith(b"#!"):
+        return "the loader that it is linked with is missing", "build it for this machine"
+    if line.endswith(b"\r\n"):
+        return "its lines end as on Windows", "save it with LF"
+    return "the interpreter in its first line is missing", "write the interpreter before it"
+
+
 def _does_not_start(words: Sequence[str], folder: str, error: OSError) -> InvalidScenario:
     program, there = words[0], Path(folder, words[0])
     why, hint = error.strerror or str(error), "give the program that you start on your own machine, after --"
     if not Path(folder).is_dir():
         why, hint = f"its folder {folder} is gone", "give the command again, after --"
+    elif not program:
+        program, why = '""', "its first word is empty"
+    elif there.is_dir() and ("/" in program or isinstance(error, FileNotFoundError)):
+        why = "it is a folder"
     elif isinstance(error, FileNotFoundError) and there.is_file():
-        why, hint = (
-            ("the interpreter in its first line is missing", f"write the interpreter before it: python {program}")
-            if "/" in program
-            else ("it is not on PATH", f"write ./{program}")
-        )
+        why, hint = _lacks_interpreter(there) if "/" in program else ("it is not on PATH", f"write ./{program}")
+    elif error.errno == errno.ENOEXEC:
+        why, hint = "it is no program for this machine", "build it for this one, or write its interpreter before it"
     elif isinstance(error, FileNotFoundError):
         why = "there is no such program"
         if re.match(r"\w+=", program):

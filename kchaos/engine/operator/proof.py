@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from kchaos.check.property import Severity
 from kchaos.engine.operator.candidates import Faults
 from kchaos.engine.operator.job import Job
 from kchaos.engine.operator.lab import Known, Lab, together
@@ -108,7 +109,12 @@ class Prover:
         def rank(one: Sighting) -> tuple[object, ...]:
             kind = list(KINDS).index(one.faults[0].kind) if one.faults else len(KINDS)
             earlier = takewhile(lambda call: not call.fault, one.trace.calls)
-            return one.problem.severity, kind, length_of(one), sum(bool(call.revision) for call in earlier)
+            return (
+                Severity(one.problem.severity).rank,
+                kind,
+                length_of(one),
+                sum(bool(call.revision) for call in earlier),
+            )
 
         ranked = list({one.faults: one for one in sorted(sightings, key=rank, reverse=True)}.values())[::-1]
         rivals = [(one, _Trying(self._known, length_of(one), one.faults)) for one in ranked[:RIVALS]]
@@ -127,7 +133,8 @@ class Prover:
                 best = smaller
                 break
         for kept in _fewer_operations(best, self._proof.problem.operation):
-            known = await self._lab.learn(tuple(best.operations[at] for at in kept), REFERENCES, self._patience_s)
+            operations = tuple(best.operations[at] for at in kept)
+            known = await self._lab.learn(operations, REFERENCES, self._patience_s, self._known.pace)
             faults = tuple(
                 replace(one, operation=kept.index(one.operation), until=one.until and kept.index(one.until))
                 for one in best.faults

@@ -13,11 +13,15 @@ from kchaos.history.operator.trace import WRITES, Trace
 SHOWN_LINES, SHOWN_CHARACTERS = 8, 300
 _NO_MATCH = re.compile(r'no matches for kind \\?"(\w+)\\?" in version \\?"([^"\\]+)')
 """client-go, which learns from discovery that a kind is missing, and so never asks for it."""
+_NOT_FOUND = re.compile(r"No matches found for \{([^}]*)\}")
+"""The same in the dynamic client of Python."""
 _UNRESOLVED = re.compile(r"Unresolved resources cannot be served[^:]*: (.*)")
 """The same in kopf."""
+_FIELD = re.compile(r"(\w+)(?:=|': )'([^']+)'")
 _FATAL = "if kind is a CRD, it should be installed"
 """controller-runtime, whose controllers then never start."""
-_TAKEN = re.compile(r"address already in use", re.IGNORECASE)
+_TAKEN = re.compile(r"address (?:already )?in use", re.IGNORECASE)
+_UNCALLED = re.compile(r"failed calling webhook|conversion webhook for .* failed")
 _KUBECONFIG = "it must read the file that $KUBECONFIG names; for a flag, write --kubeconfig {kubeconfig}"
 
 
@@ -42,6 +46,18 @@ def _refusal(trace: Trace, message: str, hint: str) -> NotAController:
     return error
 
 
+def lost_a_port(trace: Trace) -> bool:
+    """Return whether a run's controller has said that it could not listen where it wants to."""
+    return any(_TAKEN.search(line) for lines in trace.output.values() for line in lines)
+
+
+def _named(selector: str) -> str:
+    """Return such as ``widgets of example.com/v1`` for the fields that a Python client has printed."""
+    fields = dict(_FIELD.findall(selector))
+    where = "/".join(filter(None, (fields.pop(name, "") for name in ("group", "version", "api_version"))))
+    return " of ".join(filter(None, (next(iter(fields.values()), ""), where))) or selector
+
+
 def missing_kinds(trace: Trace) -> list[str]:
     """Return the kinds that the controller has looked for in vain."""
     asked = [
@@ -51,7 +67,8 @@ def missing_kinds(trace: Trace) -> list[str]:
     ]
     text = "\n".join(trace.output.get(1, ()))
     logged = [f"{kind} of {version}" for kind, version in _NO_MATCH.findall(text)]
-    return list(dict.fromkeys([*asked, *logged, *_UNRESOLVED.findall(text)]))
+    selectors = [one for line in _UNRESOLVED.findall(text) for one in line.split("), ")] + _NOT_FOUND.findall(text)
+    return list(dict.fromkeys([*asked, *logged, *map(_named, selectors)]))
 
 
 def _lacks_kinds(trace: Trace) -> NotAController:
@@ -72,10 +89,15 @@ def check_start(trace: Trace, peers: Sequence[str], strangers: int) -> None:
         raise _lacks_kinds(trace)
     if not trace.calls and strangers:
         raise _refusal(trace, "the command asks the server without the token of its kubeconfig", _KUBECONFIG)
+    if exited is not None and lost_a_port(trace):
+        hint = "end the program that has it, switch the port off, or give --network own"
+        raise _refusal(trace, "the command exits because a port that it listens on is taken", hint)
     if exited is not None:
         how = f"is ended by {_signal_name(-exited)}" if exited < 0 else f"exits with code {exited}"
         when = "before the first operation" if trace.calls else "without having asked the server"
-        hint = "it must run until it is stopped, in the foreground" + ("" if trace.calls else f"; {_KUBECONFIG}")
+        hint = "it must run until it is stopped, in the foreground"
+        if exited:
+            hint = "see its last lines" if trace.calls else f"see its last lines; {_KUBECONFIG}"
         raise _refusal(trace, f"the command {how} {when}", hint)
     if not trace.calls and peers:
         text = f"the command seems to use another kubeconfig: it talks to {listed(peers, 2)}, and never to this cluster"
@@ -88,8 +110,12 @@ def check_operations(trace: Trace) -> None:
     """Raise InvalidScenario if a run without faults was refused the samples, or an operation of the user's."""
     for index, (operation, stage) in enumerate(zip(trace.operations, trace.stages, strict=False)):
         if stage.ended == "refused" and (operation.place or index == 1):
+            text = f"the API server refuses to {operation.title}: {stage.why}"
+            if _UNCALLED.search(stage.why):
+                hint = "it must listen where --webhook says, with a certificate that the caBundle has signed"
+                raise _refusal(trace, text, hint)
             raise InvalidScenario(
-                f"the API server refuses to {operation.title}: {stage.why}",
+                text,
                 location=Location(operation.place) if operation.place else None,
                 hint="correct the object",
             )
@@ -106,6 +132,9 @@ def check_work(trace: Trace) -> None:
     refused = [call for call in trace.calls if call.verb in WRITES and call.code >= 400 and call.resource != "events"]
     if refused:
         raise _refusal(trace, f"all writes of the controller are refused: {refused[-1].message}", "correct the samples")
+    if not any(call.resource and call.resource != "leases" for call in trace.calls):
+        text = "the command reaches the server, but never reads or watches any objects"
+        raise _refusal(trace, text, "does it wait for something else, such as a database or a certificate?")
     text = "the controller writes nothing for the samples, so there is nothing to test"
     raise _refusal(trace, text, "does it watch their kind and namespace? Does it wait for something else?")
 

@@ -159,12 +159,14 @@ class _Trial:
     async def _learn(self, index: int) -> Ending:
         """Wait for a silence that is clearly longer than any that the controller has broken."""
         least_s = 0.0 if not index else waits.FIRST_LEARNING_S if index == 1 else waits.LEARNING_S
+        if self._job.pace.never_pauses:
+            least_s = 0.0
         silence_s = 0.0
         ending: Ending = "quiet"
         while ending == "quiet":
             pauses = [stage.longest_pause_s for stage in self._trace.stages[1:]]
             longest_s = max([*pauses, self._recording.longest_pause_s if index else 0.0])
-            if index == 1 and silence_s and self._has_not_reacted():
+            if index == 1 and silence_s and least_s and self._has_not_reacted():
                 least_s = waits.UNANSWERED_S
             wanted_s = min(max(least_s, 1.2 * longest_s + 1), waits.LONGEST_LEARNING_S)
             if wanted_s <= silence_s:

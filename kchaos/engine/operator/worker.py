@@ -37,12 +37,14 @@ def main(own_network: bool) -> None:
             enter_own_network()  # first, while there is no other thread
         except OSError:
             sys.exit(NO_NETWORK)
+    from kchaos.engine.operator.process import adopt_orphans
     from kchaos.engine.support.workers import gc_paused, seldom_collect
     from kchaos.server.serve import new_loop
 
     with gc_paused():
         import kchaos.engine.operator.trial  # noqa: F401  # imports create many objects, and no garbage
     seldom_collect()
+    adopt_orphans()
     logging.basicConfig(format="%(message)s", stream=sys.stderr)
     with os.fdopen(os.dup(1), "wb") as pipe, closing(new_loop()) as loop, suppress(BrokenPipeError):
         os.dup2(2, 1)  # users' properties may print
@@ -69,7 +71,7 @@ async def _serve(pipe: Any, own_network: bool) -> None:
 
 
 async def _work(pipe: Any, inbox: asyncio.Queue[Any], own_network: bool) -> None:
-    from kchaos.engine.operator.process import Command
+    from kchaos.engine.operator.process import Command, end_orphans
     from kchaos.engine.operator.replicas import Place
     from kchaos.engine.operator.trial import run_trial
     from kchaos.errors import HarnessError, KchaosError
@@ -94,3 +96,5 @@ async def _work(pipe: Any, inbox: asyncio.Queue[Any], own_network: bool) -> None
             send("failed", error)
         except Exception:
             send("failed", HarnessError(f"a run failed, which is a bug in kchaos:\n{traceback.format_exc()}"))
+        finally:
+            end_orphans()
