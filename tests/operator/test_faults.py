@@ -88,7 +88,7 @@ def test_every_kind_strikes_and_is_survived(swept):
 def _check_candidates(baseline, possible):
     writes = [call for call in baseline.calls if call.verb in WRITES and call.code < 300 and call.resource != "leases"]
     for kind in CRASHES:
-        assert [(one.operation, one.at) for (one,) in possible[kind]] == [(one.operation, one.point) for one in writes]
+        assert {(one.operation, one.at) for (one,) in possible[kind]} == {(one.operation, one.point) for one in writes}
     assert len(in_order(possible, 7)) == 2 * len(writes) + 7
     assert {faults[0].kind for faults in in_order(possible, 30)} == set(KINDS)
     ends = {last_operation(faults, baseline) for faults in possible["crash-answered"] if faults[0].operation == 1}

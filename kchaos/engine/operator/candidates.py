@@ -47,7 +47,7 @@ def in_order(possible: dict[str, list[Faults]], others: int | None) -> list[Faul
         for at, one in enumerate(faults)
     ]
     rest = [one for *_, one in sorted(ranked, key=lambda entry: entry[:2])][:others]
-    return _in_turn(_varied(crashes, lambda one: (one[0].kind, one[0].at)), rest)
+    return _in_turn(crashes, rest)
 
 
 def last_operation(faults: Faults, baseline: Trace) -> int:
@@ -84,7 +84,8 @@ class _Plan:
     def __init__(self, baseline: Trace, twins: Sequence[Trace]) -> None:
         self._trace, self._twins = baseline, twins
         self._last = len(baseline.stages) - 1
-        self.writes = [call for call in baseline.calls if _is_write(call)]
+        writes = sorted(filter(_is_write, baseline.calls), key=lambda call: not call.revision)
+        self.writes = _varied(writes, lambda call: (self._sort(call), not call.revision))
         points = [{(call.operation, call.point) for call in twin.calls} for twin in twins]
         self._usual = [
             call
@@ -168,7 +169,8 @@ class _Plan:
                 if (at, one) in written
             ),
         )
-        yield "downtime", (Fault(kind="downtime", operation=at) for at in self._deletes_first(operations))
+        whole = [Fault(kind="downtime", operation=at) for at in self._deletes_first(operations)]
+        yield "downtime", _in_turn(whole, list(self._before_finalizers()))
         for kind in ("doubled-events", "bookmarks-only", "resync"):
             yield kind, (Fault(kind=kind, operation=at) for at in watching)
         yield "expired-watch", (self.at("expired-watch", call) for call in firsts if self._watched)
@@ -182,6 +184,23 @@ class _Plan:
 
     def _deletes_first(self, operations: list[int]) -> list[int]:
         return sorted(operations, key=lambda at: self._trace.operations[at].verb != "delete")
+
+    def _before_finalizers(self) -> Iterator[Fault]:
+        """Yield a stop until the deletion at each create that the controller must undo, and has no finalizer for yet."""
+        trace = self._trace
+        deletion = min((at for at in self._operations if trace.operations[at].verb == "delete"), default=0)
+        commits = {one.rv: one for one in trace.commits}
+        unguarded = []
+        for call in self._working:
+            if (commit := commits.get(call.revision)) is None or call.operation >= deletion:
+                continue
+            meta = commit.obj["metadata"]
+            if commit.prev is not None and meta.get("finalizers") and not commit.prev["metadata"].get("finalizers"):
+                yield from (self.at("downtime", one, until=deletion) for one in unguarded)
+                return
+            goes = commit.key not in trace.stages[deletion].state.get(commit.resource, ())
+            if commit.prev is None and goes and not meta.get("ownerReferences"):
+                unguarded.append(call)
 
     def _holds_a_lease(self) -> bool:
         leases = (one.obj for one in self._trace.commits if (one.resource, one.actor) == ("leases", ACTOR))

@@ -20,6 +20,8 @@ LEARNING_S, FIRST_LEARNING_S, LONGEST_LEARNING_S = 2.2, 5.2, 30.0
 """The least silence while the right end state is not known, the same after the samples are created, and the most."""
 UNANSWERED_S = 11.0
 """Instead of the second, if the controller has not reacted to the last change: it may look again in ten seconds."""
+LOOK_S = 1.0
+"""How long a controller that polls may take from reading the samples to its first write."""
 DOUBT_S = 3.0
 """The least time without a change after which a wrong end state is looked at."""
 

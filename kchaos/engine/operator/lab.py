@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from kchaos.check.property import Severity
 from kchaos.engine.operator.job import Job, Linger, Pace
 from kchaos.engine.operator.process import Launcher
-from kchaos.engine.operator.refusals import NotAController
+from kchaos.engine.operator.refusals import NotAController, lost_a_port
 from kchaos.engine.operator.runners import Here, NoOwnNetwork, Pool, Runner
 from kchaos.engine.operator.setup import Setup
 from kchaos.engine.support.cpu_count import processors
@@ -97,26 +97,30 @@ class Lab:
         self._own_network = setup.network == "own"
         self.runner: Runner = Pool(setup, self._own_network) if launcher is None else Here(setup, launcher)
         self.slots, self.idle_slots = asyncio.Semaphore(self.jobs), asyncio.Semaphore(MAX_IDLE)
-        self.takes_two = launcher is None
-        """Whether two replicas can run at once."""
+        hooks = setup.webhooks or any(one["kind"].endswith("WebhookConfiguration") for one in setup.installed)
+        self.takes_two = launcher is None and not hooks
+        """Whether two replicas can run at once. Calls of a webhook would go to the first for ever."""
         self.notes: list[str] = []
+        self._may_collide = False
+        """Whether the first runs side by side are still to show that it has no port which a start does not reveal."""
 
     async def open(self) -> None:
         """Start the controller once, and choose the network. Raises InvalidScenario."""
-        movable = self._setup.network == "auto" and self._launcher is None
         try:
             ports = (await self._probe()).ports
         except NoOwnNetwork as error:
             raise InvalidScenario(f"--network own: {error}", hint="leave it out") from error
         except NotAController as error:
-            if not (movable and error.port_is_taken and await self._move()):
+            if not (error.port_is_taken and await self._move()):
                 raise
             self.notes.append("A port that it listens on is taken here, so each run had a network of its own.")
             return
-        if not ports or self._own_network:
-            return
-        listens = f"It listens on port {listed(ports, 3)}"
-        if movable and await self._move():
+        if ports and not self._own_network:
+            await self._keep_apart(f"It listens on port {listed(ports, 3)}")
+        self._may_collide = not ports and not self._own_network and self.jobs > 1
+
+    async def _keep_apart(self, listens: str) -> None:
+        if await self._move():
             self.notes.append(
                 f"{listens}, so each run had a network of its own. If it needs other servers, give --network host."
             )
@@ -132,6 +136,8 @@ class Lab:
 
     async def _move(self) -> bool:
         """Go on in network namespaces if there are any, and the controller starts there."""
+        if self._setup.network != "auto" or self._launcher is not None:
+            return False
         await self.runner.close()
         self.runner = Pool(self._setup, own_network=True)
         try:
@@ -140,6 +146,7 @@ class Lab:
             await self.runner.close()
             self.runner = Pool(self._setup, own_network=False)
             return False
+        self._own_network = True
         return True
 
     async def run(self, job: Job) -> Trace:
@@ -159,7 +166,12 @@ class Lab:
         if self.jobs == 1 and pace is None:
             first = [await self.run(job)]
             job = job._replace(pace=Pace.of(first))
-        return Known([*first, *await together(self.run(job) for _ in range(runs - len(first)))])
+        traces = [*first, *await together(self.run(job) for _ in range(runs - len(first)))]
+        collided, self._may_collide = self._may_collide and any(map(lost_a_port, traces)), False
+        if collided:
+            await self._keep_apart("It listens on a port")
+            return await self.learn(operations, runs, patience_s, pace)
+        return Known(traces)
 
     def fit_to(self, pace: Pace) -> None:
         """Make twice as many runs at a time of a controller that pauses, unless their number is given."""

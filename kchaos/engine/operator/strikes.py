@@ -26,7 +26,7 @@ MAX_WRITES = 50
 """So many end a fault too. A controller that does not see a deletion fights the garbage collector for ever."""
 TAKEOVER_S = 15.0
 """How long a second replica may take beyond the Lease's duration."""
-_AFTER_COMMIT = ("crash-unanswered", "crash-answered", "timeout", "foreign-delete", "foreign-change")
+_AFTER_COMMIT = ("crash-unanswered", "crash-answered", "timeout", "downtime", "foreign-delete", "foreign-change")
 _OF_VIEWS = ("stale-view", "missed-events", "bookmarks-only", "late-events", "doubled-events")
 _REFUSED = 'failed calling webhook "policy.example.com": failed to call webhook: connect: connection refused'
 
@@ -163,6 +163,9 @@ class Strikes:
             self._struck(fault, f"SIGKILL just after the answer to {named}", call)
             self._doomed = self._replica(call)
             asyncio.get_running_loop().call_later(AFTER_ANSWER_S, self._kill_doomed)
+        elif fault.kind == "downtime":
+            call.code = 0
+            self._stop(fault, f"SIGKILL when {named} is committed, and it stays down", call)
         else:
             await self._meddle(fault, call)
 
@@ -242,10 +245,13 @@ class Strikes:
             if fault.kind in _OF_VIEWS:
                 self._spoil_view(fault, None)
             elif fault.kind == "downtime":
-                self._struck(fault, "it is stopped before the operation")
-                self.down = True
-                self._kill_all()
-                self._lasting.append(_Lasting(fault, partial(setattr, self, "down", False), "it starts again"))
+                self._stop(fault, "it is stopped before the operation")
+
+    def _stop(self, fault: Fault, text: str, call: Call | None = None) -> None:
+        self._struck(fault, text, call)
+        self.down = True
+        self._kill_all()
+        self._lasting.append(_Lasting(fault, partial(setattr, self, "down", False), "it starts again"))
 
     def _kill_all(self) -> None:
         for replica in list(self._replicas.alive):

@@ -27,7 +27,7 @@ from kchaos.engine.up.local import LocalCluster, start_local
 from kchaos.engine.up.webhook_hosts import read_reach
 from kchaos.errors import InvalidScenario, Location
 from kchaos.history.operator.steps import Operation
-from kchaos.history.operator.trace import ACTOR, Stage, Trace
+from kchaos.history.operator.trace import ACTOR, WRITES, Call, Stage, Trace
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.ids import object_id
 from kchaos.models.cluster import SOON_S
@@ -86,6 +86,8 @@ class _Trial:
         self._starting: Replica | None = None
         self._busy_s = 0.0
         self._verdict = (-1, -1, False)
+        self._void = False
+        """Whether a fault has made its own webhook refuse an operation, so that the run shows nothing."""
 
     async def run(self) -> Trace:
         trace, strangers = self._trace, 0
@@ -100,7 +102,7 @@ class _Trial:
             self._replicas.reap()
         finally:
             await self._replicas.close()
-        trace.struck = not self._strikes.pending
+        trace.struck = not (self._strikes.pending or self._void)
         trace.start_s = trace.calls[0].t - trace.marks[0].t if trace.calls else 0.0
         trace.problems, trace.exercised = self._checks.finish(), self._checks.exercised()
         if self._job.probe:
@@ -120,7 +122,8 @@ class _Trial:
             await self._carry_out(operation)
         except ApiError as error:
             self._trace.stages.append(msgspec.structs.replace(self._ended(began_s), ended="refused", why=error.message))
-            return not self._job.probe
+            self._void = strikes.active and "webhook" in error.message
+            return not (self._job.probe or self._void)
         while (ending := await self._settle(index)) != "wrong" and not self._gave_up and await strikes.at_rest():
             pass
         if ending == "wrong" and self._job.reference is not None and await self._linger(self._so_far(began_s)):
@@ -158,6 +161,9 @@ class _Trial:
 
     async def _learn(self, index: int) -> Ending:
         """Wait for a silence that is clearly longer than any that the controller has broken."""
+        if self._is_polling():
+            await self._quiet.wait(waits.LOOK_S, self._has_looked, self._job.patience_s)
+            return await self._quiet.wait(waits.LOOK_S, self._is_right, min(UNREADY_S, self._job.patience_s))
         least_s = 0.0 if not index else waits.FIRST_LEARNING_S if index == 1 else waits.LEARNING_S
         if self._job.pace.never_pauses:
             least_s = 0.0
@@ -175,11 +181,27 @@ class _Trial:
             ending = await self._quiet.wait(silence_s, self._is_right, min(UNREADY_S, self._job.patience_s))
         return ending
 
+    def _reads_of_samples(self) -> list[Call]:
+        tables = {table for table, _ in self._subjects}
+        return [call for call in self._trace.calls if call.resource in tables and call.verb not in WRITES]
+
+    def _is_polling(self) -> bool:
+        """Return whether it reads the samples and has no watch on them, so that its silence says nothing."""
+        verbs = {call.verb for call in self._reads_of_samples()}
+        return bool(verbs) and "watch" not in verbs
+
+    def _has_looked(self) -> bool:
+        """Return whether it has read the samples since the last change, and has had the time to act."""
+        after = (call.t for call in self._reads_of_samples() if call.t > self._recording.changed_s + waits.CALM_S)
+        return self._recording.now() - next(after, float("inf")) > waits.LOOK_S
+
     def _has_not_reacted(self) -> bool:
         """Return whether a controller that reports a status has written nothing since the cluster's last change."""
         commits = [one for one in self._trace.commits if (one.resource, one.key) not in self._recording.locks]
         objects = (self._recording.store.get(*one) or {} for one in self._subjects)
-        return bool(commits) and commits[-1].actor != ACTOR and any(obj.get("status") for obj in objects)
+        if all(one.actor != ACTOR for one in commits):
+            return True  # it may poll
+        return commits[-1].actor != ACTOR and any(obj.get("status") for obj in objects)
 
     def _is_right(self) -> bool:
         recording, reference = self._recording, self._job.reference

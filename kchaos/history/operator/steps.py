@@ -48,7 +48,7 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     key: str = ""
     """The object that it hits, as ``namespace/name``. A ``*`` stands for a generated part of the name."""
     until: int | None = None
-    """A later operation: a view stands still until all is quiet after it, or the old list is given then.
+    """A later operation: the fault lasts until all is quiet after it, or the old list is given then.
 
     Without it, an old list follows a crash at the request.
     """
@@ -77,7 +77,10 @@ KINDS: Mapping[str, FaultKind] = {
         "the events of one kind are never delivered; its watch expires, and it lists again",
         "a broken connection that outlasts the watch cache",
     ),
-    "downtime": FaultKind("it does not run during an operation", "an upgrade of the controller, or a drain"),
+    "downtime": FaultKind(
+        "it does not run during an operation, or from a write until a deletion",
+        "an upgrade of the controller, or a drain",
+    ),
     "late-events": FaultKind("the events of one kind come late, in their order", "a busy API server"),
     "doubled-events": FaultKind("each event is delivered twice", "a watch that is resumed, or a resync"),
     "bookmarks-only": FaultKind(
