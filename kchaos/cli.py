@@ -245,7 +245,7 @@ def properties(as_json: bool, config: Path | None) -> int:
     "--before", type=PATH, metavar="FILE", help="result.json of an earlier run: the HTML report compares the two."
 )
 def report(files: tuple[Path, ...], formats: str, out: Path | None, baseline: Path | None, before: Path | None) -> int:
-    """Write reports from a result that `kchaos run -o json` saved, or from those of all shards of one run.
+    """Write reports from a result that `run` or `operator` saved with `-o json`, or from all shards of one run.
 
     For shards, or with --baseline, the verdict is printed and decides the exit code, as in `kchaos run`; a missing
     shard makes it unknown.

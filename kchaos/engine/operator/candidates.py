@@ -186,7 +186,7 @@ class _Plan:
         return sorted(operations, key=lambda at: self._trace.operations[at].verb != "delete")
 
     def _before_finalizers(self) -> Iterator[Fault]:
-        """Yield a stop until the deletion at each create that the controller must undo, and has no finalizer for yet."""
+        """Yield a stop until the deletion at each create that the controller must undo, and has no finalizer for."""
         trace = self._trace
         deletion = min((at for at in self._operations if trace.operations[at].verb == "delete"), default=0)
         commits = {one.rv: one for one in trace.commits}

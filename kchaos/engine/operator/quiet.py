@@ -16,6 +16,8 @@ RESTLESS_S = 30.0
 """Changes that go on for so long, after the last fault, will not end."""
 HOT_BEATS, HOT_S = 10, 2.0
 """So many routine changes in so long a time are a loop, and no heartbeat."""
+NEXT_REQUEST_S = 0.35
+"""client-go's default limit lets one pass every 0.2 s."""
 IDLE_LOOKS = 3
 """How often in a row the controller must be seen idle. One that waits for a processor is silent, but not done."""
 SPINNING_S = 8.0
@@ -67,7 +69,8 @@ class Quiet:
             if recording.active_s - began_s > RESTLESS_S + (patience_s if is_right is not None else 0.0):
                 return "restless"
             unchanged_s = self._unchanged_s()
-            if recording.under_way or self._views.delaying or now_s - recording.active_s < silence_s:
+            asking = recording.under_way or now_s - recording.asked_s < min(silence_s, NEXT_REQUEST_S)
+            if asking or self._views.delaying or now_s - recording.active_s < silence_s:
                 idle, busy_since_s = 0, None
                 continue
             if unchanged_s < CLUSTER_S:

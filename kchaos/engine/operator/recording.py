@@ -33,7 +33,9 @@ class Recording:
         self.changed_s = 0.0
         """When an object last changed, or the controller was last disturbed."""
         self.active_s = 0.0
-        """The same, or when the controller last asked or was told something."""
+        """The same, or when the controller was last told of a change, or got an error that it may try again."""
+        self.asked_s = 0.0
+        """When it last made any request that was no routine. A timer's reads must not begin each silence anew."""
         self.longest_pause_s = 0.0
         self.beats: list[float] = []
         """When it has made a routine change, in this operation."""
@@ -107,7 +109,9 @@ class Recording:
         self._polls[same] += 1
         routine = call.revision in self._routine if call.revision else self._polls[same] > POLL
         if not routine:
-            self.active_s = self.now()
+            self.asked_s = self.now()
+            if call.revision or call.code >= 409 or not self.operation:
+                self.active_s = self.asked_s
         if call.code < 300 and (point := self.next_point(call)) is not None:
             self._succeeded[call.verb, call.resource, call.subresource] += 1
             call.point = None if routine else point
