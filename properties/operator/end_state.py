@@ -21,6 +21,7 @@ from kchaos.properties.operator.shapes import GONE, TERMINATING, is_built_in, is
 
 _MAX_DETAILS = 12
 _SERIES = frozenset({CLAIMS, "jobs", "configmaps", "secrets"})
+_LIVING = re.compile(r'"<[^ <>]*\*[^ <>]*>"')
 _SIZES = re.compile(r"(?i)replicas|ready|available|size|members|instances|nodes|pods$")
 """Numbers that tell how things are. Others may count what has happened."""
 
@@ -192,13 +193,13 @@ def different(course: Course, found: Sequence[Difference], operation: int) -> Pr
         # The first is where the work has stopped. The last is the same wherever that was, so it is the root.
         *_, last = takewhile(lambda other: other.how == "missing", found)
         root, text = (
-            f"missing {last.obj['kind']}",
+            f"wrong {last.obj['kind']}",
             f"{kind} {one.klass.pattern} is missing, unlike in a run without faults",
         )
     elif one.how == "surplus":
         root, text = f"surplus {kind}", f"{name} is left over, unlike in a run without faults"
     else:
-        root = f"{'status' if one.only_status else 'fields'} of {kind}"
+        root = f"status of {kind}" if one.only_status else f"wrong {kind}"
         field = min(
             one.fields,
             key=lambda field: (field.path[0] == "status", field.path[-1] == "type", not field.wanted, not field.got),
@@ -241,8 +242,9 @@ def _describe(course: Course, one: Difference, field: Field) -> str:
         return f"lacks {path}, which is {wanted} without faults"
     if not field.wanted:
         return f"has {path} {got}, which is not set without faults"
-    if got.count(GONE) > wanted.count(GONE):
-        return f"names an object that is gone in {path}: {got}"
+    living = len(field.got) == len(field.wanted) == 1 and _LIVING.fullmatch(wanted) and "<" not in got
+    if living or got.count(GONE) > wanted.count(GONE):
+        return f"names an object that does not exist in {path}: {got}"
     return f"has {path} {got} instead of {wanted}"
 
 

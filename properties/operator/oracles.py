@@ -18,7 +18,7 @@ from kchaos.properties.operator.tally import tallies_of
 def judge(trace: Trace, reference: Reference) -> list[Problem]:
     """Return the problems of a run, the root cause first and without its consequences.
 
-    A run with faults has only those that came after the first had struck, and that no run without faults has.
+    A run with faults has only those that came after the first had struck, and that not all runs without faults have.
     """
     course = Course(trace)
     found = [one for one in conduct(course) if _is_new(course, reference, one)]

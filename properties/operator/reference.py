@@ -52,8 +52,8 @@ class Reference:
     def __init__(self, traces: Sequence[Trace]) -> None:
         courses = [Course(one) for one in traces]
         self.names = Names(courses)
-        self.known = {(one.id, one.root) for course in courses for one in (*conduct(course), *unfinished(course))}
-        """The problems that they have themselves."""
+        self.known = _in_all(courses)
+        """The ids and roots of the problems that they all have."""
         asked = (one.asked for trace in traces for one in trace.calls if one.asked is not None)
         self._replica = next((one.identity.user.rpartition(":")[2] for one in asked), "")
         self._tallies = [tallies_of(one, self.names) for one in courses]
@@ -169,6 +169,8 @@ class Reference:
             if (initial := first[table, commit.key].prev) is not None:
                 self.initial[table, commit.key] = initial
             paths = {one.path for one in changed(before, after)}
+            if begins_deletion(commit) or get(commit.prev, "status") == commit.obj.get("status"):
+                paths = {path for path in paths if path[0] != "status"}  # a new spec only leaves the status behind
             if table == "pods" and begins_deletion(commit):  # it replaces pods, as a rule to update them
                 paths = {path for path in after if path[0] == "spec" and path[-1] == "image"}
             self._touched.setdefault(self.names.class_of(table, commit.obj), set()).update(paths)
@@ -255,6 +257,17 @@ class Reference:
         ]
         found += [f"{kinds.get(one.table, one.table)} {one.pattern}: made by a timer" for one in self.timed]
         return tuple(sorted(found))
+
+
+def _in_all(courses: Sequence[Course]) -> set[tuple[str, str]]:
+    """Return the problems that each run has, as far as it has come."""
+    found = [{(one.id, one.root): one.operation for one in (*conduct(run), *unfinished(run))} for run in courses]
+    return {
+        root
+        for problems in found
+        for root, operation in problems.items()
+        if all(root in other or len(run.trace.stages) <= operation for run, other in zip(courses, found, strict=True))
+    }
 
 
 def _scope(klass: Class) -> Class:

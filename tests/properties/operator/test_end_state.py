@@ -103,7 +103,7 @@ def test_generated_names(style: str, images: tuple[str, ...]) -> None:
             run.patch("deployments", name, metadata={"labels": {"name": name}})
         run.status(workers=run.names("deployments"))
 
-    roots = {("y", "x"): [], ("x", "x"): ["fields of Deployment"], ("x",): ["missing Deployment"]}
+    roots = {("y", "x"): [], ("x", "x"): ["wrong Deployment"], ("x",): ["wrong Deployment"]}
     assert [one.root for one in problems(play, CRASH)] == roots[images]
     assert reference_of(play).left_out == ()
 
@@ -123,6 +123,7 @@ def test_references(field: str, updates: bool) -> None:
         run.status(primary=(pod["metadata"] | pod["status"])[field])
 
     assert verdicts(play, "pod-loss") == ([] if updates else STATUS)
+    assert updates or field != "name" or "names an object that does not exist" in problems(play, "pod-loss")[0].summary
 
 
 def test_what_differs_between_runs_is_learnt() -> None:
@@ -169,7 +170,7 @@ def test_an_old_checksum() -> None:
         if not run.strike(at_last_call=True):
             run.patch("deployments", "a", spec={"checksum": "99ffee0011"})
 
-    assert verdicts(play, CRASH) == [("error", "KC501", "fields of Deployment")]
+    assert verdicts(play, CRASH) == [("error", "KC501", "wrong Deployment")]
 
 
 def test_one_root_for_each_crash_point() -> None:
@@ -186,7 +187,7 @@ def test_one_root_for_each_crash_point() -> None:
         return play
 
     (first,), (second,) = (problems(crashing_after(count), CRASH) for count in (1, 2))
-    assert first.root == second.root == "missing Service"
+    assert first.root == second.root == "wrong Service"
     assert first.summary.startswith('After a crash at "create secrets", ConfigMap default/a is missing')
 
 
@@ -205,8 +206,20 @@ def test_what_kubernetes_makes_beneath() -> None:
             run.create("persistentvolumeclaims", f"data-a-{index}", by="statefulset")
 
     assert verdicts(play, CRASH) == verdicts(play, "foreign-change") == []
-    assert verdicts(play, "pod-loss") == [("error", "KC501", "fields of Pod")]
+    assert verdicts(play, "pod-loss") == [("error", "KC501", "wrong Pod")]
     assert verdicts(play, "downtime") == [("error", "KC501", "surplus PersistentVolumeClaim")]
+
+
+def test_the_status_of_a_built_in_kind() -> None:
+    """It is Kubernetes' own, also if the controller changes the spec."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.create("deployments", "a", status={"observedGeneration": 1})
+        run.patch("deployments", "a", spec={"replicas": 2}, metadata={"generation": 2})
+        run.patch("deployments", "a", by="deployment", status={"updatedReplicas": 1 if run.strike() else 2})
+
+    assert verdicts(play, CRASH) == []
 
 
 def test_objects_that_were_there_before() -> None:

@@ -57,6 +57,17 @@ def test_never_ready() -> None:
     assert (verdicts(play), verdicts(play, CRASH)) == ([("error", "KC504", "not ready")], [])
 
 
+def test_seldom_not_ready() -> None:
+    """What only some runs without faults have is still told of a run with one."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        if run.strike() or run.seed == 1:
+            run.end("not-ready")
+
+    assert verdicts(play, CRASH) == [("error", "KC504", "not ready")]
+
+
 def test_a_request_that_is_never_repeated() -> None:
     """The advice names it."""
 
