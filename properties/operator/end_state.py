@@ -9,6 +9,7 @@ from itertools import takewhile
 from kchaos.history.operator.trace import ACTOR, STRANGER, Problem
 from kchaos.history.record import Write
 from kchaos.models.api.pods import ended, is_true
+from kchaos.models.api.tree import Obj, as_mapping, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.properties.common import begins_deletion
 from kchaos.properties.operator import advice
@@ -20,6 +21,7 @@ from kchaos.properties.operator.reference import CLAIMS, Reference
 from kchaos.properties.operator.shapes import GONE, TERMINATING, is_built_in, is_condition, text_of
 
 _MAX_DETAILS = 12
+_FAILED = frozenset({"failed", "stopped", "terminated", "aborted", "lost"})
 _SERIES = frozenset({CLAIMS, "jobs", "configmaps", "secrets"})
 _LIVING = re.compile(r'"<[^ <>]*\*[^ <>]*>"')
 _SIZES = re.compile(r"(?i)replicas|ready|available|size|members|instances|nodes|pods$")
@@ -33,8 +35,6 @@ def wrong_in(course: Course, reference: Reference, operation: int) -> list[Diffe
         return []
     ticking, lost = reference.ticking(course), bool(course.faults & LOSSES)
     commits = course.during(range(operation + 1))
-    if lost and any(one.t >= course.struck_s and _has_failed(one) for one in commits):
-        return []
     first = {(one.resource, one.key): one for one in reversed(commits)}
     out = []
     for one in found:
@@ -71,8 +71,25 @@ def _only_grows(course: Course, reference: Reference, one: Difference, passed: S
     )
 
 
-def _has_failed(commit: Write) -> bool:
-    return commit.resource == "jobs" and is_true(commit.obj, "Failed")
+def ended_by_loss(course: Course, operation: int) -> bool:
+    """Return whether a lost pod has ended some work for good: a Job has failed, or a status says that something has."""
+    state = course.trace.stages[operation].state
+    for one in course.during(range(operation + 1)) if course.faults & LOSSES else ():
+        if one.t < course.struck_s:
+            continue
+        if one.resource == "jobs" and is_true(one.obj, "Failed"):
+            return True
+        now = state.get(one.resource, {}).get(one.key)
+        if one.actor == ACTOR and _says_failed(now) and not _says_failed(one.prev):
+            return True
+    return False
+
+
+def _says_failed(obj: Obj | None) -> bool:
+    status = as_mapping(get(obj, "status"))
+    items = [one for value in status.values() if isinstance(value, list) for one in value]
+    words = [*status.values(), *(get(one, "type") for one in items if get(one, "status") == "True")]
+    return any(isinstance(one, str) and one.lower() in _FAILED for one in words)
 
 
 def _has_ended(one: Difference) -> bool:

@@ -8,7 +8,7 @@ from kchaos.properties.operator.conduct import conduct
 from kchaos.properties.operator.course import Course
 from kchaos.properties.operator.declared import KEEPS_RUNNING
 from kchaos.properties.operator.differences import Difference
-from kchaos.properties.operator.end_state import different, idle, orphan, unrepaired, wrong_in
+from kchaos.properties.operator.end_state import different, ended_by_loss, idle, orphan, unrepaired, wrong_in
 from kchaos.properties.operator.lifecycle import lifecycle
 from kchaos.properties.operator.progress import endless, left_behind, not_ready, stuck
 from kchaos.properties.operator.reference import Reference
@@ -46,6 +46,8 @@ def _of_operations(course: Course, reference: Reference) -> list[Problem]:
             if differences:  # it has gone wrong by itself, so nothing that follows can be put down to the fault
                 break
             continue
+        if ended_by_loss(course, last):  # the runs without faults are no measure for what follows
+            break
         loop = endless(course, last)
         if loop is not None and loop.severity == "error":  # no state is an end state then
             out += [loop] if _is_new(course, reference, loop) else []

@@ -341,7 +341,23 @@ def test_a_job_that_fails_with_its_pod() -> None:
         run.create("jobs", "a")
         outcome = "Failed" if run.strike() else "Complete"
         run.patch("jobs", "a", by="job", status={"conditions": [{"type": outcome, "status": "True"}]})
-        run.status(phase=outcome)
+        run.status(result=f"Job{outcome}")
 
     assert verdicts(play, "pod-loss") == []
     assert verdicts(play, CRASH) == STATUS
+
+
+@pytest.mark.parametrize(("phase", "expected"), [("Failed", []), ("Degraded", ["KC503"])])
+def test_a_controller_that_gives_up_with_its_pod(phase: str, expected: list[str]) -> None:
+    """If its status says so, it may clean up, and need not be ready."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.create("secrets", "a")
+        run.status(phase="Running")
+        if run.strike():
+            run.delete("secrets", "a")
+            run.status(phase=phase)
+            run.end("not-ready")
+
+    assert [one.id for one in problems(play, "node-loss")] == expected
