@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
+import click
 from msgspec.structs import replace
 from rich.console import Console
 from rich.progress import Progress, TextColumn, TimeElapsedColumn
@@ -51,7 +54,14 @@ def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
 
 
 def _say(console: Console, *lines: str) -> None:
-    console.print(terminal_safe("\n".join(lines)), markup=False, highlight=False, emoji=False, soft_wrap=True)
+    text = terminal_safe("\n".join(lines))
+    if console.is_terminal:
+        console.print(text, markup=False, highlight=False, emoji=False, soft_wrap=True)
+        return
+    try:
+        click.echo(text, err=True)
+    except BrokenPipeError:  # as after `2>&1 | head`: the files and the exit code are still wanted
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stderr.fileno())
 
 
 def _found(console: Console, problem: Problem, struck: str) -> None:

@@ -17,7 +17,7 @@ from kchaos.history.operator.trace import Problem
 OTHERS = 60
 """How many faults are tried beside the crash points, unless a budget is given."""
 REPEATS = 20
-GROUPS = {**FAMILIES, "none": ()}
+GROUPS = {**FAMILIES, "none": (), "all": tuple(KINDS)}
 
 
 class Options(NamedTuple):

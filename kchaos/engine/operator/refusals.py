@@ -11,6 +11,8 @@ from kchaos.errors import InvalidScenario, Location
 from kchaos.history.operator.trace import WRITES, Trace
 
 SHOWN_LINES, SHOWN_CHARACTERS = 8, 300
+CAUSE_LINES = 40
+"""The cause of an exit is among so many last lines; a stack trace may follow it."""
 _NO_MATCH = re.compile(r'no matches for kind \\?"(\w+)\\?" in version \\?"([^"\\]+)')
 """client-go, which learns from discovery that a kind is missing, and so never asks for it."""
 _NOT_FOUND = re.compile(r"No matches found for \{([^}]*)\}")
@@ -23,6 +25,25 @@ _FATAL = "if kind is a CRD, it should be installed"
 _TAKEN = re.compile(r"address (?:already )?in use", re.IGNORECASE)
 _UNCALLED = re.compile(r"failed calling webhook|conversion webhook for .* failed")
 _KUBECONFIG = "it must read the file that $KUBECONFIG names; for a flag, write --kubeconfig {kubeconfig}"
+_CAUSES = (
+    (_TAKEN, "a port that it listens on is taken", "end what has it, switch the port off, or give --network own"),
+    (
+        re.compile(r"serving-certs/tls\.(crt|key): no such file"),
+        "it has no certificate for its webhooks",
+        "switch them off, usually with env ENABLE_WEBHOOKS=false before the command, or see docs/operator.md",
+    ),
+    (
+        re.compile(r"unable to find leader election namespace"),
+        "its leader election has no namespace outside a pod",
+        "switch leader election off, or set LeaderElectionNamespace to $POD_NAMESPACE",
+    ),
+    (
+        re.compile(r"serviceaccount/namespace"),
+        "it looks for the namespace of its pod",
+        "tell it the namespace in another way, such as $POD_NAMESPACE",
+    ),
+)
+"""What client libraries say when a controller that was written for a pod starts outside one."""
 
 
 class NotAController(InvalidScenario):
@@ -89,9 +110,9 @@ def check_start(trace: Trace, peers: Sequence[str], strangers: int) -> None:
         raise _lacks_kinds(trace)
     if not trace.calls and strangers:
         raise _refusal(trace, "the command asks the server without the token of its kubeconfig", _KUBECONFIG)
-    if exited is not None and lost_a_port(trace):
-        hint = "end the program that has it, switch the port off, or give --network own"
-        raise _refusal(trace, "the command exits because a port that it listens on is taken", hint)
+    for words, why, hint in _CAUSES if exited else ():
+        if any(map(words.search, trace.output.get(1, [])[-CAUSE_LINES:])):
+            raise _refusal(trace, f"the command exits because {why}", hint)
     if exited is not None:
         how = f"is ended by {_signal_name(-exited)}" if exited < 0 else f"exits with code {exited}"
         when = "before the first operation" if trace.calls else "without having asked the server"

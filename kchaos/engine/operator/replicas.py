@@ -36,6 +36,8 @@ class Place(NamedTuple):
     launcher: Launcher
     pki: Pki
     own_network: bool = False
+    prefix: str = "kchaos-operator-"
+    """Of the runs' temporary folders."""
 
 
 @dataclass(slots=True)

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import secrets
+import shutil
 import sys
+import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
+from pathlib import Path
 from typing import Protocol
 
 from kchaos.engine.operator.job import Job, Linger
@@ -59,6 +63,7 @@ class _Worker:
         assert process.stdout is not None
         self.process, self.input, self._output = process, process.stdin, process.stdout
         self._reference: object = None
+        self.prefix = f"kchaos-operator-{secrets.token_hex(4)}-"
 
     async def run(self, job: Job, linger: Linger) -> Trace:
         same, self._reference = job.reference is self._reference, job.reference
@@ -85,6 +90,8 @@ class _Worker:
             with suppress(ProcessLookupError):
                 self.process.kill()
             await self.process.wait()
+        for left in Path(tempfile.gettempdir()).glob(f"{self.prefix}*") if self.process.returncode else ():
+            shutil.rmtree(left, ignore_errors=True)  # it was killed, by us or for lack of memory
 
 
 class Pool:
@@ -121,7 +128,7 @@ class Pool:
         except OSError as error:
             raise HarnessError(f"can't start a worker process: {error.strerror}; try a lower -j") from error
         worker = _Worker(process)
-        worker.input.write(self._setup)
+        worker.input.write(self._setup + framed(worker.prefix))
         return worker
 
     async def close(self) -> None:

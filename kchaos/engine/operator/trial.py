@@ -47,7 +47,7 @@ async def run_trial(setup: Setup, job: Job, place: Place, linger: Linger) -> Tra
     local = await start_local(application_of(setup), place.pki, setup.speed, read_reach(setup.webhooks, (), True))
     try:
         await _install(local, setup)
-        with tempfile.TemporaryDirectory(prefix="kchaos-operator-", ignore_cleanup_errors=True) as folder:
+        with tempfile.TemporaryDirectory(prefix=place.prefix, ignore_cleanup_errors=True) as folder:
             return await _Trial(setup, job, place, Path(folder), local, linger).run()
     finally:
         await local.close()

@@ -85,8 +85,8 @@ async def _work(pipe: Any, inbox: asyncio.Queue[Any], own_network: bool) -> None
         send("wrong", trace)
         return bool(await inbox.get())
 
-    setup, reference = await inbox.get(), None
-    place = Place(Command(setup.command, setup.folder), make_pki(), own_network)
+    setup, prefix, reference = await inbox.get(), await inbox.get(), None
+    place = Place(Command(setup.command, setup.folder), make_pki(), own_network, prefix)
     while True:
         job, same_reference = await inbox.get()
         reference = reference if same_reference else job.reference
