@@ -182,7 +182,8 @@ def _regenerated(course: Course, reference: Reference, span: range) -> Iterator[
     for commit in course.during(span) if span[-1] in reference.writes and not course.faults & FOREIGN else ():
         keys = _replaced_keys(commit) if commit.actor == ACTOR and commit.t >= course.struck_s else []
         klass = names.class_of(commit.resource, commit.obj) if keys else None
-        if klass is None or klass in reference.at_start:
+        # A Secret that runs without faults delete and make again gets a new value there too.
+        if klass is None or klass in reference.at_start or any(one.deleted for one in reference.tallies(span, klass)):
             continue
         if keys := [key for key in keys if (klass, key) not in rotated and reference.varies(klass, ("data", key))]:
             yield course.problem(

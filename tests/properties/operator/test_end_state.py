@@ -355,6 +355,7 @@ def test_a_controller_that_gives_up_with_its_pod(phase: str, expected: list[str]
         run.operation("apply")
         run.create("secrets", "a")
         run.status(phase="Running")
+        run.operation("patch")
         if run.strike():
             run.delete("secrets", "a")
             run.status(phase=phase)

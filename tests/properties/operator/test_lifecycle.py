@@ -213,3 +213,20 @@ def test_a_password_is_generated_anew(at_start: bool, expected: list[tuple[str, 
             run.patch("secrets", "a", data={"key": encoded(run.text(16))})
 
     assert verdicts(play, CRASH) == expected
+
+
+def test_a_password_for_a_new_owner() -> None:
+    """A controller that has not seen the old owner go may renew the Secret in its place."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.create("secrets", "a", data={"key": encoded(run.text(16))})
+        run.operation("delete")
+        if run.strike():
+            run.end(judged=False)
+        else:
+            run.delete("secrets", "a")
+        run.operation("apply")
+        (run.patch if run.fault else run.create)("secrets", "a", data={"key": encoded(run.text(16))})
+
+    assert verdicts(play, "downtime") == []
