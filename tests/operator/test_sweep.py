@@ -57,7 +57,7 @@ def swept(count, after_waiting, control="right", strikes=True, jobs=3):
         lab = Lab(Setup(name="a", command=("a",)), jobs, None)
         lab.runner = SimpleNamespace(run=run)
         seen.sweep = sweep = Sweep(
-            lab, known, known.traces[0], 65, seen.sightings.append, lambda _: None, lambda: False
+            lab, known, known.traces[0], 65, seen.sightings.append, lambda _: None, lambda _: False
         )
         faults = [
             (Fault(kind="crash-answered", operation=1, at=Point("create", "pods", "", at)),) for at in range(count)

@@ -29,6 +29,8 @@ from kchaos.engine.support.signals import cancel_on_signal
 from kchaos.history.operator.trace import WRITES, Call, Trace
 
 T = TypeVar("T")
+FOREMOST, AFTER_ERROR_S = 25, 75.0
+"""With an error to report and no budget given, only the crash points and so many other faults begin after that time."""
 FULL_PROOFS, SHORT_REPEATS = 3, 5
 """Further errors, and warnings, are not shrunk, and are repeated less often."""
 
@@ -186,8 +188,14 @@ class _Campaign:
         outcome.tried = [Tried(faults, "not run") for faults in planned]
         planned = planned[: budget.examples if budget is not None else None]
 
-        def spent() -> bool:
-            return budget is not None and time.monotonic() - self._began_s > (budget.seconds or float("inf"))
+        foremost = set(in_order(chosen, FOREMOST))
+
+        def spent(faults: Faults) -> bool:
+            took_s = time.monotonic() - self._began_s
+            if budget is not None:
+                return took_s > (budget.seconds or float("inf"))
+            failed = any(proof.problem.severity == "error" for proof in outcome.proofs)
+            return failed and took_s > AFTER_ERROR_S and faults not in foremost
 
         self._sweep = sweep = Sweep(
             self._lab, known, baseline, options.patience_s, self._sighted, self._finished, spent

@@ -160,7 +160,8 @@ class _Plan:
         )
         written = {(call.operation, call.resource) for call in writes}
         yield "old-list", self._old_lists(firsts)
-        yield "missed-events", (Fault(kind="missed-events", operation=at, resource=one) for at, one, _ in changes)
+        missed = [Fault(kind="missed-events", operation=at, resource=one) for at, one, _ in changes]
+        yield "missed-events", _in_turn(missed, list(self._replacements("missed-events")))
         yield (
             "late-events",
             (
@@ -170,7 +171,7 @@ class _Plan:
             ),
         )
         whole = [Fault(kind="downtime", operation=at) for at in self._deletes_first(operations)]
-        yield "downtime", _in_turn(whole, list(self._before_finalizers()))
+        yield "downtime", _in_turn(whole, list(self._before_finalizers()), list(self._replacements("downtime")))
         for kind in ("doubled-events", "bookmarks-only", "resync"):
             yield kind, (Fault(kind=kind, operation=at) for at in watching)
         yield "expired-watch", (self.at("expired-watch", call) for call in firsts if self._watched)
@@ -184,6 +185,16 @@ class _Plan:
 
     def _deletes_first(self, operations: list[int]) -> list[int]:
         return sorted(operations, key=lambda at: self._trace.operations[at].verb != "delete")
+
+    def _replacements(self, kind: str) -> Iterator[Fault]:
+        """Yield a fault that hides both a deletion and the next create, unless a finalizer is in the way of that."""
+        operations, stages = self._trace.operations, self._trace.stages
+        for at in range(1, self._last):
+            if (operations[at].verb, operations[at + 1].verb) == ("delete", "apply"):
+                first = next((one for one in self._trace.commits if one.rv > stages[at - 1].revision), None)
+                if first is not None and first.type == "DELETED" and (kind == "downtime" or self._changed(at)):
+                    resource = "" if kind == "downtime" else first.resource
+                    yield Fault(kind=kind, operation=at, resource=resource, until=at + 1)
 
     def _before_finalizers(self) -> Iterator[Fault]:
         """Yield a stop until the deletion at each create that the controller must undo, and has no finalizer for."""

@@ -46,6 +46,7 @@ class Recording:
         self._succeeded: Counter[tuple[str, str, str]] = Counter()
         self._changes: Counter[tuple[object, ...]] = Counter()
         self._polls: Counter[tuple[object, ...]] = Counter()
+        self._told: set[tuple[int, int]] = set()
         self._routine: set[int] = set()
 
     def attach(self) -> None:
@@ -121,7 +122,10 @@ class Recording:
         if resource not in _IGNORED and (resource, key) not in self.locks:
             self.trace.seen.append(Seen(self.now(), process, resource, revision, how, key))
             if how not in ("LIST", "GET") and resource not in HOUSEKEEPING and revision not in self._routine:
-                self.active_s = self.now()
+                self.asked_s = self.now()
+                if (process, revision) not in self._told:  # a watch that is renewed may begin with all objects
+                    self._told.add((process, revision))
+                    self.active_s = self.asked_s
 
     def _committed(self, event: Event) -> None:
         own, identity = event.actor == ACTOR, (event.resource, event.key)

@@ -65,7 +65,7 @@ class _Attempt:
 
 
 class Sweep:
-    """``sighted`` gets each problem that stands, ``finished`` each run; ``spent`` says that no more may begin."""
+    """``sighted`` gets each problem that stands, ``finished`` each run; ``spent`` says if it is too late for one."""
 
     def __init__(
         self,
@@ -75,7 +75,7 @@ class Sweep:
         patience_s: float,
         sighted: Callable[[Sighting], None],
         finished: Callable[[Trace], None],
-        spent: Callable[[], bool],
+        spent: Callable[[Faults], bool],
     ) -> None:
         self._lab, self._known, self._baseline, self._patience_s = lab, known, baseline, patience_s
         self._sighted, self._finished, self._spent = sighted, finished, spent
@@ -98,7 +98,7 @@ class Sweep:
         attempts, begun = 0, False
         while attempts < ATTEMPTS:
             async with Slot(self._lab) as slot:
-                if not begun and self._spent():
+                if not begun and self._spent(faults):
                     return Tried(faults, "not run")
                 begun = True
                 trace, attempt = await self._run(slot, faults)
@@ -108,7 +108,8 @@ class Sweep:
                 continue
             problems = self._problems(trace)
             struck_s = next((mark.t for mark in trace.marks if mark.what == "fault"), float("inf"))
-            for problem in (*problems[:1], *(one for one in problems[1:] if one in trace.problems)):
+            further = (one for one in problems[1:] if one in trace.problems and one.object != problems[0].object)
+            for problem in (*problems[:1], *further):
                 self._sighted(Sighting(problem, faults if problem.t >= struck_s else (), trace))
             if struck_s < float("inf") and (trace.struck or problems):
                 return self._tried(faults, trace, problems, attempt)

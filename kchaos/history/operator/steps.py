@@ -78,7 +78,7 @@ KINDS: Mapping[str, FaultKind] = {
         "a broken connection that outlasts the watch cache",
     ),
     "downtime": FaultKind(
-        "it does not run during an operation, or from a write until a deletion",
+        "it does not run during one or two operations, or from a write until a deletion",
         "an upgrade of the controller, or a drain",
     ),
     "late-events": FaultKind("the events of one kind come late, in their order", "a busy API server"),
