@@ -1,6 +1,7 @@
-"""A right controller of Caches for tests of time: `paced.py CHILDREN START_S PAUSE_S`.
+"""A right controller of Caches for tests of time: `paced.py CHILDREN START_S PAUSE_S [POLL_S]`.
 
 It computes for START_S, and keeps CHILDREN ConfigMaps for each Cache. With PAUSE_S, it waits so long before the last.
+With POLL_S, it has no watch and looks so often.
 """
 
 import sys
@@ -23,4 +24,7 @@ def reconcile():
 
 while time.process_time() < START_S:
     pass
+while sys.argv[4:]:
+    reconcile()
+    time.sleep(float(sys.argv[4]))
 kube.run(reconcile, CACHES)

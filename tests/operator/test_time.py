@@ -33,3 +33,7 @@ def test_a_pause_is_learnt_and_the_write_after_it_is_a_crash_point(tmp_path):
 
 def test_a_write_after_a_long_pause_is_no_finding(tmp_path):
     crashes(tmp_path, 2, 0, 6.5)
+
+
+def test_a_controller_that_polls_is_waited_for_until_it_has_looked(tmp_path):
+    assert [one["ended"] for one in crashes(tmp_path, 1, 0, 0, 13)["runs"]] == ["held"] * 2
