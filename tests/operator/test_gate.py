@@ -123,8 +123,8 @@ async def test_an_old_streamed_list_ends_with_its_bookmark(it):
 @with_gate
 async def test_events_are_lost_only_with_the_end_of_their_watch(it):
     for end, last in (
-        (it.views.expire, [("END", 410)]),
         (it.views.close_after_bookmark, [("BOOKMARK", None), ("END", None)]),
+        (it.views.expire, [("END", 410)]),
     ):
         got = await it.watch(resourceVersion=str(it.store.revision), allowWatchBookmarks="true")
         it.views.still[ALL] = it.store.revision
@@ -133,6 +133,19 @@ async def test_events_are_lost_only_with_the_end_of_their_watch(it):
         end(ALL)
         it.views.catch_up()
         assert got == last
+
+
+@with_gate
+async def test_what_has_expired_cannot_be_watched_from_again(it):
+    before = str(it.store.revision)
+    await it.watch(resourceVersion=before)
+    await it.local.apply(_map("new"), "shop")
+    it.views.expire(ALL)
+    assert await it.watch(resourceVersion=before) == [("END", 410)]
+    listed = await it.gate.request(_request("list"))
+    assert await it.watch(resourceVersion=before) == [("END", 410)]
+    assert await it.watch(resourceVersion=listed["metadata"]["resourceVersion"]) == []
+    assert await it.watch() == [("ADDED", "new"), ("ADDED", "old")]
 
 
 @with_gate

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Protocol
 
 from kchaos.engine.operator.recording import Recording, key_of_call
-from kchaos.engine.operator.views import Views, Watch, is_cached, list_at, watch_from
+from kchaos.engine.operator.views import Views, Watch, is_cached, list_at, too_old, watch_from
 from kchaos.history.operator.trace import WRITES, Call
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Identity, Request
@@ -132,7 +132,7 @@ class Gate:
             recording.under_way -= 1
         call.code = request.options["reply"].get("code", 200)
         if request.verb == "list":
-            recording.told(self.process, call.resource, int(get(answer, "metadata", "resourceVersion") or 0), "LIST")
+            self._views.listed(self.process, call.resource, int(get(answer, "metadata", "resourceVersion") or 0))
         elif request.verb == "get" and call.resource and not call.subresource:
             recording.told(self.process, call.resource, recording.store.revision, "GET", key_of_call(call))
         elif request.verb == "create" and not call.subresource:
@@ -164,12 +164,19 @@ class Gate:
             return partial(views.forget, watch)
         call, old = self._record(request), views.stands_at(request.resource)
         initial = flag(request.options["query"], "sendInitialEvents")
-        if old is not None and call.cached and initial is not False:
+        if not views.admits(watch):
+            watch.close = asyncio.get_running_loop().call_soon(self._open_expired, call, watch, opened).cancel
+        elif old is not None and call.cached and initial is not False:
             watch.close = partial(_cancel, asyncio.ensure_future(self._open_old(call, watch, old, opened)))
         else:
             watch.fresh = old is not None and (bool(initial) or not request.options.get("resource_version"))
             self._open(call, watch, request, opened)
         return partial(views.forget, watch)
+
+    def _open_expired(self, call: Call, watch: Watch, opened: Callable[[], None]) -> None:
+        opened()  # a real server answers 200, and sends the error as an event
+        self._ended(call, watch, too_old())
+        self._recording.answered(call)
 
     async def _open_old(self, call: Call, watch: Watch, revision: int, opened: Callable[[], None]) -> None:
         try:

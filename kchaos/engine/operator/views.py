@@ -62,6 +62,8 @@ class Views:
         self.doubled = False
         self.cut_off: set[int] = set()
         """Processes that are told nothing."""
+        self._oldest: dict[tuple[int, str], int] = {}
+        """By process and table, the oldest revision that a watch may go on from, since one has expired."""
 
     def stands_at(self, resource: str) -> int | None:
         """Return the revision at which the view of a table stands still, if it does."""
@@ -116,9 +118,23 @@ class Views:
 
     def expire(self, resource: str) -> None:
         """End watches with 410, without what they hold."""
-        status = ApiError("Expired", "The resourceVersion for the provided watch is too old.").status()
         for watch in self._of(resource):
-            self.end(watch, status)
+            self._oldest[watch.process, watch.request.resource] = self._recording.store.revision + 1
+            self.end(watch, too_old())
+
+    def listed(self, process: int, resource: str, revision: int) -> None:
+        """Note a list, from which a watch can go on."""
+        self._recording.told(process, resource, revision, "LIST")
+        if (process, resource) in self._oldest:
+            self._oldest[process, resource] = min(self._oldest[process, resource], revision)
+
+    def admits(self, watch: Watch) -> bool:
+        """Return whether a new watch may begin. What has expired stays so: some clients just ask again."""
+        options, view = watch.request.options, (watch.process, watch.request.resource)
+        begin = options.get("resource_version", "")
+        if begin in ("", "0") or flag(options["query"], "sendInitialEvents"):
+            self._oldest.pop(view, None)
+        return not begin.isdecimal() or int(begin) >= self._oldest.get(view, 0)
 
     def close_after_bookmark(self, resource: str) -> None:
         """End watches that stand still as a time-out does, so that their clients go on from there."""
@@ -142,6 +158,11 @@ class Views:
 
     def _of(self, resource: str) -> list[Watch]:
         return [one for one in self.watches if one.is_open and resource in (ALL, one.request.resource)]
+
+
+def too_old() -> Obj:
+    """Return the last event of a watch that has expired."""
+    return ApiError("Expired", "The resourceVersion for the provided watch is too old.").status()
 
 
 def is_cached(request: Request) -> bool:
