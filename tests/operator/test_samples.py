@@ -18,7 +18,7 @@ import pytest
 from tests.conftest import tool
 from tests.support import ROOT
 
-PLANTED = {"caches": "KC502", "sites": "KC504", "notices": "KC506", "pools": "KC502", "stores": "KC503"}
+PLANTED = {"caches": "KC502", "sites": "KC501", "notices": "KC506", "pools": "KC502", "stores": "KC503"}
 IN_GO = ("pools", "stores")
 ALL = [pytest.param(name, marks=[pytest.mark.needs("sample-operators")] if name in IN_GO else []) for name in PLANTED]
 
