@@ -201,7 +201,7 @@ class _Plan:
         trace = self._trace
         deletion = min((at for at in self._operations if trace.operations[at].verb == "delete"), default=0)
         commits = {one.rv: one for one in trace.commits}
-        unguarded = []
+        unguarded: list[Call] = []
         for call in self._working:
             if (commit := commits.get(call.revision)) is None or call.operation >= deletion:
                 continue

@@ -8,11 +8,12 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from kchaos.engine.operator.recording import is_lock, key_of_call
+from kchaos.engine.operator.recording import key_of_call
 from kchaos.history.operator.steps import Obj
 from kchaos.history.operator.trace import ACTOR, STRANGER, WRITES, Call, Problem, Seen, Trace
 from kchaos.history.record import Mark, Write
 from kchaos.models.security.attributes import VIRTUAL
+from kchaos.properties.operator.course import is_lock
 
 Hide = Callable[[str], str]
 LONGEST_VALUE = 24
