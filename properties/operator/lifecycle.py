@@ -110,8 +110,8 @@ def _wrong_deletion(course: Course, reference: Reference, got: Tally, wanted: Se
         if reference.names.is_generated(commit.obj) or any(one.before != got.before for one in wanted):
             if alive < floor and count > allowed:
                 return commit
-        # To take back a step of an operation that has failed half-way does no harm.
-        elif (key in got.before or course.faults & STALE) and all(
+        # To take back a step of an operation that has failed half-way, and to do it again, does no harm.
+        elif (key in got.before or key not in got.after or course.faults & STALE) and all(
             key in one.after and deletions[key] > one.deletions()[key] for one in wanted
         ):
             return commit

@@ -16,13 +16,20 @@ from kchaos.models.api.tree import Obj
 from kchaos.properties.operator.course import USER, Course
 
 UID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+TIME = re.compile(
+    r"(?<!\d)20\d\d[-/._]?(?:0[1-9]|1[0-2])[-/._]?[0-3]\d[-Tt_. ]?[0-2]\d[-:._h]?[0-5]\d(?:[-:._]?[0-6]\d)?(?:[.,]\d+)?"
+    r"(?:[Zz]| ?[+-]\d\d:?\d\d)?(?: UTC)?(?: m=[+-][\d.]+)?"
+    r"|(?:[A-Z][a-z]{2},? )?(?:\d\d? [A-Z][a-z]{2}|[A-Z][a-z]{2} +\d\d?,?)(?: \d{4})? \d\d:\d\d:\d\d"
+    r"(?: [A-Z]{3}(?:[+-]\d{4} \([\w ]+\))?)?(?: \d{4})?"
+    r"|(?<![\w:])[0-2]\d:[0-5]\d:[0-5]\d(?![\w:])"
+    r"|(?<![\w.])(?:1[7-9]|2[0-1])\d{8}(?:\d{3}){0,3}(?:\.\d+)?(?!\w|\.\d)"
+)
+"""A date with a time, with any or no separators; the same in words; a time of day; seconds since 1970."""
 _LETTER = "[bcdfghjklmnpqrstvwxz2456789]"
 """Of the suffixes that the API server generates, and of the hashes of Kubernetes' controllers."""
 _SUFFIX = re.compile(_LETTER + r"{5}(?![a-z0-9])")
 _LONGEST_PREFIX = 58
-_RANDOM = re.compile(
-    rf"(?<![a-z0-9])(?:(?=[a-z]*[0-9])(?:[0-9a-f]{{6,}}|{_LETTER}{{8,}})|[0-9]{{8}}t[0-9]+z?)(?![a-z0-9])"
-)
+_RANDOM = re.compile(rf"(?<![a-z0-9])(?:(?=[a-z]*[0-9])(?:[0-9a-f]{{6,}}|{_LETTER}{{8,}}))(?![a-z0-9])")
 _ORDINAL = re.compile(r"(?<=-)[0-9]+$")
 _PARTS = re.compile(r"([-.:])")
 
@@ -67,7 +74,7 @@ class Names:
         return out + text[done:]
 
     def _plain(self, name: str) -> str:
-        return self.without_suffixes(UID.sub("*", name))
+        return self.without_suffixes(TIME.sub("*", UID.sub("*", name)))
 
     def _unnumbered(self, name: str) -> str:
         """Return the pattern of a name, but with the number at its end."""

@@ -16,7 +16,7 @@ from kchaos.history.operator.trace import State
 from kchaos.models.api.pods import terminating
 from kchaos.models.api.tree import Obj, as_mapping, get
 from kchaos.properties.operator.course import decoded
-from kchaos.properties.operator.names import UID, Class, Names
+from kchaos.properties.operator.names import TIME, UID, Class, Names
 
 Path = tuple[str, ...]
 Shape = dict[Path, tuple[str, ...]]
@@ -28,11 +28,6 @@ CURRENT, BEHIND = "current", "behind"
 SOME_TEXT = "(a text)"
 GONE = " (gone)"
 
-_TIME = re.compile(
-    r"\d{4}-\d\d-\d\d[T ]\d\d[:-]\d\d(?:[:-]\d\d)?(?:[.,]\d+)?(?:Z| ?[+-]\d\d:?\d\d)?(?: UTC)?(?: m=[+-][\d.]+)?"
-    r"|(?:[A-Z][a-z]{2},? )?(?:\d\d? [A-Z][a-z]{2} \d{4}|[A-Z][a-z]{2} +\d\d?) \d\d:\d\d:\d\d(?: [A-Z]{3})?(?: \d{4})?"
-    r"|(?<![\w.])(?:1[7-9]|2[0-1])\d{8}(?:\d{3}){0,3}(?:\.\d+)?(?![\w.])"
-)
 _DURATION = re.compile(r"(?:\d+(?:\.\d+)?(?:h|m|s|ms|µs|us))+")
 _ADDRESS = re.compile(r"(?<![\w.])(?:\d{1,3}\.){3}\d{1,3}(?![\w/])|(?<![\w-])(?:\d{1,3}-){3}\d{1,3}(?![\w-])")
 _VERSION = re.compile(r"(?i)((?:resource[-_]?version|generation)\W{1,6})\d+")
@@ -130,14 +125,14 @@ class Shaper:
             text = self.refer(tree)
             if text not in ("<time>", "<place>") and not (in_status and _DURATION.fullmatch(tree)):
                 yield path, f'"{text}"'
-        elif tree is not None and not (path[0] != "spec" and _TIME.fullmatch(str(tree))):
+        elif tree is not None and not (path[0] != "spec" and TIME.fullmatch(str(tree))):
             yield path, json.dumps(tree)
 
     def refer(self, text: str) -> str:
         """Return a text with its names, uids, addresses and times replaced by what they stand for."""
-        text = _TIME.sub("<time>", _VERSION.sub(r"\1<number>", text))
+        text = _VERSION.sub(r"\1<number>", text)
         text = _ADDRESS.sub(lambda found: self._addresses.get(found[0].replace("-", "."), _address(found[0])), text)
-        return _WORD.sub(self._word, text)
+        return TIME.sub("<time>", _WORD.sub(self._word, text))  # last, since a name may have a time in it
 
     def _word(self, found: re.Match[str]) -> str:
         word = found[0]

@@ -30,6 +30,11 @@ def _with_status(usual: dict[str, Any], after_fault: dict[str, Any]) -> Callable
     ("usual", "after_fault"),
     [
         ({"since": "2026-01-01T00:00:00Z"}, {"since": "2026-01-01T00:00:09.5+00:00"}),
+        ({"to": "s3://b/20261226-0237.tgz"}, {"to": "s3://b/20261226-0238.tgz"}),
+        ({"to": "dump_2026_12_26_02_37_01"}, {"to": "dump_2026_12_26_02_38_09"}),
+        ({"to": "dump-1790000000.sql"}, {"to": "dump-1790000007.sql"}),
+        ({"at": "Sat Dec 26 2026 02:40:47 GMT+0000 (Universal Time)"}, {"at": "Sat, 26 Dec 2026 02:41:00 GMT"}),
+        ({"at": "Sat Dec 26 02:40:47 UTC 2026"}, {"at": "02:41:00"}),
         ({"seen": 1790000000}, {"seen": 1790000007}),
         ({"url": "http://10.96.0.4:80"}, {"url": "http://10.96.3.17:80"}),
         ({"on": ["node-1", "node-2"]}, {"on": ["node-3"]}),
@@ -86,6 +91,7 @@ NAMES: dict[str, Callable[[Script], str]] = {
     "letters": lambda run: f"a-{run.text(6, 'abcdefghijklmnopqrstuvwxyz')}-worker",
     "hex": lambda run: f"a-{run.text(10, '0123456789abcdef')}",
     "number": lambda run: f"a-{run.random.randrange(10**9)}",
+    "time": lambda run: f"a-2026-12-26-02-3{len(run.fault) % 7}-0{len(run.names('deployments'))}-dump",
     "uid": lambda run: f"{run.get(*SAMPLE)['metadata']['uid']}-{len(run.names('deployments'))}",
     "only random": lambda run: run.text(12, "abcdefghijklmnopqrstuvwxyz"),
 }

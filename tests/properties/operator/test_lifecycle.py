@@ -188,7 +188,8 @@ def test_which_of_equal_pods_goes(deleted: int, expected: list[tuple[str, ...]])
     assert verdicts(play, "stale-view") == expected
 
 
-def test_taking_back_half_an_operation() -> None:
+@pytest.mark.parametrize("again", [True, False])
+def test_taking_back_half_an_operation(again: bool) -> None:
     """After a failed request it may delete what it has just made, and begin again."""
 
     def play(run: Script) -> None:
@@ -196,9 +197,10 @@ def test_taking_back_half_an_operation() -> None:
         run.create("services", "a")
         if run.strike():
             run.delete("services", "a")
-            run.create("services", "a")
+            if again:
+                run.create("services", "a")
 
-    assert verdicts(play, "server-error") == []
+    assert verdicts(play, "server-error") == ([] if again else [("error", "KC503", "deleted Service")])
 
 
 @pytest.mark.parametrize(("at_start", "expected"), [(False, [("error", "KC503", "new value in Secret")]), (True, [])])
