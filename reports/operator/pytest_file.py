@@ -31,7 +31,8 @@ def test_{name}(tmp_path: Path) -> None:
     if not case.exists():  # this file has been moved, so the command runs in the folder that pytest runs in
         case = tmp_path / case.name
         case.write_text(CASE, encoding="utf-8")
-    replay = [sys.executable, "-m", "kchaos", "replay", str(case), *(["--", *COMMAND] if COMMAND else [])]
+    python = [sys.executable, "-P"]  # so that a file operator.py here does not hide the standard library
+    replay = [*python, "-m", "kchaos", "replay", str(case), *(["--", *COMMAND] if COMMAND else [])]
     done = subprocess.run(replay, capture_output=True, text=True, errors="replace", check=False)
     if done.returncode != 0:
         why = "" if done.returncode == 1 else "The case could not be judged.\\n"

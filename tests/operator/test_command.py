@@ -82,6 +82,8 @@ def test_a_command_that_talks_to_nobody_or_to_another_server(monkeypatch):
         port = other.getsockname()[1]
         program = f"import socket; socket.create_connection(('127.0.0.1', {port})).recv(1)"
         assert f"another kubeconfig: it talks to 127.0.0.1:{port}" in _refusal(sys.executable, "-c", program)
+        busy = f"import socket; held = socket.create_connection(('127.0.0.1', {port}))\nwhile True: pass"
+        assert "another kubeconfig" in _refusal(sys.executable, "-c", busy)
 
 
 @pytest.mark.parametrize(

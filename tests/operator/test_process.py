@@ -9,10 +9,13 @@ import time
 import psutil
 import pytest
 
-from kchaos.engine.operator import process
+from kchaos.engine.operator import campaign, process
 from kchaos.engine.operator.lab import Lab
+from kchaos.engine.operator.options import Listener, Options
+from kchaos.engine.operator.outcome import Proof
 from kchaos.engine.operator.process import Command, Start
 from kchaos.engine.operator.refusals import NotAController, check_start, missing_kinds
+from kchaos.engine.operator.setup import Case
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.history.operator.steps import START
 from kchaos.history.operator.trace import Trace
@@ -131,3 +134,19 @@ def test_a_port_that_looks_like_a_random_one_is_no_finding():
     known, notes = asyncio.run(learnt())
     assert not [mark for trace in known.traces for mark in trace.marks if mark.what == "exited"]
     assert "a network of its own" in notes[0]
+
+
+def test_what_was_found_outlasts_a_run_that_fails(monkeypatch):
+    setup, found = _setup("true"), []
+
+    async def run(self):
+        self._outcome.proofs = found
+        raise HarnessError("a worker process died")
+
+    monkeypatch.setattr(campaign._Campaign, "run", run)
+    with pytest.raises(HarnessError):
+        campaign.run_campaign(setup, Options(), Listener())
+    case = Case(setup=setup, faults=(), id="KC502", root="", summary="", patience_s=1.0)
+    found.append(Proof(case.as_problem(), case, _exited("")))
+    outcome = campaign.run_campaign(setup, Options(), Listener())
+    assert outcome.reasons == ["it ended before all faults were tried: a worker process died"]

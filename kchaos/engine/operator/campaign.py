@@ -26,6 +26,7 @@ from kchaos.engine.operator.remarks import gaps_of, notes_of, waits_of
 from kchaos.engine.operator.setup import Case, Setup
 from kchaos.engine.operator.sweep import Root, Sighting, Sweep, root_of, struck_text
 from kchaos.engine.support.signals import cancel_on_signal
+from kchaos.errors import KchaosError
 from kchaos.history.operator.trace import WRITES, Call, Trace
 
 T = TypeVar("T")
@@ -47,6 +48,10 @@ def run_campaign(setup: Setup, options: Options, listener: Listener, launcher: L
         if outcome.baseline is None:
             raise
         outcome.interrupted, outcome.signal = True, signal
+    except KchaosError as error:  # such as a program that is built anew meanwhile
+        if not any(one.problem.severity == "error" for one in outcome.proofs):
+            raise
+        outcome.reasons.append(f"it ended before all faults were tried: {error}")
     outcome.duration_s = time.monotonic() - began_s
     return outcome
 
@@ -292,4 +297,7 @@ class _Campaign:
             new = [one for one in known.problems(trace) if root_of(one) not in usual and one.severity != "info"]
             if not new:
                 break
-        self._outcome.role = role.role_result(setup, self._calls, smallest, new[0].summary if new else "", known.traces)
+        why = new[0].summary if new else ""
+        if why and any(call.code == 403 for call in baseline.calls):  # then the reference is the one that is wrong
+            why = "the runs without faults were refused requests, so there is no right end state to compare with"
+        self._outcome.role = role.role_result(setup, self._calls, smallest, why, known.traces)

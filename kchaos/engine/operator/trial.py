@@ -258,13 +258,18 @@ class _Trial:
         if not (self._strikes.down or self._gave_up or any(not one.deposed for one in replicas.alive)):
             self._starting, self._busy_s = await replicas.start(self._strikes), now()
         if (starting := self._starting) is not None:
-            if self._strikes.holding or (now() - self._busy_s > START_S / 10 and starting.running.is_busy()):
+            if self._strikes.holding or (now() - self._busy_s > START_S / 10 and self._is_loading(starting)):
                 self._busy_s = now()
             late = now() - self._busy_s > START_S or now() - starting.started_s > BUSY_START_S
             if late or starting not in replicas.alive or self._has_started(starting):
                 self._starting = None
                 self._recording.disturbed()
         return self._starting is not None or self._strikes.holding
+
+    def _is_loading(self, replica: Replica) -> bool:
+        """Return whether it is busy with its start. One that works on another cluster must not get more time."""
+        running = replica.running
+        return running.is_busy() and not (self._job.probe and not self._trace.calls and running.peers())
 
     def _has_started(self, replica: Replica) -> bool:
         calls = self._trace.calls

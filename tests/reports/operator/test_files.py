@@ -100,7 +100,7 @@ def test_the_test_of_a_finding_needs_no_other_file(code, tmp_path, monkeypatch):
             test(tmp_path)
     else:
         test(tmp_path)
-    [[_, _, _, verb, case, *command]] = commands
+    [[_, _, _, _, verb, case, *command]] = commands
     assert (verb, command) == ("replay", ["--", "./other", "a b"])
     assert json.loads(Path(case).read_bytes()) == json.loads(saved)
 
