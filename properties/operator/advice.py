@@ -25,6 +25,10 @@ SECRET = (
 _LEVEL = "Compare what is wanted with what exists in every reconcile"
 _RETRY = "Return the error, or queue the object again, so that the whole reconcile is repeated."
 _FIXED_NAME = "Give it a name that follows from its owner, so that a second create fails with AlreadyExists"
+KOPF_RESULT = (
+    "kopf notes that a handler is done, and writes its result to the status in a second request. If somebody needs "
+    "this field, also set it in a timer or in on.resume."
+)
 
 
 def rule_to_add(asked: Sequence[Attributes]) -> str:

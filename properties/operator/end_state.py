@@ -24,6 +24,7 @@ _MAX_DETAILS = 12
 _FAILED = frozenset({"failed", "stopped", "terminated", "aborted", "lost"})
 _SERIES = frozenset({CLAIMS, "jobs", "configmaps", "secrets"})
 _LIVING = re.compile(r'"<[^ <>]*\*[^ <>]*>"')
+_KOPF_NOTE = re.compile(r"^kopf\.zalando\.org/|/last-handled-configuration$")
 _SIZES = re.compile(r"(?i)replicas|ready|available|size|members|instances|nodes|pods$")
 """Numbers that tell how things are. Others may count what has happened."""
 
@@ -206,6 +207,7 @@ def different(course: Course, found: Sequence[Difference], operation: int) -> Pr
     """Return the problem of an end state that differs."""
     one, severity = found[0], "error"
     kind, name = one.obj["kind"], title(one.obj)
+    advised = advice.for_difference(course, all(other.only_status for other in found))
     if one.how == "missing":
         # The first is where the work has stopped. The last is the same wherever that was, so it is the root.
         *_, last = takewhile(lambda other: other.how == "missing", found)
@@ -224,17 +226,31 @@ def different(course: Course, found: Sequence[Difference], operation: int) -> Pr
         text = f"{name} {_describe(course, one, field)}"
         if all(other.fields and all(map(_is_note, other.fields)) for other in found):
             root, severity = f"more in {kind}", "warning"
+        elif len(found) == 1 and one.only_status and _struck_within_kopf(course, one):
+            root, severity, advised = f"result in {kind}", "warning", advice.KOPF_RESULT
     return course.problem(
         END_STATE,
         (one.klass.table, one.obj),
         course.after(text),
         root=root,
-        advice=advice.for_difference(course, all(other.only_status for other in found)),
+        advice=advised,
         operation=operation,
         severity=severity,
         may_heal=True,
         details=_details(course, found),
     )
+
+
+def _struck_within_kopf(course: Course, one: Difference) -> bool:
+    """Return whether the fault came between kopf's note that a handler is done and its write of the result."""
+    call, where = course.struck, (ACTOR, one.klass.table, key_of(one.obj))
+    if call is None or (call.verb, call.resource) != ("patch", one.klass.table):
+        return False
+    own = [each for each in course.commits if (each.actor, each.resource, each.key) == where]
+    for last in [each for each in own if each.rv <= (call.revision or call.before)][-1:]:
+        old, new = (as_mapping(get(obj, "metadata", "annotations")) for obj in (last.prev, last.obj))
+        return any(_KOPF_NOTE.search(name) and old.get(name) != value for name, value in new.items())
+    return False
 
 
 def _is_note(field: Field) -> bool:

@@ -19,7 +19,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.history.operator.steps import START, Operation
 from kchaos.history.operator.trace import Problem, Trace
 from kchaos.properties.operator.oracles import judge
-from kchaos.properties.operator.reference import Reference
+from kchaos.properties.operator.reference import CLAIMS, Reference
 
 T = TypeVar("T")
 RUNS_PER_PROCESSOR, MAX_JOBS = 4, 24
@@ -58,7 +58,9 @@ class Known:
 
     def problems(self, trace: Trace) -> list[Problem]:
         """Return the problems of a run, the worst first."""
-        found = [*judge(trace, self.reference), *trace.problems]
+        found = judge(trace, self.reference)
+        said = {("KC245", one.object) for one in found if one.severity == "error" and one.resource == CLAIMS}
+        found += [one for one in trace.problems if (one.id, one.object) not in said]  # one lost claim is one finding
         return sorted(found, key=lambda problem: Severity(problem.severity).rank)
 
 

@@ -26,6 +26,7 @@ from kchaos.engine.operator.view_chart import ViewChart, view_chart
 from kchaos.history.operator.steps import CRASHES, KINDS, Fault
 from kchaos.history.operator.trace import ACTOR, WRITES, Call, Trace
 from kchaos.models.security.attributes import VIRTUAL
+from kchaos.properties.operator.declared import END_STATE
 
 FORMAT = "kchaos-operator/1"
 CASE = ".case.json"
@@ -214,7 +215,8 @@ def result_of(outcome: Outcome, fail_on: Severity | str, replays: Mapping[int, s
     """Return the result. ``replays`` has the case file of each proof that has one, by its index."""
     hider, level = Hider(outcome), Severity(fail_on)
     findings = [finding_of(one, outcome, hider, replays.get(index, "")) for index, one in enumerate(outcome.proofs)]
-    findings.sort(key=lambda one: (bool(one.accepted), one.severity.rank))
+    # The other oracles name a cause, of which a wrong end state may be the consequence.
+    findings.sort(key=lambda one: (bool(one.accepted), one.severity.rank, one.id == END_STATE.id))
     reasons = [*outcome.reasons, *(["interrupted before all faults were tried"] if outcome.interrupted else [])]
     if outcome.baseline is None and not reasons:
         reasons.append("no run without faults was finished")

@@ -7,7 +7,9 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
+from kchaos.engine.operator.lab import Known
 from kchaos.history.operator.trace import ACTOR, STRANGER
 from kchaos.properties.operator.oracles import judge
 from kchaos.properties.operator.reference import Reference
@@ -368,3 +370,35 @@ def test_a_controller_that_gives_up_with_its_pod(phase: str, expected: list[str]
             run.end("not-ready")
 
     assert [one.id for one in problems(play, "node-loss")] == expected
+
+
+@pytest.mark.parametrize(
+    ("note", "wanted"),
+    [
+        ("kopf.zalando.org/last-handled-configuration", [("warning", "KC501", "result in Cache")]),
+        ("example.com/done", STATUS),
+    ],
+)
+def test_a_result_lost_between_the_two_requests_of_kopf_is_a_warning(note: str, wanted: list[Any]) -> None:
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.patch(*SAMPLE, metadata={"annotations": {note: "{}"}})
+        if not run.strike(at_last_call=True):
+            run.status(create={"secret": "auth"})
+
+    assert verdicts(play, CRASH) == wanted
+
+
+def test_a_lost_claim_is_not_also_blamed_by_the_checks_of_the_cluster() -> None:
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.create("persistentvolumeclaims", "data")
+        run.operation("patch", size=2)
+        if run.strike():
+            run.delete("persistentvolumeclaims", "data")
+
+    known, trace = Known([played(play, seed) for seed in range(3)]), played(play, 7, "server-error")
+    (lost,) = known.problems(trace)
+    other = replace(lost, id="KC245", object="PersistentVolumeClaim/default/other")
+    trace.problems = [replace(lost, id="KC245"), other]
+    assert known.problems(trace) == [lost, other]
