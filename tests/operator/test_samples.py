@@ -19,6 +19,8 @@ from tests.conftest import tool
 from tests.support import ROOT
 
 PLANTED = {"caches": "KC502", "sites": "KC501", "notices": "KC506", "pools": "KC502", "stores": "KC503"}
+ALSO = {"sites": {("KC501", "error"), ("KC511", "warning")}}
+"""Further harm of the same planted line, which is reported apart: sites skips its updates and repairs too."""
 IN_GO = ("pools", "stores")
 ALL = [pytest.param(name, marks=[pytest.mark.needs("sample-operators")] if name in IN_GO else []) for name in PLANTED]
 
@@ -71,7 +73,9 @@ def test_a_crash_tells_one_pair_apart(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ALL)
 def test_the_planted_fault_is_found_and_replays(name: str, tmp_path: Path) -> None:
     found = blamed(campaign(tmp_path, name, fixed=False))
-    assert [(one["id"], one["severity"]) for one in found] == [(PLANTED[name], "error")]
+    sorts = [(one["id"], one["severity"]) for one in found]
+    assert sorts[:1] == [(PLANTED[name], "error")]
+    assert set(sorts[1:]) <= ALSO.get(name, set())
     assert found[0]["fault"], "it works without faults"
 
     replay = ("replay", found[0]["replay"], "--times", 20)
