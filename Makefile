@@ -30,7 +30,7 @@ help:
 	@echo "make released    record the shipped models, after a change in models/"
 	@echo "make mutants     run all mutation tests, and write docs/mutants.md"
 	@echo "make screenshots retake docs/pictures (needs Chromium)"
-	@echo "make tools       install Chromium, kubectl, helm, etcd, Toxiproxy and Docker (Debian)"
+	@echo "make tools       install Chromium, kubectl, helm, etcd, Toxiproxy and Docker (Debian), and build the sample operators"
 	@echo "                 with ALSO='kube-apiserver schemathesis operators' those too, for make soak"
 	@echo "                 with ETCD='3.5.16 3.6.4' build those versions of etcd and etcdutl too"
 

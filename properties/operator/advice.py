@@ -157,4 +157,4 @@ def for_foreign(table: str, watches: bool) -> str:
     """Return the advice for a deletion or change by another client that stays."""
     if watches:
         return f"{_LEVEL}, also if the owner has not changed, and reconcile the owner on each event of its children."
-    return f"Watch {table.partition('.')[0]} and reconcile their owner, or reconcile it at intervals."
+    return f"Watch {table.partition('.')[0]}, or look at intervals, and then check each of the owner's objects."

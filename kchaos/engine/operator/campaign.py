@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections import defaultdict
 from collections.abc import Coroutine
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Any, TypeVar
 
 from msgspec.structs import replace
@@ -33,7 +33,7 @@ T = TypeVar("T")
 FOREMOST, AFTER_ERROR_S = 25, 75.0
 """With an error to report and no budget given, only the crash points and so many other faults begin after that time."""
 FULL_PROOFS, SHORT_REPEATS = 3, 5
-"""Further errors, and warnings, are not shrunk, and are repeated less often."""
+"""Further errors, a second of one rule and kind, and warnings are not shrunk, and are repeated less often."""
 
 
 def run_campaign(setup: Setup, options: Options, listener: Listener, launcher: Launcher | None = None) -> Outcome:
@@ -136,7 +136,8 @@ class _Campaign:
             self._listener.progress("starting the controller")
             await lab.open()
             self._listener.progress("running the operations without faults")
-            known = await self._learn()
+            async with lab.warming_up() if self._options.kinds else nullcontext():
+                known = await self._learn()
             lab.fit_to(known.pace)
             baseline = self._take_in(known)
             await self._search(known, baseline)
@@ -267,14 +268,15 @@ class _Campaign:
 
     async def _prove_all(self, known: Known, planned: int) -> None:
         """Prove each problem as it comes, until the sweep has ended."""
-        full = 0
+        full: set[tuple[str, str]] = set()
 
         async def prove(root: Root) -> None:
-            nonlocal full
             async with Slot(self._lab):
                 pass  # by now the sweep has begun its last run, and most sightings are in
             proof, repeats = self._proofs[root], self._options.repeats
-            in_full = proof.problem.severity == "error" and (full := full + 1) <= FULL_PROOFS
+            sort = (proof.problem.id, proof.problem.resource)
+            if in_full := proof.problem.severity == "error" and sort not in full and len(full) < FULL_PROOFS:
+                full.add(sort)
             self._proving += 1
             self._tell_progress(planned)
             prover = Prover(self._lab, known, proof, self._options.patience_s)

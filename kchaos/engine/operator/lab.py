@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Coroutine, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Coroutine, Iterable, Sequence
+from contextlib import asynccontextmanager
 from types import TracebackType
 from typing import Any, TypeVar
 
@@ -25,6 +26,7 @@ T = TypeVar("T")
 RUNS_PER_PROCESSOR, MAX_JOBS = 4, 24
 """A run waits most of its time."""
 SLOW_S = 5.0
+WARM_UP_S = 2.5
 MAX_IDLE = 16
 """Runs that only wait out the patience come on top of the jobs."""
 
@@ -174,6 +176,23 @@ class Lab:
             await self._keep_apart("It listens on a port")
             return await self.learn(operations, runs, patience_s, pace)
         return Known(traces)
+
+    @asynccontextmanager
+    async def warming_up(self) -> AsyncIterator[None]:
+        """Start workers meanwhile, slowly: while runs without faults wait, the processors have nothing to do."""
+
+        async def add_workers() -> None:
+            for _ in range(self.jobs if self.jobs > 1 else 0):
+                await asyncio.sleep(WARM_UP_S)
+                if isinstance(self.runner, Pool):
+                    await self.runner.add_worker()
+
+        adding = asyncio.create_task(add_workers())
+        try:
+            yield
+        finally:
+            adding.cancel()
+            await asyncio.gather(adding, return_exceptions=True)  # a worker that cannot start is said when needed
 
     def fit_to(self, pace: Pace) -> None:
         """Make twice as many runs at a time of a controller that pauses, unless their number is given."""

@@ -15,7 +15,7 @@ from kchaos.engine.operator.lab import Known, Lab, together
 from kchaos.engine.operator.outcome import Proof
 from kchaos.engine.operator.setup import Case, Setup
 from kchaos.engine.operator.sweep import Root, Sighting, root_of
-from kchaos.history.operator.steps import KINDS, Operation
+from kchaos.history.operator.steps import CRASHES, KINDS, Operation
 from kchaos.history.operator.trace import Problem, Trace
 
 SURE = 3
@@ -119,7 +119,8 @@ class Prover:
         ranked = list({one.faults: one for one in sorted(sightings, key=rank, reverse=True)}.values())[::-1]
         rivals = [(one, _Trying(self._known, length_of(one), one.faults)) for one in ranked[:RIVALS]]
         best, most = rivals[0], -1
-        for rival in rivals if len(rivals) > 1 else ():
+        by_crash = [one.faults and one.faults[0].kind in CRASHES for one, _ in rivals[:2]] == [True, True]
+        for rival in rivals if len(rivals) > 1 and not by_crash else ():  # two crashes that show it leave little doubt
             if (times := len(await self._repeat(rival[1], SURE))) > most:
                 best, most = rival, times
             if times == SURE:

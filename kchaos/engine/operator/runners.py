@@ -107,6 +107,11 @@ class Pool:
         async with self._worker() as worker:
             return await worker.run(job, linger)
 
+    async def add_worker(self) -> None:
+        """Start a worker before it is needed."""
+        worker = await self._start()
+        self._free.insert(0, worker)
+
     @asynccontextmanager
     async def _worker(self) -> AsyncIterator[_Worker]:
         worker = self._free.pop() if self._free else await self._start()

@@ -168,6 +168,8 @@ class Sweep:
             last = len(trace.stages) - 1
             if self._known.reference.matches(last, trace.stages[last].state):
                 return last == len(trace.operations) - 1 or bool(self._problems(trace))
+            if trace is attempt.so_far:  # another run has waited long enough
+                return True
             await asyncio.shield(self._control(last))
             if not (problems := self._problems(trace)):
                 return False
