@@ -38,10 +38,12 @@ def without_unanswered(manifests: Sequence[Manifest], routes: Collection[str], w
     """Leave out the webhooks and aggregated APIs that nobody would answer. ``routes`` are those of --webhook."""
     kept: list[Manifest] = []
     silent: dict[str, list[Manifest]] = {}
+    named: set[str] = set()
     for one in manifests:
         obj, kind = one.obj, one.obj["kind"]
         if kind in WEBHOOK_KINDS:
             hooks = obj.get("webhooks") or []
+            named.update(map(webhook_address, hooks))
             answered = [hook for hook in hooks if _answers(hook, routes)]
             for address in dict.fromkeys(webhook_address(hook) for hook in hooks if hook not in answered):
                 silent.setdefault(address, []).append(one)
@@ -49,12 +51,15 @@ def without_unanswered(manifests: Sequence[Manifest], routes: Collection[str], w
         elif kind == "APIService" and get(obj, "spec", "service"):
             warn(f"left out, since nobody would answer it: {names([one])}")
         elif kind == DEFINITION and get(obj, "spec", "conversion", "strategy") == "Webhook":
+            named.add(webhook_address(get(obj, "spec", "conversion", "webhook", default={})))
             kept.append(_converted(one, routes, warn))
         else:
             kept.append(one)
     for address, users in silent.items():
         hint = "" if "://" in address else f" (if the command serves them: --webhook {address}=127.0.0.1:9443)"
         warn(f"left out, since nobody would answer at {address}: the webhooks of {names(users)}{hint}")
+    for route in sorted(set(routes) - named):
+        warn(f"--webhook {route}: no webhook of --crds has this Service, so it counts only if the command adds one")
     return kept
 
 

@@ -34,7 +34,7 @@ def gaps_of(outcome: Outcome, kinds: Collection[str]) -> Iterator[str]:
     if left:
         yield f"the budget ended with {counted(left, 'crash point')} left; raise it, or leave it out"
     if kinds and not any(one.ended not in ("not run", "not reached") for one in outcome.tried):
-        yield "no fault has struck: none of those chosen applies to this controller"
+        yield "none of the chosen faults could strike this controller"
 
 
 def waits_of(

@@ -125,7 +125,8 @@ def test_install_manifest() -> None:
     assert (setup.rights.namespace, setup.rights.account, setup.rights.enforced) == ("ops", "manager", False)
     assert len(notes) == 3
     assert "Deployment manager" in notes[0] and "--webhook ops/hooks=" in notes[1] and "ServiceMonitor" in notes[2]
-    routed = read(crds=["install.yaml"], webhooks=["ops/hooks=127.0.0.1:9443"])
+    routed = read(notes, crds=["install.yaml"], webhooks=["ops/hooks=127.0.0.1:9443", "ops/typo=127.0.0.1:9443"])
+    assert [note.partition(":")[0] for note in notes if note.startswith("--webhook")] == ["--webhook ops/typo"]
     assert routed.installed[-1]["kind"] == "ValidatingWebhookConfiguration"
 
 
