@@ -33,7 +33,14 @@ from kchaos.models.apiserver.eviction import charge_budget
 from kchaos.models.apiserver.resize import admit_resize
 from kchaos.models.apiserver.scale import scale_of
 from kchaos.models.apiserver.store import Key, StoreView
-from kchaos.models.apiserver.strategy import ServiceAllocator, job_status_error, prepare_create, prepare_update
+from kchaos.models.apiserver.strategy import (
+    ServiceAllocator,
+    is_renewal,
+    job_status_error,
+    prepare_create,
+    prepare_update,
+)
+from kchaos.models.security import noderestriction
 from kchaos.models.security.request_stages import Security
 from kchaos.runtime import Runtime
 
@@ -65,7 +72,7 @@ class Registry:
 
     def execute(self, request: Request, table: dict[Key, Obj] | None, list_rv: int) -> Obj:
         """Execute ``request``. Reads that may be stale use ``table``, which is at revision ``list_rv``."""
-        resource = self.resource(request.resource)
+        resource = BY_PLURAL.get(request.resource) or self.resource(request.resource)
         verb = request.verb
         if verb == "get":
             found = self._read(resource, request, table)
@@ -95,7 +102,7 @@ class Registry:
 
     def _read(self, resource: Resource, request: Request, table: dict[Key, Obj] | None) -> Obj:
         source = table if table is not None else self._store.table(resource.plural)
-        found = source.get(self._key(resource, request))
+        found = source.get(f"{request.namespace}/{request.name}" if resource.namespaced else request.name)
         if found is None:
             raise not_found(resource.group, resource.plural, request.name)
         return found
@@ -195,6 +202,9 @@ class Registry:
         if request.subresource == "scale":
             return self._update_scale(resource, request, body)
         old = self._read(resource, request, None)
+        if resource.plural == "leases" and is_renewal(body, old) and self._only_built_in_checks(request):
+            noderestriction.check(self._store.table, request, resource, "UPDATE", body, old)
+            return self._store.put("leases", self._key(resource, request), body, request.identity.actor)
         meta = body.get("metadata") or {}
         requested_rv = meta.get("resourceVersion")
         if requested_rv and requested_rv != old["metadata"]["resourceVersion"]:
@@ -225,6 +235,11 @@ class Registry:
         self._check_policies(request, new, old)
         self._security.webhooks.validate(resource, request, new, "UPDATE")
         return self._write(resource, request, new, old)
+
+    def _only_built_in_checks(self, request: Request) -> bool:
+        """Return whether a request has no options, and neither a policy nor a webhook could have a say in it."""
+        security = self._security
+        return not (request.subresource or request.options or security.policies or security.webhooks.configured)
 
     def _write(self, resource: Resource, request: Request, new: Obj, old: Obj) -> Obj:
         new = {**new, "metadata": {**new["metadata"], "resourceVersion": old["metadata"]["resourceVersion"]}}

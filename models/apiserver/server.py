@@ -26,7 +26,7 @@ from kchaos.models.security.authentication import ANONYMOUS
 from kchaos.models.security.request_stages import Security, with_identity
 from kchaos.models.security.reviews import KINDS as REVIEWS
 from kchaos.models.security.webhook_calls import Waiting
-from kchaos.runtime import Disconnected, Refused, Runtime
+from kchaos.runtime import Disconnected, Runtime
 
 WRITE_S = 0.0023
 """The latency that the store's fsync adds to a write.
@@ -133,6 +133,10 @@ class Hooks:
         return internal_error(f"kchaos failed on this request, please report it: {type(error).__name__}: {error}")
 
 
+def _bookmark(revision: int) -> list[Change]:
+    return [("BOOKMARK", {"metadata": {"resourceVersion": str(revision)}})]
+
+
 class ApiServer:
     """One API server over a shared store."""
 
@@ -150,7 +154,7 @@ class ApiServer:
         self._gather_s = 0.0
         store.subscribe(self._committed)
         rt.listen(self._receive)
-        rt.call_later(BOOKMARK_S, self._bookmarks, background=True)
+        rt.call_later(BOOKMARK_S, self.send_bookmarks, background=True)
         self.extension: Extension | None = None
         self.extend()
 
@@ -171,7 +175,8 @@ class ApiServer:
         stage, security = "authentication", self._security
         try:
             identity: Identity = security.authenticate(request, self._rt.wall())
-            request = with_identity(request, identity)
+            if identity is not request.identity:
+                request = with_identity(request, identity)
             stage = "authorization"
             if request.impersonate is not None:
                 identity = security.acting(identity, request)
@@ -184,7 +189,7 @@ class ApiServer:
                 request = with_identity(request, ANONYMOUS)
             self._tell_audit(request, stage, error.code)
             raise
-        if self._hooks.on_audit:
+        if self._hooks.on_audit and security.ordinary(identity):
             self._tell_audit(request, "complete", 201 if request.verb == "create" else 200)
         return response
 
@@ -240,11 +245,10 @@ class ApiServer:
         return self.cache.table(request.resource)
 
     def _receive(self, sender: str, payload: Any) -> None:
-        if isinstance(payload, Disconnected):
-            self.cache.close_all(payload.host)
-            return
-        if isinstance(payload, Refused):  # the client's process is gone
-            if payload.payload[0] in ("events", "end"):
+        if type(payload) is not tuple:
+            if isinstance(payload, Disconnected):
+                self.cache.close_all(payload.host)
+            elif payload.payload[0] in ("events", "end"):  # refused: the client's process is gone
                 self.cache.close(sender, payload.payload[1])
             return
         kind = payload[0]
@@ -467,9 +471,12 @@ class ApiServer:
         if not self.frozen and not self._due:
             self._committed(None)
 
-    def _bookmarks(self) -> None:
+    def send_bookmarks(self) -> None:
+        """Tell each watch that wants it how far the cache is, and do so again in a minute."""
+        applied, send = self.cache.applied, self._rt.send
+        usual = _bookmark(applied)
         for watcher in self.cache.watchers():
             if watcher.bookmarks:
-                mark = {"metadata": {"resourceVersion": str(max(self.cache.applied, watcher.start_rv))}}
-                self._rt.send(watcher.address, ("events", watcher.key, [("BOOKMARK", mark)]), watcher.key)
-        self._rt.call_later(BOOKMARK_S, self._bookmarks, background=True)
+                batch = usual if watcher.start_rv <= applied else _bookmark(watcher.start_rv)
+                send(watcher.address, ("events", watcher.key, batch), watcher.key)
+        self._rt.call_later(BOOKMARK_S, self.send_bookmarks, background=True)

@@ -118,6 +118,20 @@ def prepare_update(resource: Resource, new: Obj, old: Obj, subresource: str) -> 
     return out
 
 
+def is_renewal(new: Obj, old: Obj) -> bool:
+    """Return whether ``new`` is the stored Lease ``old`` with another renewTime.
+
+    Most writes are. They leave nothing to default, to prepare or to validate.
+    """
+    spec, meta = new.get("spec"), old["metadata"]
+    if new.get("metadata") is not meta or not spec or "deletionTimestamp" in meta:
+        return False
+    before, renewed = old.get("spec") or {}, spec.get("renewTime")
+    if not renewed or renewed == before.get("renewTime"):
+        return False
+    return new == {**old, "spec": {**before, "renewTime": renewed}}
+
+
 def job_status_error(status: Obj) -> str:
     """Return why a Job's status is invalid, or an empty string (ValidateJobStatus).
 

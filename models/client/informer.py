@@ -148,10 +148,10 @@ class Informer:
     def _changed(self, batch: list[Change]) -> None:
         self._backoff_s = BACKOFF_S[0]
         for kind, obj in batch:
-            self._rv = max(self._rv, int(obj["metadata"]["resourceVersion"]))
-            if kind == "BOOKMARK":
-                continue
-            self._set(key_of(obj), None if kind == "DELETED" else obj, obj)
+            if (rv := int(obj["metadata"]["resourceVersion"])) > self._rv:
+                self._rv = rv
+            if kind != "BOOKMARK":
+                self._set(key_of(obj), None if kind == "DELETED" else obj, obj)
 
     def _ended(self, status: Obj | None) -> None:
         self._close = None

@@ -29,9 +29,9 @@ _EQUALITY = re.compile(r"(?:^|(?<!\\),)([\w.]+)==?([^,=\\]+)(?=,|$)")
 _HTML = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(unsafe_hash=True, slots=True)  # not frozen: that makes it several times as slow to create
 class Attributes:
-    """The input of an authorisation decision.
+    """The input of an authorisation decision. Never change one.
 
     ``path`` is set only for non-resource requests. ``fields`` is the raw field selector.
     """

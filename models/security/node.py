@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from kchaos.models.api.request import Identity
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.security.attributes import Attributes, required_value
-from kchaos.models.security.rbac import Tables
+from kchaos.models.security.rbac import REMEMBERED, Tables
 from kchaos.models.security.rules import Rule, allows, rules_of
 
 PREFIX, NODES = "system:node:", "system:nodes"
@@ -79,6 +79,8 @@ class NodeAuthorizer:
         self._pods: dict[str, dict[str, None]] | None = None
         self._role: Obj | None = None
         self._rules: tuple[Rule, ...] = ()
+        self._for_any_name: set[tuple[str, str, str, str]] = set()
+        """What ``_role`` has allowed so far, whatever the name of the object."""
 
     def pod_changed(self, key: str, new: Obj | None, old: Obj | None) -> None:
         """Keep the index of pods by node."""
@@ -125,9 +127,14 @@ class NodeAuthorizer:
         if role is not self._role:
             self._role = role
             self._rules = rules_of(role) if role is not None else ()
-        return any(
-            allows(rule, attrs.verb, attrs.group, attrs.resource, attrs.subresource, attrs.name) for rule in self._rules
-        )
+            self._for_any_name.clear()
+        asked = (attrs.verb, attrs.group, attrs.resource, attrs.subresource)
+        if asked in self._for_any_name:
+            return True
+        rule = next((rule for rule in self._rules if allows(rule, *asked, attrs.name)), None)
+        if rule is not None and not rule.names and len(self._for_any_name) < REMEMBERED:
+            self._for_any_name.add(asked)
+        return rule is not None
 
     def decide(self, attrs: Attributes) -> tuple[bool, str]:
         """Return whether the request is allowed, and the reason if it is not."""

@@ -19,9 +19,12 @@ from kchaos.models.security.escalation import MASTERS, check_write
 from kchaos.models.security.impersonation import impersonated
 from kchaos.models.security.node import PREFIX, NodeAuthorizer
 from kchaos.models.security.policies import Policies
-from kchaos.models.security.rbac import KINDS, SERVICE_ACCOUNT, Rbac, Tables
+from kchaos.models.security.rbac import KINDS, REMEMBERED, SERVICE_ACCOUNT, Rbac, Tables
 from kchaos.models.security.reviews import review
 from kchaos.models.security.webhooks import Webhooks
+
+_BY_NAME = ("leases", "nodes")
+"""Who may use one of these follows from its name and the roles alone, and not from the pods on a node."""
 
 
 class Written(Protocol):
@@ -67,6 +70,8 @@ class Security:
         self.custom: dict[str, str] = {}
         """Groups of kinds that CustomResourceDefinitions define, by plural."""
         self._ordinary: dict[str, bool] = {}
+        self._granted: dict[tuple[object, ...], None] = {}
+        """Requests for a Lease or a Node that were allowed since a role or binding last changed."""
 
     def share(self, other: Security) -> None:
         """Use the keys, static tokens and webhooks of the same control plane's other chain."""
@@ -80,6 +85,7 @@ class Security:
             self.node.pod_changed(event.key, None if event.type == "DELETED" else event.obj, event.prev)
         elif event.resource in KINDS:
             self.rbac.changed()
+            self._granted.clear()
 
     # -- authentication ------------------------------------------------------------------------------------------------
 
@@ -122,7 +128,27 @@ class Security:
             request.options["trail"].decided(request, *self.decide(attributes_of(identity, request, self.custom, verb)))
         if not self.enforced or MASTERS in identity.groups:
             return
-        if request.resource and "api_version" not in request.options and not identity.user.startswith(PREFIX):
+        inside = "api_version" not in request.options
+        if not (inside and request.resource in _BY_NAME and request.name):
+            self._authorise(identity, request, verb, inside)
+            return
+        key = (
+            identity.user,
+            identity.groups,
+            verb or request.verb,
+            request.resource,
+            request.subresource,
+            request.namespace,
+            request.name,
+        )
+        if key not in self._granted:
+            self._authorise(identity, request, verb, inside)
+            if len(self._granted) >= REMEMBERED:
+                self._granted.clear()
+            self._granted[key] = None
+
+    def _authorise(self, identity: Identity, request: Request, verb: str, inside: bool) -> None:
+        if request.resource and inside and not identity.user.startswith(PREFIX):
             space = request.name if request.resource == "namespaces" and request.name else request.namespace
             group, plural = target_of(request, self.custom)
             if self.rbac.allowed(
