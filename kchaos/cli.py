@@ -19,20 +19,10 @@ from kchaos.options.conform import conform
 from kchaos.options.etcd import etcd
 from kchaos.options.operator import operator
 from kchaos.options.rbac import rbac
+from kchaos.options.run import formats_option, run
 from kchaos.options.security import security
-from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option, store_options
+from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option
 from kchaos.options.up import inject, up
-from kchaos.reports.formats import FORMATS
-
-_formats = click.option(
-    "-o",
-    "--output",
-    "formats",
-    default="html",
-    show_default=True,
-    metavar=",".join(FORMATS),
-    help="Reports to write.",
-)
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
@@ -59,76 +49,9 @@ cli.add_command(etcd)
 cli.add_command(inject)
 cli.add_command(operator)
 cli.add_command(rbac)
+cli.add_command(run)
 cli.add_command(security)
 cli.add_command(up)
-
-
-@cli.command()
-@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
-@application_options
-@click.option(
-    "--faults",
-    metavar="LIST",
-    help="Only these faults, separated by commas (`kchaos faults` lists them; `none` for none).",
-)
-@click.option(
-    "--sweep",
-    type=click.Choice(["faults", "writes", "stale", "triggers"]),
-    default="faults",
-    show_default=True,
-    help="What to sweep. writes, stale: the control plane crashes, or gets a stale view, at each write of each "
-    "operation; the end states must be equal. triggers: every control plane fault at each event of each operation.",
-)
-@click.option(
-    "--budget",
-    metavar="200|10s",
-    help="Number of examples, or a time. Default: all single faults, 40 pairs, 20 random scenarios.",
-)
-@click.option(
-    "--corpus",
-    metavar="DIR|none",
-    help="Failures of earlier runs, tried first; new ones are added. Default: kchaos-corpus.",
-)
-@click.option(
-    "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: its findings do not fail this run."
-)
-@store_options("etcd: three API servers on a real etcd under faults, in real time, for --budget (default: 60s).")
-@click.option("--speed", type=float, metavar="1..60", help="With --store etcd: shorten waits by this. Default: 10.")
-@click.option("--shard", metavar="1/4", help="Run this part only; `kchaos report` merges the results of all parts.")
-@click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for all random choices.")
-@click.option(
-    "--fail-on",
-    type=click.Choice(["error", "warning"]),
-    default="error",
-    show_default=True,
-    help="Lowest severity that gives exit code 1.",
-)
-@click.option(
-    "-j",
-    "--jobs",
-    type=click.IntRange(1, 256),
-    help="Number of processes; does not affect the result. Default: one per CPU, if the run is long enough.",
-)
-@_formats
-@click.option("--out", type=PATH, help="Folder for reports and replays. Default: .kchaos/NAME.")
-@click.option(
-    "--fix",
-    is_flag=True,
-    help="Search for a fix by simulating small edits. Writes fix.patch and never changes your files.",
-)
-@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/result.md).")
-@click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
-def run(paths: tuple[str, ...], **options: Any) -> int:
-    """Run manifests, a chart or a kustomization through every single fault, then pairs and random scenarios.
-
-    PATH is a file, a folder, a glob, or - for standard input.
-
-    \b
-    Exit codes: 0 pass, 1 an error was found, 2 nothing to run or wrong usage, 3 unknown, 4 kchaos could not run.
-    """
-    from kchaos.commands.run import run as do
-
-    return do(paths, options)
 
 
 class _CommandLast(click.Command):
@@ -236,7 +159,7 @@ def properties(as_json: bool, config: Path | None) -> int:
 
 @cli.command()
 @click.argument("files", nargs=-1, required=True, type=PATH, metavar="FILE...")
-@_formats
+@formats_option
 @click.option("--out", type=PATH, help="Folder to write to. Default: beside the (first) file.")
 @click.option(
     "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: its findings do not fail this run."
