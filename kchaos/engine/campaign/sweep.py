@@ -5,7 +5,6 @@ Jobs finish before chaos begins, so level 1 ends with scenarios that recreate ea
 
 from __future__ import annotations
 
-import random
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -13,6 +12,7 @@ import msgspec
 
 from kchaos.engine.campaign.examples import Variant
 from kchaos.engine.campaign.jobs import job_scenarios
+from kchaos.engine.campaign.pairs import Pairs
 from kchaos.engine.campaign.random_scenarios import SearchSpace
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.targets import targets_of
@@ -27,15 +27,13 @@ from kchaos.scenario import At, Step
 
 SECOND_S = 20.0
 """Delay of the second fault of a pair: the first has had an effect by then, but has not been handled yet."""
-DRAINS_FIRST = 15
-UPDATES_FIRST = 3
 
 
 class Sweep(NamedTuple):
     """All scenarios of a campaign, as tuples of steps. ``level1`` begins with no fault."""
 
     level1: tuple[tuple[Step, ...], ...]
-    pairs: tuple[tuple[int, int], ...]
+    pairs: Sequence[tuple[int, int]]
     """Indexes into level1, shuffled by the seed."""
     triggers: bool = False
     """Whether level 1 holds operations, at whose events each fault is then tried (trigger_sweep.py)."""
@@ -92,30 +90,7 @@ def sweep(system: System, booted: Boot, faults: Sequence[str] | None = None, see
         Step(do=name, args={"target": target}) for name in names for target in targets_of(name, system, booted, kinds)
     ]
     level1: list[tuple[Step, ...]] = [(), *((step,) for step in singles)]
-    pairs = [
-        (i, j)
-        for i in range(1, len(level1))
-        for j in range(i + 1, len(level1))
-        if level1[i][0].args != level1[j][0].args or level1[i][0].do != level1[j][0].do
-        if DAY not in (level1[i][0].do, level1[j][0].do)  # no fault lasts a day
-    ]
-    random.Random(f"{seed}/pairs").shuffle(pairs)
-    # Two drains at once are common in practice, so some of these pairs come first.
-    drains = [pair for pair in pairs if all(level1[i][0].do == "drain" for i in pair)][:DRAINS_FIRST]
-    # So is an update while a node is down, in clusters where some node always is.
-    rolled = {
-        level1[j][0].args["target"]: (i, j) for i, j in pairs if _is_rollout_with_node_down(level1[i][0], level1[j][0])
-    }
-    first = [*drains, *list(rolled.values())[:UPDATES_FIRST]]
-    pairs = [*first, *(pair for pair in pairs if pair not in first)]
-    return Sweep((*level1, *job_scenarios(system, booted, names)), tuple(pairs))
-
-
-def _is_rollout_with_node_down(first: Step, second: Step) -> bool:
-    """Return whether a node's power loss is followed by a DaemonSet rollout."""
-    return (
-        first.do == "node-power-loss" and second.do == "rollout" and str(second.args["target"]).startswith("DaemonSet/")
-    )
+    return Sweep((*level1, *job_scenarios(system, booted, names)), Pairs(level1, seed))
 
 
 MASTERS = (f"leader({MANAGER})", f"leader({SCHEDULER})", "server-of(user)", "minority()")
