@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
+from contextlib import closing
 from pathlib import Path
 
 from kchaos.engine.support.cpu_count import processors
-from kchaos.engine.support.workers import Workers
+from kchaos.engine.support.local_pool import LocalPool
+from kchaos.engine.support.pool import in_order
 from kchaos.errors import KchaosError
 from kchaos.wal.directory import scan_file
 from kchaos.wal.events import Segment
@@ -20,18 +22,12 @@ def scan_all(paths: Sequence[Path]) -> list[Segment]:
     count = min(processors(), len(paths) // SEGMENTS_EACH)
     if count < 2:
         return [scan_file(path) for path in paths]
-    workers = Workers(count, _prepare, None)
-    try:
-        return [found or scan_file(path) for path, found in zip(paths, workers.answers(iter(paths)), strict=True)]
-    finally:
-        workers.kill()
+    with closing(LocalPool(count)) as pool:
+        answers = in_order(pool, _try, None, paths)
+        return [found or scan_file(path) for path, found in zip(paths, answers, strict=True)]
 
 
-def _prepare(_: None) -> Callable[[Path], Segment | None]:
-    return _try
-
-
-def _try(path: Path) -> Segment | None:
+def _try(_: None, path: Path) -> Segment | None:
     try:
         return scan_file(path)
     except (OSError, KchaosError):

@@ -10,13 +10,14 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kchaos.check.verdict import Finding, Verdict
-from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.campaign.examples import Example, Variants
 from kchaos.engine.campaign.jobs import jobs_hit_by_faults
 from kchaos.engine.campaign.random_scenarios import SearchSpace
 from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
 from kchaos.engine.campaign.trigger_plan import plan_triggers
 from kchaos.engine.findings.deciding_scenarios import deciding
+from kchaos.engine.findings.early import EarlyFindings
 from kchaos.engine.findings.grouping import (
     FindingWithExample,
     drop_consequences,
@@ -146,10 +147,21 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
     replayed = request.shard.part([one for one in earlier if one.file not in skipped])
     listener.planned(len(plan.level1), planned(plan, budget, drawn, request.shard) + len(replayed))
 
+    before = request.baseline[1].findings if request.baseline is not None else ()
+    early = EarlyFindings(
+        prepared.loaded.manifests, system.properties, request.settings.accept, request.fail_on, before
+    )
+    notes = InputNotes(request, prepared)
+    for finding in early.of_notes(notes.at_once):
+        listener.found(finding)
+
+    def ran(one: Example) -> None:
+        listener.ran(one)
+        for finding in early.of_example(one):
+            listener.found(finding)
+
     def found(done: CampaignRun) -> CampaignOutput:
-        return CampaignOutput(
-            done, input_notes(request, prepared, done), replay_summary(replayed, skipped, done.examples), began
-        )
+        return CampaignOutput(done, notes.after(done), replay_summary(replayed, skipped, done.examples), began)
 
     done = campaign(
         system,
@@ -157,14 +169,16 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
         plan,
         seed=request.seed,
         budget=budget,
-        jobs=request.jobs,
-        progress=listener.ran,
+        pool=request.pool,
+        progress=ran,
         corpus=corpus,
         space=drawn,
         shard=request.shard,
         keep=lambda done: listener.known(
             _partial_result(request, variants, *_build_result(request, prepared, found(done)))
         ),
+        enough=lambda: request.fail_fast and early.failed,
+        variants=variants,
     )
     return prepared, found(done), variants
 
@@ -182,26 +196,34 @@ def _baseline_failures(request: RunRequest) -> list[CorpusEntry]:
     return entries_from_result(*request.baseline, chosen, [one.fingerprint for one in request.corpus])
 
 
-def input_notes(request: RunRequest, prepared: Prepared, done: CampaignRun) -> list[Note]:
-    """Return the notes about the input, from the loader and from lint."""
-    loaded, context, _, system, booted = prepared
-    notes = [
-        *loaded.notes,
-        *context.notes,
-        *manifest_notes(loaded, booted, [one.obj for one in context.manifests], request.settings.webhooks),
-    ]
-    notes += job_notes(loaded, booted, jobs_hit_by_faults(done.examples))
-    notes += route_notes(loaded, system, booted)
-    woken = [key for key, one in system.load.targets.items() if one.autoscaled and key not in booted.workloads]
-    notes += (one for one in idle_notes(loaded, booted) if one.level != "info" or one.object not in woken)
-    notes += mismatched_webhooks(request.settings, [*loaded.manifests, *context.manifests])
-    notes += unknown_workloads(request.settings, booted, loaded)
-    notes += load_notes(request.settings, system, booted)
-    notes += unknown_namespaces(request.settings, [*system.objects, *system.context])
-    violated = dict.fromkeys(name for one in done.examples for _, v in one.violations for name in (v.object, v.root))
-    notes += mismatched_settings(request.settings, loaded, violated)
-    notes += never_exercised(system.properties, done.examples)
-    return notes
+class InputNotes:
+    """The notes about the input, from the loader and from lint. Most are known before the first example."""
+
+    def __init__(self, request: RunRequest, prepared: Prepared) -> None:
+        loaded, context, _, system, booted = self._prepared = prepared
+        settings = self._settings = request.settings
+        around = [one.obj for one in context.manifests]
+        self._first = [*loaded.notes, *context.notes, *manifest_notes(loaded, booted, around, settings.webhooks)]
+        woken = [key for key, one in system.load.targets.items() if one.autoscaled and key not in booted.workloads]
+        self._later = [
+            *route_notes(loaded, system, booted),
+            *(one for one in idle_notes(loaded, booted) if one.level != "info" or one.object not in woken),
+            *mismatched_webhooks(settings, [*loaded.manifests, *context.manifests]),
+            *unknown_workloads(settings, booted, loaded),
+            *load_notes(settings, system, booted),
+            *unknown_namespaces(settings, [*system.objects, *system.context]),
+        ]
+        self.at_once = [*self._first, *self._later]
+
+    def after(self, done: CampaignRun) -> list[Note]:
+        """Return all notes. A campaign that stopped at its first finding says nothing about what never happened."""
+        loaded, _, _, system, booted = self._prepared
+        notes = [*self._first, *job_notes(loaded, booted, jobs_hit_by_faults(done.examples)), *self._later]
+        if done.stopped_early:
+            return notes
+        violated = (name for one in done.examples for _, v in one.violations for name in (v.object, v.root))
+        notes += mismatched_settings(self._settings, loaded, dict.fromkeys(violated))
+        return [*notes, *never_exercised(system.properties, done.examples)]
 
 
 def _planned(request: RunRequest, system: System, booted: Boot) -> tuple[Sweep, SearchSpace | None]:
@@ -371,6 +393,8 @@ def _unknown_reasons(
     if not booted.at_rest:
         unknown = True
         reasons.append("the cluster did not settle within 15 minutes after the objects were applied")
+    if done.stopped_early:
+        return True, ["--fail-fast stopped the run at the first finding: the rest was not tried", *reasons]
     if not done.complete:
         reasons.append(unfinished(*done.level1, "" if request.shard.whole else str(request.shard)))
     if request.triggers and not done.triggers[0]:
@@ -409,7 +433,7 @@ def _explain(
         tries=tries,
         interrupted=interrupted,
         until=lambda: until is not None and time.monotonic() >= until,
-        smaller=request.smaller,
+        smaller=request.smaller and not found.done.stopped_early,
     )
 
 
@@ -423,7 +447,7 @@ def _flips(
 ) -> Flips:
     """Change one assumption at a time. This may take an extra tenth of the budget, after shrinking."""
     budget, done = request.budget, found.done
-    if done.interrupted:
+    if done.interrupted or done.stopped_early:
         return Flips()
     until = found.began + budget.seconds * (1 + SHRINKING + SHARE) if budget.seconds is not None else None
     return flips(

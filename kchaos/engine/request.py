@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun
 from kchaos.engine.campaign.shard import Shard
@@ -15,6 +16,7 @@ from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.support.pool import IN_PROCESS, Pool
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Loaded, Text
 from kchaos.properties.user.declared import Declared
@@ -33,6 +35,8 @@ class RunRequest(NamedTuple):
     seed: int = 0
     fail_on: Severity = Severity.ERROR
     jobs: int = 1
+    pool: Pool = IN_PROCESS
+    """Where examples run. The caller closes it."""
     kubernetes: str = "1.34"
     namespace: str = "default"
     command: str = ""
@@ -52,6 +56,8 @@ class RunRequest(NamedTuple):
     """User-defined properties, in addition to those in the settings."""
     baseline: tuple[str, Result] | None = None
     """The file name and content of an earlier result, whose findings do not affect the verdict."""
+    fail_fast: bool = False
+    """Stop at the first finding that fails the run."""
 
 
 class PartialResult(NamedTuple):
@@ -72,6 +78,9 @@ class Listener:
 
     def ran(self, one: Example) -> None:
         """One example ran."""
+
+    def found(self, finding: Finding) -> None:
+        """An error or warning was seen for the first time. The result may show it with a clearer example."""
 
     def known(self, known: PartialResult) -> None:
         """A partial result is ready to save, in case the process is killed during a long run."""

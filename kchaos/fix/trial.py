@@ -13,7 +13,7 @@ from kchaos.engine.campaign.rounds import CampaignRun, campaign
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, sweep
 from kchaos.engine.findings.grouping import accepted, findings_from_examples, findings_from_notes
 from kchaos.engine.findings.order import order
-from kchaos.engine.pipeline import assemble, input_notes
+from kchaos.engine.pipeline import InputNotes, assemble
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.simulation.boot import Boot
 from kchaos.engine.support.signals import Terminated
@@ -156,7 +156,7 @@ class Lab:
             prepared.booted,
             Sweep(plan.level1, ()),
             seed=self.question.seed,
-            jobs=self.question.jobs,
+            pool=self.question.pool,
             progress=ran,
         )
         if done.interrupted:
@@ -183,7 +183,7 @@ class Lab:
         return Attempt(draft, prepared, done, tuple(found), tuple(self.weaknesses(done.examples)))
 
     def _notes(self, prepared: Prepared, done: CampaignRun) -> list[Note]:
-        return input_notes(self.question, prepared, done)
+        return InputNotes(self.question, prepared).after(done)
 
     def _counts(self, one: Finding) -> bool:
         return one.severity is not Severity.INFO and not one.accepted and not one.among(self._known)

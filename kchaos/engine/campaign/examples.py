@@ -114,10 +114,15 @@ def describe_step(step: Step) -> str:
 class Variants:
     """The system under test with different seeds and numbers of masters. Each variant boots once, on first use."""
 
-    def __init__(self, system: System, booted: Boot, seed: int) -> None:
+    def __init__(self, system: System, booted: Boot | None, seed: int) -> None:
         self._base = system
+        self._seed = seed
         self._systems = {system.topology.masters: system}
-        self._booted = {Variant(seed, system.topology.masters): booted}
+        self._booted = {Variant(seed, system.topology.masters): booted} if booted is not None else {}
+
+    def __reduce__(self) -> tuple[type[Variants], tuple[System, None, int]]:
+        """Leave the images behind: a worker boots what it needs."""
+        return Variants, (self._base, None, self._seed)
 
     def system(self, masters: int) -> System:
         """Return the system on that many masters."""

@@ -13,14 +13,15 @@ from typing import NamedTuple
 
 from kchaos.canonical import digest
 from kchaos.engine.campaign.coverage import Coverage, Summary
-from kchaos.engine.campaign.examples import Case, CaseKind, Example, RandomScenario
+from kchaos.engine.campaign.examples import Case, CaseKind, Example, RandomScenario, Variants
 from kchaos.engine.campaign.random_scenarios import SearchSpace, draw_scenarios
-from kchaos.engine.campaign.runners import Runner, runner
+from kchaos.engine.campaign.runners import Runner
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.campaign.sweep import Sweep
 from kchaos.engine.campaign.trigger_sweep import EventPattern
 from kchaos.engine.campaign.trigger_sweep import scenarios as trigger_sweep
 from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.support.pool import AHEAD, IN_PROCESS, Pool
 from kchaos.engine.support.signals import Terminated
 from kchaos.errors import InvalidScenario
 from kchaos.scenario import Scenario, Step
@@ -85,6 +86,8 @@ class CampaignRun(NamedTuple):
     coverage: Summary = Summary((0, 0), (0, 0), 0, {}, ())
     triggers: tuple[int, int] = (0, 0)
     """Scenarios of the trigger sweep, as (run, total)."""
+    stopped_early: bool = False
+    """Whether planned examples were left out because the caller had seen ``enough``."""
 
     @property
     def complete(self) -> bool:
@@ -129,23 +132,28 @@ class _Planner:
         self._stream = shard.stream(seed)
         self._first = shard.number == 1
         self.level1, self.pairs, self.drawn = _planned(plan, budget, space, shard)
+        self._paired = 0
+        self._coming: list[Case] = []
+
+    def coming(self, count: int) -> list[Case]:
+        """Return the next pairs that are in no batch yet. They need no results, so they may run early."""
+        indexes = self.pairs[self._paired + len(self._coming) : self._paired + count]
+        self._coming += [self._case(CaseKind.PAIR, self._sweep.pair(index)) for index in indexes]
+        return self._coming[:count]
 
     def rounds(self) -> Iterator[list[Case]]:
-        """Yield the cases in batches. Pass every finished example to :meth:`learn` before the next batch.
-
-        Workers stand idle at the end of a batch, so pairs, which need no results, join the round before them.
-        """
+        """Yield the cases in batches. Pass every finished example to :meth:`learn` before the next batch."""
         batch = [*self.corpus, *(self._case(CaseKind.LEVEL1, steps) for steps in self.level1)]
         if self._sweep.triggers:
             yield batch
             batch = []
             yield from self._triggered()
-        pairs = drawn = 0
-        while pairs < len(self.pairs) or drawn < self.drawn:
-            ahead = min(ROUND, len(self.pairs) - pairs)
-            if ahead > 0:
-                batch += [self._case(CaseKind.PAIR, self._sweep.pair(i)) for i in self.pairs[pairs : pairs + ahead]]
-                pairs += ahead
+        drawn = 0
+        while self._paired < len(self.pairs) or drawn < self.drawn:
+            pairs = self.coming(ROUND)
+            batch += pairs
+            self._paired += len(pairs)
+            del self._coming[: len(pairs)]
             ahead = min(ROUND, self.drawn - drawn)
             yield batch
             batch = []
@@ -235,18 +243,20 @@ def campaign(
     *,
     seed: int = 0,
     budget: BudgetOption | None = None,
-    jobs: int = 1,
+    pool: Pool = IN_PROCESS,
     progress: Callable[[Example], None] | None = None,
     corpus: Sequence[Case] = (),
     space: SearchSpace | None = None,
     shard: Shard = Shard(),  # noqa: B008  # immutable
     keep: Callable[[CampaignRun], None] | None = None,
+    enough: Callable[[], bool] = lambda: False,
+    variants: Variants | None = None,
 ) -> CampaignRun:
     """Run the corpus, level 1, then pairs and (with a ``space``) random scenarios, within the budget.
 
     Ctrl-C or SIGTERM returns what has run so far. ``corpus`` does not count towards the budget. ``keep`` periodically
-    receives the progress, in case the process is killed. A ``shard`` runs only its part. ``jobs`` is the number of
-    processes, or ``AUTO``.
+    receives the progress, in case the process is killed. A ``shard`` runs only its part. ``enough`` is asked before
+    each example, and ends the campaign by returning true. Pass ``variants`` to keep their boots for later work.
     """
     budget = budget or BudgetOption()
     until = time.monotonic() + budget.seconds if budget.seconds is not None else None
@@ -254,24 +264,21 @@ def campaign(
     found: list[Example] = []
     total = planned(plan, budget, space, shard) + len(planner.corpus)
 
-    def left() -> tuple[float, float]:
-        return (math.inf, until - time.monotonic()) if until is not None else (total - len(found), math.inf)
-
     def done(interrupted: bool, terminated: bool = False) -> CampaignRun:
         ran = {sort: sum(one.case.sort is sort for one in found) for sort in CaseKind}
         level1, pairs = (ran[CaseKind.LEVEL1], len(shard.part(plan.level1))), (ran[CaseKind.PAIR], len(plan.pairs))
         triggers = (ran[CaseKind.TRIGGERED], planner.triggers)
         return CampaignRun(tuple(found), level1, pairs, interrupted, terminated, planner.coverage.summary(), triggers)
 
-    runs = runner(system, booted, seed, jobs, left)
+    runs = Runner(pool, variants or Variants(system, booted, seed))
     kept, wait_s = time.monotonic(), KEEP_S
     try:
-        for one in _run(planner, runs):
+        for one in () if enough() else _run(planner, runs, pool):
             found.append(one)
             planner.learn(one)
             if progress is not None:
                 progress(one)
-            if until is not None and time.monotonic() >= until:
+            if enough() or (until is not None and time.monotonic() >= until):
                 break
             if keep is not None and time.monotonic() - kept >= wait_s:
                 keep(done(interrupted=True))
@@ -280,11 +287,15 @@ def campaign(
         return done(True, isinstance(stop, Terminated))
     finally:
         runs.close()
-    return done(False)
+    return done(False)._replace(stopped_early=enough() and (until is not None or len(found) < total))
 
 
-def _run(planner: _Planner, runs: Runner) -> Iterator[Example]:
+def _run(planner: _Planner, runs: Runner, pool: Pool) -> Iterator[Example]:
     number = 0
     for cases in planner.rounds():
-        yield from runs.answers((number + i, case) for i, case in enumerate(cases))
+        runs.begin(number, cases)
+        # While the batch ends and the next one is drawn, the workers run later pairs.
+        runs.begin(number + len(cases) + min(ROUND, planner.drawn), planner.coming(max(ROUND, AHEAD * pool.size)))
+        yield from runs.answers(number, cases)
         number += len(cases)
+        pool.hand_out()

@@ -26,7 +26,7 @@ from kchaos.engine.on_etcd.saved_run import NOT_COMPARED
 from kchaos.engine.on_etcd.session import EtcdSession
 from kchaos.engine.on_etcd.story import story_of
 from kchaos.engine.on_etcd.timeline import timeline_of
-from kchaos.engine.pipeline import input_hashes, input_notes
+from kchaos.engine.pipeline import InputNotes, input_hashes
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.results.baseline import decide_verdict
 from kchaos.engine.results.result import CoverageResult, Result
@@ -54,7 +54,7 @@ def result_of(
     """Return the result of a finished session in which the faults ``names`` were enabled."""
     loaded, system = prepared.loaded, prepared.system
     done = CampaignRun((_example(outcome, prepared),), (0, 0), (0, 0), interrupted)
-    notes = input_notes(request, prepared, done)
+    notes = InputNotes(request, prepared).after(done)
     manifests, accepts = {one.id: one for one in loaded.manifests}, request.settings.accept
     properties = [*store.PROPERTIES, *ETCD.values(), *system.properties]
     shown = [*findings_from_examples(done, manifests, accepts, properties), *findings_from_notes(notes, accepts)]

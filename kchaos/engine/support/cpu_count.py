@@ -45,17 +45,18 @@ def quotas(root: Path, membership: Path) -> Iterator[float]:
 
 def _quota_v2(group: Path) -> float | None:
     """Return a cgroup v2 quota: ``150000 100000`` is 1.5 processors, and ``max 100000`` is no limit."""
-    words = _read(group / "cpu.max").split()
+    words = read_setting(group / "cpu.max").split()
     return int(words[0]) / int(words[1]) if len(words) == 2 and words[0] != "max" else None
 
 
 def _quota_v1(group: Path) -> float | None:
-    quota, period = _read(group / "cpu.cfs_quota_us"), _read(group / "cpu.cfs_period_us")
+    quota, period = read_setting(group / "cpu.cfs_quota_us"), read_setting(group / "cpu.cfs_period_us")
     return int(quota) / int(period) if quota and period and int(quota) > 0 else None
 
 
-def _read(path: Path) -> str:
+def read_setting(path: Path) -> str:
+    """Return the text of a file of the kernel, or nothing if this system does not have it."""
     try:
-        return path.read_text(encoding="ascii").strip()
+        return path.read_text(encoding="utf-8", errors="replace").strip()
     except OSError:
         return ""

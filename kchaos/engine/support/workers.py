@@ -1,4 +1,4 @@
-"""Worker processes. Each handles one request after another over its own pipe.
+"""Worker processes. Each handles one job after another over its own pipe.
 
 Terminals and some CI systems send Ctrl-C and SIGTERM to workers too. They ignore both, and leave the decision to their
 parent. They exit when it does, however it exits.
@@ -9,27 +9,25 @@ from __future__ import annotations
 import gc
 import multiprocessing
 import os
+import pickle
 import signal
 import sys
 import threading
-import traceback
+import time
+from collections import deque
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
-from multiprocessing.connection import Connection, wait
+from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
 from types import ModuleType
 from typing import Any
 
-from kchaos.errors import HarnessError
-
-AHEAD = 2
-"""The most requests in flight per worker."""
-BUFFERED = 16
-"""The most responses per worker that can wait for an earlier one, which may take ten times as long."""
+PIPE_BYTES = 7000
+"""What a pipe holds for certain: macOS gives it 8 kB."""
 IGNORED_SIGNALS = tuple(getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name))
 
 
-class WorkerDied(HarnessError):
+class WorkerDied(Exception):
     """A worker process died, for example because the system ran out of memory."""
 
 
@@ -63,32 +61,49 @@ def gc_paused() -> Generator[None]:
             gc.enable()
 
 
-def _serve(pipe: Connection, prepare: Callable[[Any], Callable[[Any], Any]]) -> None:
-    """Handle requests until the parent has no more. The first message is the argument for ``prepare``."""
+def can_fork() -> bool:
+    """Return whether a copy of this process is safe to use.
+
+    Another thread may hold a lock, macOS's libraries do not survive a fork, and tests patch what a copy would keep.
+    """
+    return sys.platform == "linux" and threading.active_count() == 1 and "pytest" not in sys.modules
+
+
+def _serve(pipe: Connection, shared: Any) -> None:
+    """Answer jobs until the parent is gone. A message without work replaces the shared object."""
     for number in IGNORED_SIGNALS:
         signal.signal(number, signal.SIG_IGN)
     threading.Thread(target=_until_parent_ends, daemon=True).start()
     seldom_collect()
+    gc.freeze()  # a collection would write to, and so copy, each page that a fork shares with its parent
+    with suppress(EOFError, OSError):
+        while True:
+            work, job = pipe.recv()
+            if work is None:
+                shared = job
+            else:
+                pipe.send_bytes(_answer(work, shared, job))
+
+
+def _answer(work: Callable[[Any, Any], Any], shared: Any, job: Any) -> bytes:
+    began = time.monotonic()
     try:
-        handle = prepare(pipe.recv())
-        while (request := pipe.recv()) is not None:
-            pipe.send((True, handle(request)))
-    except (EOFError, OSError):
-        pass  # the parent is gone
-    except BaseException:
-        with suppress(OSError):
-            pipe.send((False, traceback.format_exc()))
+        answer = [work(shared, job)]
+    except Exception:  # the parent runs the job itself, and so meets the error
+        answer = []
+    return pickle.dumps((answer, time.monotonic() - began), pickle.HIGHEST_PROTOCOL)
 
 
 @contextmanager
-def _signals_blocked() -> Iterator[None]:
+def _signals_blocked(spawning: bool) -> Iterator[None]:
     """Block termination signals, so that a process started here is protected from its first instruction."""
     if not hasattr(signal, "pthread_sigmask"):
         yield
         return
-    from multiprocessing import resource_tracker
+    if spawning:
+        from multiprocessing import resource_tracker
 
-    resource_tracker.ensure_running()  # it unblocks signals when it starts
+        resource_tracker.ensure_running()  # it unblocks signals when it starts
     before = signal.pthread_sigmask(signal.SIG_BLOCK, IGNORED_SIGNALS)
     try:
         yield
@@ -107,81 +122,65 @@ def _no_main() -> Iterator[None]:
         sys.modules["__main__"] = main
 
 
-class Workers:
-    """A pool of ``count`` processes. Each calls ``prepare(first)`` to get its request handler.
+def start_shielded(process: BaseProcess, fork: bool) -> None:
+    """Start a process with :data:`IGNORED_SIGNALS` blocked, and without the main module of this one."""
+    with _signals_blocked(not fork), _no_main():
+        process.start()
 
-    Raises HarnessError if a worker fails, and OSError if none can start.
+
+class Worker:
+    """A process that answers jobs in order. With ``fork`` it is a copy of this one, and ``shared`` is not pickled.
+
+    Raises OSError if it cannot start. Its methods raise WorkerDied.
     """
 
-    def __init__(self, count: int, prepare: Callable[[Any], Callable[[Any], Any]], first: Any) -> None:
-        self._pipes: dict[Connection, BaseProcess] = {}
-        self._context = multiprocessing.get_context("spawn")
+    def __init__(self, shared: Any, fork: bool) -> None:
+        context = multiprocessing.get_context("fork") if fork else multiprocessing.get_context("spawn")
+        self.pipe, theirs = context.Pipe()
+        self._unanswered: deque[int] = deque()
+        """The sizes of the jobs that were sent."""
+        self._process = context.Process(target=_serve, args=(theirs, shared), daemon=True)
         try:
-            with _signals_blocked(), _no_main():
-                for _ in range(count):
-                    self._start(prepare)
-            for pipe in self._pipes:
-                self._send(pipe, first)
-        except BaseException:
-            self.kill()
+            with theirs:
+                start_shielded(self._process, fork)
+        except OSError:
+            self.pipe.close()
             raise
 
-    def _start(self, prepare: Callable[[Any], Callable[[Any], Any]]) -> None:
-        ours, theirs = self._context.Pipe()
-        process = self._context.Process(target=_serve, args=(theirs, prepare), daemon=True)
-        process.start()
-        theirs.close()
-        self._pipes[ours] = process
+    def share(self, shared: Any) -> None:
+        """Replace the shared object. The worker must be idle."""
+        self._send(pickle.dumps((None, shared), pickle.HIGHEST_PROTOCOL))
 
-    def _send(self, pipe: Connection, message: Any) -> None:
+    def has_room(self, message: bytes) -> bool:
+        """Return whether a job can be sent. With a full pipe, each side could wait for the other to read."""
+        return not self._unanswered or sum(self._unanswered) + len(message) <= PIPE_BYTES
+
+    def send(self, message: bytes) -> None:
+        """Send a pickled pair of a function and a job."""
+        self._send(message)
+        self._unanswered.append(len(message))
+
+    def _send(self, message: bytes) -> None:
         try:
-            pipe.send(message)
+            self.pipe.send_bytes(message)
         except OSError as error:
-            raise self._ended(pipe) from error
+            raise WorkerDied from error
 
-    def _ended(self, pipe: Connection) -> WorkerDied:
-        process = self._pipes[pipe]
-        process.join(5.0)
-        return WorkerDied(
-            f"a worker process died (exit code {process.exitcode}); a lower -j leaves more memory for each"
-        )
-
-    def answers(self, requests: Iterator[Any]) -> Generator[Any, None, None]:
-        """Yield the responses in the order of the requests."""
-        pending: dict[Connection, list[int]] = {pipe: [] for pipe in self._pipes}
-        found: dict[int, Any] = {}
-        number = yielded = 0
-        more = True
-        while True:
-            while yielded in found:
-                yield found.pop(yielded)
-                yielded += 1
-            for pipe in sorted(pending, key=lambda one: len(pending[one])):
-                while more and len(pending[pipe]) < AHEAD and number - yielded < BUFFERED * len(pending):
-                    request = next(requests, None)
-                    if request is None:
-                        more = False
-                        break
-                    self._send(pipe, request)
-                    pending[pipe].append(number)
-                    number += 1
-            if yielded == number:
-                return
-            for ready in wait([pipe for pipe, numbers in pending.items() if numbers]):
-                assert isinstance(ready, Connection)
-                try:
-                    good, response = ready.recv()
-                except (EOFError, OSError) as error:
-                    raise self._ended(ready) from error
-                if not good:
-                    raise HarnessError(f"a worker process failed:\n{response}")
-                found[pending[ready].pop(0)] = response
+    def receive(self) -> tuple[list[Any], float]:
+        """Return the oldest job's answer in a list, which is empty if the job failed, and the seconds that it took."""
+        try:
+            message = self.pipe.recv_bytes()
+        except (EOFError, OSError) as error:
+            raise WorkerDied from error
+        self._unanswered.popleft()
+        found: tuple[list[Any], float] = pickle.loads(message)
+        return found
 
     def kill(self) -> None:
-        """Kill all workers."""
-        for process in self._pipes.values():
-            process.kill()
-        for pipe, process in self._pipes.items():
-            process.join()
-            pipe.close()
-        self._pipes.clear()
+        """Kill the process, without waiting."""
+        self._process.kill()
+
+    def join(self) -> None:
+        """Wait until the killed process is gone."""
+        self._process.join()
+        self.pipe.close()

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import os
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
 from functools import cache
 from typing import Any
 
@@ -19,8 +17,6 @@ from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import Listener, PartialResult, RunOutput, RunRequest
 from kchaos.engine.support.signals import Terminated
-from kchaos.engine.support.workers import Workers
-from kchaos.errors import HarnessError
 from kchaos.models.manifests.load import Text
 from kchaos.reports.headline import headline
 from tests.support import ROOT, SITUATIONS
@@ -52,72 +48,6 @@ def test_partial_result_is_kept_and_marked_interrupted(after: int, says: str, er
     assert answer.result.examples.interrupted and answer.result.examples.run == after
     assert answer.terminated == isinstance(error, Terminated)
     assert headline(answer.result).startswith(says)
-
-
-def double(first: int) -> Callable[[int], int]:
-    """Prepare a worker."""
-    return lambda question: first + 2 * question
-
-
-def failing(first: int) -> Callable[[int], int]:
-    """Prepare a worker that divides by its input."""
-    return lambda question: first // question
-
-
-def dying(first: int) -> Callable[[int], int]:
-    """Prepare a worker that dies, as if killed for lack of memory."""
-
-    def answer(question: int) -> int:
-        if question == first:
-            os._exit(9)
-        return question
-
-    return answer
-
-
-def answers(prepare: Callable[[int], Callable[[int], int]], first: int, questions: Iterator[int]) -> list[int]:
-    """Return the results of two workers."""
-    workers = Workers(2, prepare, first)
-    try:
-        return list(workers.answers(questions))
-    finally:
-        workers.kill()
-
-
-@pytest.mark.slow
-def test_answers_come_in_order() -> None:
-    assert answers(double, 7, iter(range(100))) == [7 + 2 * one for one in range(100)]
-    assert answers(double, 7, iter(())) == []
-
-
-@pytest.mark.slow
-def test_a_failure_in_a_worker_is_reported() -> None:
-    with pytest.raises(HarnessError, match="ZeroDivisionError"):
-        answers(failing, 10, iter([5, 2, 0, 1]))
-
-
-@pytest.mark.slow
-def test_a_worker_that_dies_is_reported() -> None:
-    with pytest.raises(HarnessError, match=r"process died \(exit code 9\)"):
-        answers(dying, 3, iter(range(6)))
-
-
-@pytest.mark.slow
-def test_work_is_consumed_lazily() -> None:
-    """Workers do not read a long plan all at once."""
-    drawn: list[int] = []
-
-    def questions() -> Iterator[int]:
-        for one in range(1000):
-            drawn.append(one)
-            yield one
-
-    workers = Workers(2, double, 0)
-    try:
-        found = workers.answers(questions())
-        assert next(found) == 0 and len(drawn) <= 33
-    finally:
-        workers.kill()
 
 
 LOST = """

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections import Counter
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,7 @@ from kchaos.engine.campaign.trigger_sweep import event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import run
+from kchaos.engine.support.local_pool import LocalPool
 from kchaos.models.faults.catalog import catalog
 from kchaos.nemesis.strategies import draw
 from kchaos.scenario import Nth, Scenario, Step
@@ -144,7 +146,8 @@ def test_one_process_or_two(monkeypatch: pytest.MonkeyPatch) -> None:
     whole = search_space(system, booted, ["drain", "rollout", "leader-crash", "pod-kill", "answer-lost"], 0)
     budget = BudgetOption(examples=len(plan.level1) + 18)
     alone = campaign(system, booted, plan, budget=budget, space=whole)
-    together = campaign(system, booted, plan, budget=budget, space=whole, jobs=2)
+    with closing(LocalPool(2)) as pool:
+        together = campaign(system, booted, plan, budget=budget, space=whole, pool=pool)
     assert alone == together
     assert alone.count(CaseKind.DRAWN) >= 9 and len(alone.examples) == budget.examples
     sorts = [one.case.sort for one in alone.examples]

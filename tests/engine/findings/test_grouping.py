@@ -39,7 +39,6 @@ def found() -> Result:
         cluster_nodes=lambda objects: nodes_from_counts(3, 3, objects),
         faults="node-pause,drain,pod-kill",
         budget=BudgetOption.of("10"),
-        jobs=1,
     )
     return execute(question).result
 

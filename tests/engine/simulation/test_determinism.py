@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from contextlib import closing
 from functools import cache
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from kchaos.engine.campaign.rounds import BudgetOption, campaign
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
+from kchaos.engine.support.local_pool import LocalPool
 from kchaos.scenario import Scenario
 from tests.conftest import OTHER_PYTHON
 from tests.random_scenarios import TEXT, scenarios
@@ -91,8 +93,9 @@ def test_number_of_processes() -> None:
     booted = boot(system)
     plan = sweep(system, booted)
     budget = BudgetOption(examples=24)
-    alone = campaign(system, booted, plan, budget=budget, jobs=1)
-    together = campaign(system, booted, plan, budget=budget, jobs=2)
+    alone = campaign(system, booted, plan, budget=budget)
+    with closing(LocalPool(2)) as pool:
+        together = campaign(system, booted, plan, budget=budget, pool=pool)
     assert alone.digest() == together.digest()
     assert alone.examples == together.examples
 

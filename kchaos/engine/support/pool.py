@@ -1,0 +1,102 @@
+"""What the engine needs from whatever runs its jobs, and the simplest such pool: this process.
+
+A job is a call ``work(shared, job)`` whose answer depends on nothing else, so it may run anywhere, twice, or never.
+``work`` is a module's function, and both arguments and the answer can be pickled. ``shared`` is large and the same
+object for many jobs, such as a booted system. It travels to a worker once, and keeps its caches there.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Generator, Iterable
+from functools import partial
+from itertools import islice
+from typing import Generic, Protocol, TypeVar
+
+S = TypeVar("S")
+J = TypeVar("J")
+A = TypeVar("A")
+A_co = TypeVar("A_co", covariant=True)
+
+AHEAD = 16
+"""Jobs per worker that may run before an earlier one is done, which may take ten times as long."""
+
+
+class Pending(Protocol[A_co]):
+    """A submitted job."""
+
+    def result(self) -> A_co:
+        """Wait for the answer. Raises what the job raises."""
+
+    def cancel(self) -> None:
+        """Say that the answer is not needed. This never waits, and is harmless after :meth:`result`."""
+
+
+class Pool(Protocol):
+    """Runs jobs, roughly in the order of their submission. The jobs of a lost worker run again.
+
+    One thread uses it, for any number of campaigns. Whoever made it closes it.
+    """
+
+    @property
+    def size(self) -> int:
+        """Return how many jobs may run at the same time. It never changes an answer."""
+
+    def submit(self, work: Callable[[S, J], A], shared: S, job: J) -> Pending[A]:
+        """Add a job without waiting for it."""
+
+    def hand_out(self) -> None:
+        """Supply the workers with jobs, because the caller will be busy for a while."""
+
+    def close(self) -> None:
+        """Drop all jobs and let go of the workers."""
+
+
+class _Deferred(Generic[A]):
+    def __init__(self, call: Callable[[], A]) -> None:
+        self._call = call
+        self._answer: list[A] = []
+
+    def result(self) -> A:
+        if not self._answer:
+            self._answer.append(self._call())
+        return self._answer[0]
+
+    def cancel(self) -> None:
+        """Do nothing, because nothing has started."""
+
+
+class InProcess:
+    """Runs a job here, when its answer is asked for. So a job that is submitted just in case costs nothing."""
+
+    size = 1
+
+    def submit(self, work: Callable[[S, J], A], shared: S, job: J) -> Pending[A]:
+        """Add a job without running it."""
+        return _Deferred(partial(work, shared, job))
+
+    def hand_out(self) -> None:
+        """Do nothing, because there are no workers."""
+
+    def close(self) -> None:
+        """Do nothing, because there are no workers."""
+
+
+IN_PROCESS: Pool = InProcess()
+
+
+def in_order(pool: Pool, work: Callable[[S, J], A], shared: S, jobs: Iterable[J], ahead: int = AHEAD) -> Generator[A]:
+    """Yield the answers in the order of the jobs, with ``ahead`` jobs per worker submitted. Closing cancels those."""
+    left = iter(jobs)
+    waiting: deque[Pending[A]] = deque()
+    try:
+        while True:
+            room = max(0, ahead * pool.size - len(waiting))
+            waiting.extend(pool.submit(work, shared, job) for job in islice(left, room))
+            if not waiting:
+                return
+            yield waiting[0].result()
+            waiting.popleft()
+    finally:
+        for one in waiting:
+            one.cancel()
