@@ -36,6 +36,7 @@ from kchaos.models.security.attributes import attributes_of
 from kchaos.models.security.webhooks import WebhookTable
 from kchaos.models.serving_pods import ServingPods
 from kchaos.models.topology import Topology
+from kchaos.models.upkeep.skipping import Upkeep
 from kchaos.models.webhookbackends import PodBackends
 from kchaos.nemesis.holds import Holds
 from kchaos.sim.noise import Noise
@@ -46,6 +47,10 @@ __all__ = ["CALLS", "KUBELET", "PROXY", "SOON_S", "SYSTEM_NAMESPACES", "Assumpti
 SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 SOON_S = 1.0
 """The check for a quiet cluster ignores timers due within this time, because housekeeping always has some."""
+STEP_S = 5.0
+"""How often to check whether the cluster has settled."""
+MARGIN_S = 1e-6
+"""More than times can be off by rounding."""
 MAX_OVERTIME_S = 6 * 3600.0
 """How much longer than asked the wait for a quiet cluster may last, while nodes come and go."""
 A = TypeVar("A", bound=Addon)
@@ -90,6 +95,8 @@ class Cluster:
             self.control = ControlPlane(self.world, topology.masters, elect, memory, self.constants, events=events)
         else:
             self.control = control(self.world, topology.masters, self.constants, events, self.recorder.mark)
+        self.upkeep = Upkeep(self.control) if world is None and control is None else None
+        """None if somebody else drives the clock or keeps the store."""
         store = self.control.store
         self.last_change_s = self.world.loop.time()
         self._notice_s = 0.0
@@ -372,15 +379,32 @@ class Cluster:
             return False
         return not self.world.loop.foreground_after(now + SOON_S)
 
+    def idle_until(self, at_most_s: float) -> float:
+        """Return a time before which surely nothing happens but upkeep."""
+        return self.upkeep.idle_until(at_most_s) - MARGIN_S if self.upkeep is not None else 0.0
+
+    def busy_until(self, for_s: float, at_most_s: float) -> float:
+        """Return a time before which :meth:`quiet` is surely false. Few long runs skip more upkeep than many short."""
+        if self.upkeep is None:
+            return 0.0
+        loop = self.world.loop
+        until = max(self.last_change_s + for_s, self._notice_s)
+        if (waited_for := min(loop.last_foreground() - SOON_S, at_most_s)) > max(until, loop.time() + STEP_S):
+            until = max(until, self.idle_until(waited_for))  # anything else might cancel that timer
+        return min(until, at_most_s) - MARGIN_S
+
     def still(self, for_s: float) -> bool:
         """Return whether only housekeeping has happened for ``for_s`` seconds, regardless of pending timers."""
         return self.world.loop.time() - self.last_change_s >= for_s
 
-    def run_until_quiet(self, at_most_s: float, for_s: float = 15.0, step_s: float = 5.0) -> bool:
+    def run_until_quiet(self, at_most_s: float, for_s: float = 15.0, step_s: float = STEP_S) -> bool:
         """Advance until the cluster settles, for at most ``at_most_s`` and any overtime. Return whether it did."""
         asked = self.world.loop.time() + at_most_s
         while self.world.loop.time() < (end := max(asked, min(self.overtime_until_s, asked + MAX_OVERTIME_S))):
-            self.world.run(min(end, self.world.loop.time() + step_s))
+            at, busy = self.world.loop.time() + step_s, self.busy_until(for_s, asked)
+            while at < busy:
+                at += step_s
+            self.world.run(min(end, at))
             if self.at_rest(for_s):
                 return True
         return False

@@ -76,6 +76,10 @@ class Handle:
         return self._when
 
 
+Due = tuple[float, int, Handle]
+"""A timer in the queue: its time, its sequence number and its callback."""
+
+
 class SimTask(asyncio.Task[Any]):
     """A task whose hash is its sequence number, so that sets of tasks (asyncio.TaskGroup) iterate in one order
     everywhere.
@@ -98,7 +102,7 @@ class SimLoop(asyncio.AbstractEventLoop):
     def __init__(self, start_s: float = 0.0) -> None:
         self._now = start_s
         self._ready: deque[Handle] = deque()
-        self._heap: list[tuple[float, int, Handle]] = []
+        self._heap: list[Due] = []
         self._number = 0
         self._owner: Owner | None = None
         self._closed = False
@@ -106,6 +110,8 @@ class SimLoop(asyncio.AbstractEventLoop):
         self.failure: BaseException | None = None
         self.last_owner: Owner | None = None
         """After :meth:`run` has raised, the owner of the callback that failed."""
+        self._skip: Callable[[float], float] | None = None
+        self._skip_after = math.inf
 
     # -- what tasks and futures ask of their loop --
 
@@ -211,6 +217,52 @@ class SimLoop(asyncio.AbstractEventLoop):
             for when, _, handle in self._heap
         )
 
+    def last_foreground(self) -> float:
+        """Return when the last foreground timer of a live owner is due, or now. Linear in the number of timers."""
+        return max(
+            (
+                when
+                for when, _, handle in self._heap
+                if not handle.background
+                and handle.callback is not None
+                and not (handle.owner is not None and handle.owner.crashed)
+            ),
+            default=self._now,
+        )
+
+    def skip_with(self, skip: Callable[[float], float] | None) -> None:
+        """Offer ``skip`` to do the work of background timers in its own way, when one is next.
+
+        It gets the time at which :meth:`run` ends, and returns the time until which it need not be asked again.
+        """
+        self._skip, self._skip_after = skip, -math.inf if skip is not None else math.inf
+
+    def take_while(self, wanted: Callable[[Handle], bool], before: float) -> tuple[list[Due], float]:
+        """Remove the next timers as long as they are wanted. Return them, and the time until which they are all."""
+        heap, taken = self._heap, list[Due]()
+        if self._ready:
+            return taken, self._now
+        while heap and heap[0][0] < before:
+            handle = heap[0][2]
+            owner = handle.owner
+            if handle.callback is None or (owner is not None and owner.crashed):
+                heapq.heappop(heap)
+            elif (owner is None or not owner.paused) and wanted(handle):
+                taken.append(heapq.heappop(heap))
+            else:
+                return taken, heap[0][0]
+        return taken, before
+
+    def put_back(self, timer: Due) -> None:
+        """Return a timer that was taken to its old place."""
+        heapq.heappush(self._heap, timer)
+
+    def put_off(self, handle: Handle, when: float) -> None:
+        """Return a timer that was taken, as if it were set now for another time."""
+        handle._when = when
+        self._number += 1
+        heapq.heappush(self._heap, (when, self._number, handle))
+
     def next_due(self) -> float:
         """Return when the next callback is due, cancelled or not; infinity if there is none."""
         if self._ready:
@@ -258,9 +310,12 @@ class SimLoop(asyncio.AbstractEventLoop):
                 if ready:
                     handle = ready.popleft()
                 elif heap and heap[0][0] <= until:
-                    entry = pop(heap)
-                    self._now = entry[0]
-                    handle = entry[2]
+                    when, _, handle = heap[0]
+                    if handle.background and when > self._skip_after and self._skip is not None:
+                        self._skip_after = max(when, self._skip(until))
+                        continue
+                    pop(heap)
+                    self._now = when
                 else:
                     break
                 callback = handle.callback

@@ -60,6 +60,11 @@ class Link:
         self.duplicated = 0
         self.reordered = 0
 
+    @property
+    def impaired(self) -> bool:
+        """Return whether it delays, loses, duplicates or reorders messages."""
+        return bool(self.delay_s or self.jitter_s or self.loss or self.duplicate or self.reorder)
+
 
 class SimNetwork:
     """All links of a world."""
@@ -107,6 +112,20 @@ class SimNetwork:
                 key = (source.address, address, stream)
                 at = self._last[key] = max(at, self._last.get(key, 0.0))
         self._loop.schedule(at, self._deliver, (source.address, address, payload), None)
+
+    def plain_latency(self, one: str, other: str) -> float | None:
+        """Return how long a message between two hosts takes, or None if a fault has a say in either direction."""
+        if one == other:
+            return 0.0
+        if self._links:
+            for link in (self._links.get((one, other)), self._links.get((other, one))):
+                if link is not None and (link.cuts or link.impaired or link.last_at > self._loop._now):
+                    return None
+        return LATENCY_S
+
+    def counts_messages(self) -> bool:
+        """Return whether it matters how many messages are sent: noise numbers them, and slow links count them."""
+        return self._picker is not None or any(link.delay_s or link.jitter_s for link in self._links.values())
 
     def _through(self, link: Link, at: float, sender: str, address: str, payload: Any) -> float | None:
         if link.cuts:

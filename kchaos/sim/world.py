@@ -39,6 +39,11 @@ class Host:
         """Return whether any fault has frozen the host."""
         return self.pauses > 0
 
+    @property
+    def on_time(self) -> bool:
+        """Return whether its clocks show the world's time."""
+        return self.rate == 1.0 and not self.base_s and not self.skew_s
+
     def clock(self, now: float) -> float:
         """Return monotonic seconds on this host when the world's time is ``now``."""
         return self.base_s + (now - self.rate_since) * self.rate

@@ -122,6 +122,16 @@ class Store:
         if len(self.log) > 2 * self.retain:
             self.compact(self.revision - self.retain)
 
+    def pass_over(self, count: int) -> None:
+        """Use up the revisions of writes that were skipped. Each is overwritten before anybody can have seen it."""
+        while count > 0:
+            now = min(count, max(1, 2 * self.retain + 1 - len(self.log)))
+            count -= now
+            self.revision += now
+            self.log += [Event(self.revision, "MODIFIED", "", "", {}, None, "")] * now
+            if len(self.log) > 2 * self.retain:
+                self.compact(self.revision - self.retain)
+
     def compact(self, revision: int) -> None:
         """Forget the log up to and including ``revision``."""
         cut = max(0, revision + 1 - self.log_start)

@@ -149,6 +149,10 @@ class WatchCache:
         """Return the open watches in the order they were opened."""
         return list(self._watchers.values())
 
+    def watchers_of(self, resource: str) -> Iterable[Watcher]:
+        """Return the open watches of a resource other than pods."""
+        return self._by_resource.get(resource, {}).values()
+
     def apply(self) -> list[Watcher]:
         """Apply all commits since the last call. Return the watchers with pending changes, in a fixed order."""
         touched: dict[Watcher, None] = {}

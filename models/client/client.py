@@ -8,7 +8,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from kchaos.models.api.errors import ApiError
@@ -68,12 +68,13 @@ class Client:
         self._server_index = first % len(servers)
         self._qps, self._burst = qps, burst
         self._tokens, self._filled = float(burst), rt.now()
-        self._timeout_s = timeout_s
+        self.timeout_s = timeout_s
         # Ids depend on the time, because a server may still serve the watches from before this process restarted.
         self._ids = itertools.count(int(rt.now() * 1000) * 1000 + 1)
         self._waiting: dict[int, _PendingRequest] = {}
         self._watches: dict[int, WatchStream] = {}
-        self._sweeping = False
+        self.sweeping = False
+        """Whether the timer of :meth:`expire_requests` is set."""
         self._unanswered_s = -math.inf
         self._queue: deque[tuple[Request, ResponseCallback]] = deque()
         rt.listen(self._receive)
@@ -87,7 +88,27 @@ class Client:
         """Return whether a request has waited longer than this, or one has just ended with an unknown outcome."""
         since_s = self._rt.now() - within_s
         oldest = next(iter(self._waiting.values()), None)
-        return self._unanswered_s > since_s or (oldest is not None and oldest.deadline - self._timeout_s < since_s)
+        return self._unanswered_s > since_s or (oldest is not None and oldest.deadline - self.timeout_s < since_s)
+
+    @property
+    def idle(self) -> bool:
+        """Return whether no request waits, for its response or for its turn."""
+        return not self._waiting and not self._queue
+
+    def is_watching(self, key: int) -> bool:
+        """Return whether the events of a watch are still wanted."""
+        return key in self._watches
+
+    def may_send_every(self, period_s: float) -> bool:
+        """Return whether the rate limit would never delay one request in each period."""
+        return self._qps is None or (self._tokens >= 1 and self._qps * period_s >= 1)
+
+    def spend_tokens(self, times: Iterable[float]) -> None:
+        """Charge the rate limit for skipped requests."""
+        if self._qps is not None:
+            for at in times:
+                self._tokens = min(self._burst, self._tokens + (at - self._filled) * self._qps) - 1
+                self._filled = at
 
     # -- requests ----------------------------------------------------------------------------------------------------
 
@@ -142,13 +163,14 @@ class Client:
         rt = self._rt
         key = next(self._ids)
         server = self._servers[self._server_index]
-        self._waiting[key] = _PendingRequest(callback, rt.now() + self._timeout_s, server)
-        if not self._sweeping:
-            self._sweeping = True
-            rt.call_later(self._timeout_s, self._expire_requests, background=True)
+        self._waiting[key] = _PendingRequest(callback, rt.now() + self.timeout_s, server)
+        if not self.sweeping:
+            self.sweeping = True
+            rt.call_later(self.timeout_s, self.expire_requests, background=True)
         rt.send(server, ("req", key, request))
 
-    def _expire_requests(self) -> None:
+    def expire_requests(self) -> None:
+        """Fail the requests whose time is up, and come back for the next."""
         now = self._rt.now()
         overdue = [key for key, waiting in self._waiting.items() if waiting.deadline <= now + 1e-9]
         for key in overdue:
@@ -158,9 +180,9 @@ class Client:
             waiting.callback(None, ApiError("Timeout", "context deadline exceeded"))
         if self._waiting:
             first = next(iter(self._waiting.values()))
-            self._rt.call_later(max(0.0, first.deadline - now), self._expire_requests, background=True)
+            self._rt.call_later(max(0.0, first.deadline - now), self.expire_requests, background=True)
         else:
-            self._sweeping = False
+            self.sweeping = False
 
     def _next_server(self, failed: str) -> None:
         if self._servers[self._server_index] == failed:
@@ -183,7 +205,7 @@ class Client:
                 waiting.callback(payload[2], ApiError.from_status(status) if status is not None else None)
         elif kind == "held":  # the request waits for a real webhook
             if (waiting := self._waiting.pop(key, None)) is not None:
-                waiting.deadline = self._rt.now() + self._timeout_s
+                waiting.deadline = self._rt.now() + self.timeout_s
                 self._waiting[key] = waiting  # they are kept in the order of their deadlines
         elif kind == "events":
             stream = self._watches.get(key)

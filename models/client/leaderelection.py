@@ -35,12 +35,12 @@ class LeaderElector:
         renew_s: float = RETRY_S,
     ) -> None:
         self._rt = rt
-        self._client = client
-        self._identity = identity
+        self.client = client
+        self.identity = identity
         self._name = name
         self._id = rt.host
         self._started, self._stopped = started, stopped
-        self._renew_s = renew_s
+        self.renew_s = renew_s
         self._seen: Obj | None = None
         self._seen_rv = ""
         self._seen_at = 0.0
@@ -49,9 +49,10 @@ class LeaderElector:
 
     def start(self) -> None:
         """Begin to compete."""
-        self._acquire_or_renew()
+        self.acquire_or_renew()
 
-    def _acquire_or_renew(self) -> None:
+    def acquire_or_renew(self) -> None:
+        """Take one turn, which ends by setting the timer for the next."""
         if self.leading and self._seen is not None:
             self._renew(self._seen)  # fast path: update what we hold, without a read
         else:
@@ -77,8 +78,8 @@ class LeaderElector:
                 "metadata": {"name": self._name},
                 "spec": self._spec(None),
             }
-            self._client.call(
-                Request("create", "leases", "kube-system", body=body, identity=self._identity), self._on_written
+            self.client.call(
+                Request("create", "leases", "kube-system", body=body, identity=self.identity), self._on_written
             )
             return
         if lease is None:
@@ -97,8 +98,8 @@ class LeaderElector:
 
     def _renew(self, lease: Obj) -> None:
         body = {**lease, "spec": self._spec(lease["spec"])}
-        self._client.call(
-            Request("update", "leases", "kube-system", self._name, body=body, identity=self._identity), self._on_written
+        self.client.call(
+            Request("update", "leases", "kube-system", self._name, body=body, identity=self.identity), self._on_written
         )
 
     def _on_written(self, lease: Obj | None, error: ApiError | None) -> None:
@@ -110,7 +111,7 @@ class LeaderElector:
         if not self.leading:
             self.leading = True
             self._started()
-        self._rt.call_later(self._renew_s, self._acquire_or_renew, background=True)
+        self._rt.call_later(self.renew_s, self.acquire_or_renew, background=True)
 
     def _failed(self) -> None:
         if self.leading:
@@ -121,8 +122,40 @@ class LeaderElector:
                 return
             self._rt.call_later(RETRY_S, self._read, background=True)
             return
-        jitter = 1 + 1.2 * self._rt.random("leader-election").random()
-        self._rt.call_later(RETRY_S * jitter, self._acquire_or_renew, background=True)
+        self._rt.call_later(self.draw_wait_s(), self.acquire_or_renew, background=True)
+
+    def draw_wait_s(self) -> float:
+        """Return how long a candidate waits for its next turn."""
+        return RETRY_S * (1 + 1.2 * self._rt.random("leader-election").random())
 
     def _read(self) -> None:
-        self._client.call(Request("get", "leases", "kube-system", self._name, identity=self._identity), self._on_read)
+        self.client.call(Request("get", "leases", "kube-system", self._name, identity=self.identity), self._on_read)
+
+    # -- skipped turns (kchaos.models.upkeep) ----------------------------------------------------------------------------
+
+    @property
+    def lease_key(self) -> str:
+        """Return the key of the Lease."""
+        return f"kube-system/{self._name}"
+
+    def request(self) -> Request:
+        """Return what a turn asks to be allowed."""
+        return Request("update" if self.leading else "get", "leases", "kube-system", self._name, identity=self.identity)
+
+    def holds(self, lease: Obj) -> bool:
+        """Return whether it leads, and knows this version of the Lease."""
+        return self.leading and lease is self._seen
+
+    def patient_until(self, lease: Obj) -> float:
+        """Return a time until which it surely leaves the Lease to its holder."""
+        return self._seen_at + LEASE_S if lease["spec"].get("holderIdentity") not in (None, "", self._id) else 0.0
+
+    def renewed_until(self, lease: Obj, at_s: float) -> None:
+        """Take the outcome of skipped renewals: the last one was answered with this Lease at this time."""
+        self._seen, self._seen_rv = lease, lease["metadata"]["resourceVersion"]
+        self._seen_at = self._renewed_at = at_s
+
+    def saw(self, version: str, at_s: float) -> None:
+        """Take the outcome of a skipped read."""
+        if version != self._seen_rv:
+            self._seen_rv, self._seen_at = version, at_s

@@ -7,6 +7,8 @@ that recovers loses its NoSchedule taint immediately and its NoExecute taint in 
 
 from __future__ import annotations
 
+import math
+from collections.abc import Mapping
 from functools import partial
 
 from kchaos.models.api.errors import ApiError
@@ -65,6 +67,8 @@ class NodeLifecycleController(Controller):
         self._bound = ctx.queue("node-pods", self._pod_bound)
         self._keep_alive_timer: Timer | None = None
         self._scheduled_zones: dict[str, None] = {}
+        self._settled = False
+        """Whether the last pass had nothing to do, and no node has changed since."""
 
     def start(self) -> None:
         """Watch nodes and pods, and check all nodes and their leases every --node-monitor-period."""
@@ -72,11 +76,12 @@ class NodeLifecycleController(Controller):
         self._pods.add_handler(self._pod_changed)
         self._queue.start()
         self._bound.start()
-        self._tick()
+        self.monitor_nodes()
 
     # -- events ------------------------------------------------------------------------------------------------------
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
+        self._settled = False
         if new is None:
             return
         self._queue.add(name(new))
@@ -102,20 +107,18 @@ class NodeLifecycleController(Controller):
 
     # -- monitoring --------------------------------------------------------------------------------------------------
 
-    def _tick(self) -> None:
+    def monitor_nodes(self) -> None:
         """Run one monitoring pass (monitorNodeHealth)."""
         now, constants = self.rt.now(), self.ctx.constants
-        self.rt.call_later(constants.node_monitor_period_s, self._tick, background=True)
+        self.rt.call_later(constants.node_monitor_period_s, self.monitor_nodes, background=True)
         self._register()
-        overdue = False
+        overdue, settled = False, True
         states: dict[str, list[int]] = {}
         silent: list[Obj] = []
         down: list[tuple[Obj, str]] = []
         for node in self._nodes.values():
             key, status = name(node), health.ready_status(node)
-            record = self._health[key] = health.observed(
-                self._health.get(key), node, self._leases.get(f"{LEASES}/{key}"), now
-            )
+            record = self._health[key] = health.observed(self._health.get(key), node, self._lease_of(key), now)
             grace = (
                 constants.node_monitor_grace_s
                 if condition(node, "Ready") is not None
@@ -131,8 +134,11 @@ class NodeLifecycleController(Controller):
             self._ready[key] = status
             if not health.excluded(node):
                 states.setdefault(health.zone_of(node), [0, 0])[status != "True"] += 1
-            if status != "True" or any(health.no_execute_swap(node, status)):
+            wrong_taints = any(health.no_execute_swap(node, status))
+            if status != "True" or wrong_taints:
                 down.append((node, status))
+                settled &= status == "Unknown" and age >= grace - 1e-6 and not wrong_taints
+        self._settled = settled and not (silent or overdue or self._retry)
         if silent or down or self._retry:
             self.spawn(partial(self._monitor, silent, down, states), "monitor nodes")
         elif states:
@@ -140,6 +146,31 @@ class NodeLifecycleController(Controller):
         # An overdue node will change the cluster, so the run must not end yet.
         if overdue:
             self._keep_alive()
+
+    def calm_until(self, first_heard: Mapping[str, float], now: str) -> float:
+        """Return a time until which passes do nothing, if no node changes and these renew their leases from then on."""
+        if not self._settled or any(zone.queue for zone in self._zones.values()):
+            return 0.0
+        constants, until = self.ctx.constants, math.inf
+        patience_s = min(2 * constants.node_lease_renew_s, constants.node_monitor_grace_s - 1.0)
+        for key, record in self._health.items():
+            if self._ready[key] == "True":
+                limit, heard = record.probe_s + patience_s - 1e-6, first_heard.get(key, math.inf)
+                # After a clock was ahead, renewals do not count for a while.
+                if heard > limit or max(record.renewed, health.renew_time(self._lease_of(key))) > now:
+                    until = min(until, limit)
+        return until
+
+    def passed_over(self, first_s: float, last_seen: Mapping[str, tuple[Obj, float]]) -> None:
+        """Take the outcome of skipped passes: the time of the first, and which pass saw a node's last new lease."""
+        for node in self._nodes.values():
+            key = name(node)
+            self._health[key] = health.observed(self._health[key], node, self._lease_of(key), first_s)
+            if key in last_seen:
+                self._health[key] = health.observed(self._health[key], node, *last_seen[key])
+
+    def _lease_of(self, node: str) -> Obj | None:
+        return self._leases.get(f"{LEASES}/{node}")
 
     def _keep_alive(self) -> None:
         if self._keep_alive_timer is None:

@@ -29,7 +29,7 @@ class PodGarbageCollector(Controller):
     def start(self) -> None:
         """Run a pass now and then every 20 s."""
         self._nodes.add_handler(self._node_changed)
-        self._tick()
+        self.collect_garbage()
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
         """Keep the run alive until the next pass if that pass will have work to do."""
@@ -39,16 +39,21 @@ class PodGarbageCollector(Controller):
         ):
             self.rt.call_later(self.ctx.constants.pod_gc_period_s + 1, _keep_alive)
 
-    def _tick(self) -> None:
-        self.rt.call_later(self.ctx.constants.pod_gc_period_s, self._tick, background=True)
+    def collect_garbage(self) -> None:
+        """Run one pass, and set the timer for the next."""
+        self.rt.call_later(self.ctx.constants.pod_gc_period_s, self.collect_garbage, background=True)
         if not self._busy:
             to_delete = self._doomed()
             if to_delete:
                 self._busy = True
                 self.rt.spawn(self._collect(to_delete), "collect pods")
 
-    def _doomed(self) -> list[tuple[Obj, str]]:
-        now = self.rt.now()
+    def calm(self) -> bool:
+        """Return whether passes do nothing until a pod or node changes."""
+        return not self._missing and not any(self._garbage(self.rt.now()))
+
+    def _garbage(self, now: float) -> tuple[list[tuple[Obj, str]], dict[str, None]]:
+        """Return the pods to delete with the reason, and the missing nodes that pods are bound to."""
         out: list[tuple[Obj, str]] = []
         unknown: dict[str, None] = {}
         for pod in self._pods.values():
@@ -66,6 +71,11 @@ class PodGarbageCollector(Controller):
                 out_of_service = any(t["key"] == OUT_OF_SERVICE for t in node["spec"].get("taints") or ())
                 if out_of_service:
                     out.append((pod, ""))
+        return out, unknown
+
+    def _doomed(self) -> list[tuple[Obj, str]]:
+        now = self.rt.now()
+        out, unknown = self._garbage(now)
         for node_name in unknown:
             if node_name not in self._missing:
                 self._missing[node_name] = now

@@ -58,6 +58,7 @@ class NodeStatus:
         self.node = name(node)
         self._object = node
         self._constants = constants
+        self.period_s = constants.node_lease_renew_s
         self._under_pressure = under_pressure
         self._lease: Obj | None = None
         self._get_node = Request(
@@ -130,16 +131,17 @@ class NodeStatus:
 
     def _compare(self, node: Obj | None, error: ApiError | None) -> None:
         """Write the status if the stored one differs from the actual one (syncNodeStatus, every ten seconds)."""
-        if node is None:
-            return
+        if node is not None and self._differs(node):
+            self.rt.spawn(self._write_node(node), f"node status {self.node}")
+
+    def _differs(self, node: Obj) -> bool:
         ready = pressed = False
         for one in get(node, "status", "conditions", default=()):
             if one["type"] == "Ready":
                 ready = one["status"] == "True"
             elif one["type"] == "DiskPressure":
                 pressed = one["status"] == "True"
-        if not ready or pressed != self._under_pressure() or (self._served and self._corrections(node)):
-            self.rt.spawn(self._write_node(node), f"node status {self.node}")
+        return not ready or pressed != self._under_pressure() or bool(self._served and self._corrections(node))
 
     def set_pressure(self, status: str, reason: str, message: str) -> None:
         """Set the DiskPressure condition and report it immediately."""
@@ -150,6 +152,20 @@ class NodeStatus:
         self._report_now()
 
     # -- lease ---------------------------------------------------------------------------------------------------------
+
+    def start_heartbeats(self) -> None:
+        """Send a heartbeat now, and from now on at each interval."""
+        self.rt.call_later(self.period_s, self.start_heartbeats, background=True)
+        self.heartbeat()
+
+    def only_renews(self, node: Obj, lease: Obj | None, at_s: float) -> bool:
+        """Return whether a heartbeat at a time does nothing but renew the lease, if these two objects are stored."""
+        in_time = at_s - self._renewed_s <= 2 * self.period_s
+        return lease is not None and lease is self._lease and in_time and not self._differs(node)
+
+    def renewed_until(self, lease: Obj, at_s: float) -> None:
+        """Take the outcome of skipped heartbeats: the last one was answered with this lease at this time."""
+        self._lease, self._renewed_s = lease, at_s
 
     def heartbeat(self) -> None:
         """Renew the lease once, and correct the stored status if it is wrong."""
@@ -182,7 +198,7 @@ class NodeStatus:
 
     def _renewed(self, lease: Obj | None, error: ApiError | None) -> None:
         now = self.rt.now()
-        if lease is not None and now - self._renewed_s > 2 * self._constants.node_lease_renew_s + 1.0:
+        if lease is not None and now - self._renewed_s > 2 * self.period_s + 1.0:
             # After a gap in renewals the stored status may be wrong (syncNodeStatus checks it every ten seconds).
             self._report_now()
         if lease is not None:

@@ -1,0 +1,261 @@
+"""One stretch of time in which only routines are due: how far it reaches, and what it leaves behind."""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_right
+from collections.abc import Sequence
+
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.times import micro
+from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.server import BOOKMARK_S, ApiServer
+from kchaos.models.apiserver.store import key_of
+from kchaos.models.client.client import Client
+from kchaos.models.client.leaderelection import LeaderElector
+from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
+from kchaos.models.controllers.podgc import PodGarbageCollector
+from kchaos.models.controlplane import ControlPlane
+from kchaos.models.node.node_status import LEASES, NodeStatus
+from kchaos.models.upkeep.routines import TURN_S, LeaderRenewals, Periodic, Reads, Renewals, Routine, Timeouts, Writes
+from kchaos.sim.loop import Due, Handle
+
+
+class Stretch:
+    """Looks at timers that were taken from the loop. ``end_s`` is when the first turn begins that may do more."""
+
+    def __init__(self, control: ControlPlane, timers: Sequence[Due], end_s: float) -> None:
+        self._control = control
+        self._world = control.world
+        self._store = control.store
+        self.end_s = end_s
+        self._timers = timers
+        self._latencies: dict[tuple[str, str], float | None] = {}
+        self._renewals: dict[str, Renewals] = {}
+        """By the key of the Lease."""
+        self._reads: list[Reads] = []
+        self._timeouts: dict[Client, Timeouts] = {}
+        self._bookmarks: list[tuple[Periodic, ApiServer]] = []
+        self._passes: list[Periodic] = []
+        self._monitor: tuple[Periodic, NodeLifecycleController, float] | None = None
+        for timer in timers:
+            if timer[0] >= self.end_s or not self._add(timer):
+                self.end_s = min(self.end_s, timer[0])
+                break
+        self._end_before_silence()
+
+    # -- how far it reaches --------------------------------------------------------------------------------------------
+
+    def _add(self, timer: Due) -> bool:
+        """Add a timer's routine. Return False if its next turn may do more than usual."""
+        part = timer[2].callback.__self__  # type: ignore[union-attr]  # only methods are taken
+        if isinstance(part, Client):
+            self._timeouts[part] = Timeouts(timer, part)
+            return part.idle
+        if isinstance(part, NodeStatus):
+            return self._add_heartbeats(timer, part)
+        if isinstance(part, LeaderElector):
+            return self._add_elector(timer, part)
+        if not self._world.hosts[_address(timer).partition("/")[0]].on_time:
+            return False
+        if isinstance(part, NodeLifecycleController):
+            return self._add_monitor(timer, part)
+        if isinstance(part, PodGarbageCollector) and part.calm():
+            self._passes.append(Periodic(timer, part.ctx.constants.pod_gc_period_s))
+            return True
+        if isinstance(part, ApiServer):
+            clients = {watcher.address for watcher in part.cache.watchers()}
+            if all(self._latency(_address(timer), one) is not None for one in clients):
+                self._bookmarks.append((Periodic(timer, BOOKMARK_S), part))
+                return True
+        return False
+
+    def _add_heartbeats(self, timer: Due, status: NodeStatus) -> bool:
+        key = f"{LEASES}/{status.node}"
+        node, lease = self._store.get("nodes", status.node), self._store.get("leases", key)
+        latency_s = self._way_to_server(timer, status.client)
+        if latency_s is None or node is None or lease is None or not status.only_renews(node, lease, timer[0]):
+            return False
+        self._renewals[key] = Renewals(timer, status.period_s, status, lease, latency_s)
+        return True
+
+    def _add_elector(self, timer: Due, elector: LeaderElector) -> bool:
+        lease, latency_s = self._store.get("leases", elector.lease_key), self._way_to_server(timer, elector.client)
+        if lease is None or latency_s is None or not elector.client.may_send_every(elector.renew_s):
+            return False
+        request = elector.request()
+        try:
+            self._control.security.authorise(request.identity, request)
+        except ApiError:
+            return False
+        if not elector.leading:
+            self._reads.append(Reads(timer, elector, lease, latency_s))
+        elif elector.holds(lease):
+            self._renewals[elector.lease_key] = LeaderRenewals(timer, elector.renew_s, elector, lease, latency_s)
+        else:
+            return False
+        return True
+
+    def _add_monitor(self, timer: Due, controller: NodeLifecycleController) -> bool:
+        address = _address(timer)
+        latencies = [
+            self._latency(server, address)
+            for server, api in zip(self._control.servers, self._control.apis.values(), strict=True)
+            for watcher in api.cache.watchers_of("leases")
+            if watcher.address == address and controller.ctx.client.is_watching(watcher.key)
+        ]
+        if self._monitor is not None or len(latencies) != 1 or latencies[0] is None:
+            return False
+        self._monitor = Periodic(timer, controller.ctx.constants.node_monitor_period_s), controller, latencies[0]
+        return True
+
+    def _way_to_server(self, timer: Due, client: Client) -> float | None:
+        address = _address(timer)
+        if not client.idle or not self._world.hosts[address.partition("/")[0]].on_time:
+            return None
+        return self._latency(address, client.server)
+
+    def _latency(self, one: str, other: str) -> float | None:
+        """Return how long a message between two processes takes, or None if the receiver or the way is not well."""
+        if (one, other) not in self._latencies:
+            self._latencies[one, other] = latency_between(self._control, one, other)
+        return self._latencies[one, other]
+
+    def _end_before_silence(self) -> None:
+        """End before the node controller or a candidate can miss the renewals of somebody who makes none."""
+        for reads in self._reads:
+            limit, writer = reads.holder.patient_until(reads.lease), self._renewals.get(reads.holder.lease_key)
+            if writer is None or writer.next_s + TURN_S > limit:
+                self.end_s = min(self.end_s, max(reads.next_s, limit - TURN_S))
+        if self._monitor is not None:
+            passes, controller, _ = self._monitor
+            heard = {one.holder.node: one.next_s + TURN_S for one in self._of_nodes()}  # type: ignore[union-attr]  # see there
+            now = micro(self._world.epoch_s + self._world.loop.time())
+            self.end_s = min(self.end_s, max(passes.next_s, controller.calm_until(heard, now)))
+
+    def _of_nodes(self) -> list[Renewals]:
+        return [one for one in self._renewals.values() if isinstance(one.holder, NodeStatus)]
+
+    # -- what it leaves behind -----------------------------------------------------------------------------------------
+
+    def leave(self) -> None:
+        """Skip nothing."""
+        for timer in self._timers:
+            self._world.loop.put_back(timer)
+
+    def skip(self) -> None:
+        """Bring about what the turns would, and put their timers off.
+
+        Only the last version of each Lease is written, and now. It reaches the caches and informers the usual way,
+        while nothing else happens.
+        """
+        sending = [*self._renewals.values(), *(routine for routine, _ in self._bookmarks)]
+        cut_s = _plan_whole_turns(sending, self.end_s)
+        writes = Writes(self._renewals.values())
+        if len(writes) > self._store.retain:  # the log would no longer reach back to the caches
+            self.leave()
+            return
+        periodic = [*self._passes, *([self._monitor[0]] if self._monitor is not None else [])]
+        for routine in periodic:
+            routine.plan(cut_s)
+        self._send_bookmarks(writes)
+        self._observe_nodes(writes)
+        self._write_leases(len(writes))
+        for reads in self._reads:
+            last = self._store.table("leases")[reads.holder.lease_key]["metadata"]["resourceVersion"]
+            reads.take_turns(cut_s, self._renewals.get(reads.holder.lease_key), last)
+        self._put_off([*sending, *periodic, *self._reads, *self._charge_clients()], cut_s)
+
+    def _send_bookmarks(self, writes: Writes) -> None:
+        """Hand over the last bookmark of each watch. It makes the earlier ones void."""
+        for routine, api in self._bookmarks:
+            if routine.turns:
+                server, applied = _address(routine.timer), api.cache.applied + writes.cached_before(routine.turns[-1])
+                batch = [("BOOKMARK", {"metadata": {"resourceVersion": str(applied)}})]
+                for watcher in api.cache.watchers():
+                    if watcher.bookmarks and (receive := self._world.processes[watcher.address].handler) is not None:
+                        receive(server, ("events", watcher.key, batch))
+
+    def _observe_nodes(self, writes: Writes) -> None:
+        if self._monitor is None or not self._monitor[0].turns:
+            return
+        routine, controller, latency_s = self._monitor
+        passes = routine.turns
+        last_seen: dict[str, tuple[Obj, float]] = {}
+        for one in self._of_nodes():
+            for at in reversed(one.turns):
+                index = bisect_right(passes, writes.cached_at(at + one.latency_s) + latency_s)
+                if index < len(passes):
+                    last_seen[one.lease["metadata"]["name"]] = one.written(at, self._world.epoch_s), passes[index]
+                    break
+        controller.passed_over(passes[0], last_seen)
+
+    def _write_leases(self, count: int) -> None:
+        renewed = [one for one in self._renewals.values() if one.turns]
+        self._store.pass_over(count - len(renewed))
+        for one in renewed:
+            lease = one.written(one.turns[-1], self._world.epoch_s)
+            stored = self._store.put("leases", key_of(lease), lease, one.holder.identity.actor)
+            one.holder.renewed_until(stored, one.answered(one.turns[-1]))
+
+    def _charge_clients(self) -> list[Timeouts]:
+        """Account for the skipped requests in their clients, and return the timers of all clients."""
+        senders: list[Renewals | Reads] = [*self._renewals.values(), *self._reads]
+        for one in senders:
+            if one.turns:
+                client = one.holder.client
+                client.spend_tokens(one.turns)
+                if not client.sweeping:
+                    client.sweeping = True
+                    handle = Handle(client.expire_requests, (), one.timer[2].owner, None, 0.0, True)
+                    self._timeouts[client] = Timeouts((-math.inf, 0, handle), client)
+                if client in self._timeouts:
+                    self._timeouts[client].follow(one.turns, one.answered, one.rank)
+        return list(self._timeouts.values())
+
+    def _put_off(self, routines: Sequence[Routine], cut_s: float) -> None:
+        """Set the timers in the order in which the skipped turns would have, which decides ties."""
+        loop = self._world.loop
+        moved: set[int] = set()
+        for routine in sorted(routines, key=lambda one: (one.set_s, one.rank)):
+            if isinstance(routine, Timeouts) and routine.next_s < cut_s - TURN_S:
+                routine.client.sweeping = False
+            elif routine.turns:
+                loop.put_off(routine.timer[2], routine.next_s)
+            else:
+                continue
+            moved.add(routine.timer[1])
+        for timer in self._timers:
+            if timer[1] not in moved:
+                loop.put_back(timer)
+
+
+def latency_between(control: ControlPlane, sender: str, receiver: str) -> float | None:
+    """Return how long a message between two processes takes, or None if one of them or the way is not well."""
+    world = control.world
+    for address in (sender, receiver):
+        process = world.processes.get(address)
+        if process is None or process.owner.crashed or process.owner.paused:
+            return None
+    return world.network.plain_latency(sender.partition("/")[0], receiver.partition("/")[0])
+
+
+def _address(timer: Due) -> str:
+    owner = timer[2].owner
+    assert owner is not None
+    return owner.name
+
+
+def _plan_whole_turns(routines: Sequence[Periodic], end_s: float) -> float:
+    """Plan the turns up to the last moment before ``end_s`` at which none is under way, and return that moment."""
+    for routine in routines:
+        routine.plan(end_s)
+    cut_s = end_s
+    for at in sorted((one.turns[-1] for one in routines if one.turns), reverse=True):
+        if at <= cut_s - TURN_S:
+            break
+        cut_s = at
+    for routine in routines:
+        if routine.turns and routine.turns[-1] >= cut_s:
+            routine.plan(cut_s)
+    return cut_s
