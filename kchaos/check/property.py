@@ -130,7 +130,7 @@ class Monitors:
 
     def __init__(self, properties: Iterable[Property], context: Context) -> None:
         self.violations: list[tuple[Property, Violation]] = []
-        self._view = context.view
+        self._views = [context.view]
         self._writes: dict[str, list[tuple[Property, Callable[[Write], Iterable[Violation]]]]] = {}
         self._marks: dict[str, list[tuple[Property, Callable[[Mark], Iterable[Violation]]]]] = {}
         self._all: list[tuple[Property, Monitor]] = []
@@ -141,6 +141,16 @@ class Monitors:
                 self._writes.setdefault(resource, []).append((one, on_write))
             for what, on_mark in monitor.marks().items():
                 self._marks.setdefault(what, []).append((one, on_mark))
+
+    def join(self, other: Monitors) -> None:
+        """Take in monitors that have been fed the same entries, with a view of their own."""
+        self.violations += other.violations
+        self._views += other._views
+        self._all += other._all
+        for resource, on_writes in other._writes.items():
+            self._writes.setdefault(resource, []).extend(on_writes)
+        for what, on_marks in other._marks.items():
+            self._marks.setdefault(what, []).extend(on_marks)
 
     def feed(self, entry: Entry) -> None:
         """Pass an entry to the monitors that need it. A corruption of the store only updates the view."""
@@ -154,7 +164,8 @@ class Monitors:
             for prop, on_mark in self._marks.get(entry.what, ()):
                 for violation in on_mark(entry):
                     self.violations.append((prop, violation))
-        self._view.apply(entry)
+        for view in self._views:
+            view.apply(entry)
 
     def exercised(self) -> tuple[str, ...]:
         """Return the ids of the properties whose monitors report that they checked something."""

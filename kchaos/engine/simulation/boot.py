@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from kchaos.check.property import Property
 from kchaos.engine.environment.static_volumes import pinned_volumes
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
+from kchaos.engine.simulation.beginnings import Beginnings
 from kchaos.engine.simulation.policies import bindings_last, start_policies
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.errors import ApiError
@@ -126,6 +127,8 @@ class Boot(NamedTuple):
     pods_behind: dict[str, int]
     forbidden_calls: tuple[Mapping[str, Any], ...] = ()
     """The calls that were forbidden to pods that have ended since, so that no run repeats them."""
+    beginnings: Beginnings | None = None
+    """What runs from this image share; without it, each starts its components itself."""
 
 
 def install_order(objects: Sequence[Obj]) -> list[Obj]:
@@ -169,7 +172,7 @@ def boot(system: System, seed: int = 0) -> Boot:
         system.topology, seed=seed, constants=system.constants, assumptions=system.assumptions, webhooks=system.webhooks
     )
     try:
-        return deploy(cluster, system)
+        return deploy(cluster, system)._replace(beginnings=Beginnings())
     finally:
         cluster.close()
 

@@ -10,12 +10,14 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 import msgspec
 
 from kchaos.check.property import Context, Monitors, Property, Violation
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
+from kchaos.engine.simulation.beginnings import Same
 from kchaos.engine.simulation.boot import QUIET_S, Boot, System, ready_counts
 from kchaos.errors import HarnessError
 from kchaos.history.record import Run
@@ -66,6 +68,19 @@ class Outcome(NamedTuple):
     """The choices that schedule noise made. Replaying them gives the same run."""
 
 
+class _Beginning(NamedTuple):
+    """A run at the moment when chaos begins."""
+
+    cluster: Cluster
+    monitors: Monitors
+    facts: dict[str, Any]
+    began_s: float
+
+    def recorded(self) -> list[object]:
+        """Return what has been written so far. It never changes."""
+        return [*self.cluster.recorder.entries, *self.cluster.control.store.log]
+
+
 ClusterCheck = Callable[[Cluster, bool], Iterable[tuple[Property, Violation]]]
 """Checks a cluster without changing it. The second argument is true at the end, after healing and settling."""
 
@@ -97,20 +112,27 @@ class Session:
         properties: Sequence[Property] | None = None,
         look: ClusterCheck | None = None,
     ) -> None:
-        noise: Noise = msgspec.convert(scenario.noise, Noise)
         self._scenario = scenario
         self._system = system
         self._booted = booted
         self._look = look
         self._checked_entries = -1
-        self.cluster = self._start_cluster(noise)
+        self._listens = False
+        self._followed = False
+        self.t = 0.0
+        noise: Noise = msgspec.convert(scenario.noise, Noise)
+        checked = [*CATALOG.values(), *system.properties] if properties is None else properties
+        if type(self) is Session:
+            early = list(takewhile(lambda one: CATALOG.get(one.id) is one, checked))
+            begun, late = self._shared_beginning(noise, early), checked[len(early) :]
+        else:  # a subclass has its own way to start
+            begun, late = self._beginning(noise, checked), ()
+        self.cluster, self._monitors, self._facts, self._began_s = begun
         self._loop = self.cluster.world.loop
         self._load = self.cluster.addon(UnderLoad)
-        self._began_s = self._loop.time()
-        self._facts = self._known_facts()
-        self._monitors = self._attach_monitors(
-            [*CATALOG.values(), *system.properties] if properties is None else properties
-        )
+        self._start_s = self._loop.time()
+        if late:
+            self._attach_late(late)
         self._nemesis: Nemesis[Cluster] = Nemesis(
             self.cluster,
             self._catalog(),
@@ -118,11 +140,30 @@ class Session:
             lambda delay, callback: self._loop.schedule(self._loop.time() + delay, callback, (), None),
             self.cluster.recorder.mark,
         )
-        self._listens = False
-        self._followed = False
-        self.t = 0.0
-        self._start_s = 0.0
+        if self._nemesis.listens:
+            self._listen()
+
+    def _shared_beginning(self, noise: Noise, properties: Sequence[Property]) -> _Beginning:
+        """Return the beginning: a copy, if enough runs have begun this way."""
+        system, booted = self._system, self._booted
+        begin = partial(self._beginning, noise, properties)
+        if booted.beginnings is None:
+            return begin()
+        stored = (obj for table in booted.image.store.tables.values() for obj in table.values())
+        # Equal tuples can be made anew, so it is their parts that count.
+        parts = (*system, *(part for part in booted if part is not booted.beginnings), *properties)
+        return booted.beginnings.get((self._scenario.seed, noise, Same(parts)), begin, stored, _Beginning.recorded)
+
+    def _beginning(self, noise: Noise, properties: Sequence[Property]) -> _Beginning:
+        """Start the cluster and run it until chaos begins. Nothing here may depend on the scenario's steps."""
+        self.cluster = self._start_cluster(noise)
+        self._load = self.cluster.addon(UnderLoad)
+        self._began_s = self.cluster.world.loop.time()
+        self._facts = self._known_facts()
+        monitors = self._new_monitors(properties)
+        self.cluster.recorder.listeners.append(monitors.feed)
         self._begin()
+        return _Beginning(self.cluster, monitors, self._facts, self._began_s)
 
     def _start_cluster(self, noise: Noise) -> Cluster:
         system = self._system
@@ -159,13 +200,18 @@ class Session:
     def _catalog(self) -> Catalog[Cluster]:
         return catalog()
 
-    def _attach_monitors(self, properties: Sequence[Property]) -> Monitors:
+    def _new_monitors(self, properties: Sequence[Property]) -> Monitors:
         tables = self._booted.image.store.tables
         view = View({plural: table for plural, table in tables.items() if plural != "leases"})
         settings = {**self._system.settings, "backing": self._booted.backing, "pods_behind": self._booted.pods_behind}
-        monitors = Monitors(properties, Context(view, settings, self._facts))
-        self.cluster.recorder.listeners.append(monitors.feed)
-        return monitors
+        return Monitors(properties, Context(view, settings, self._facts))
+
+    def _attach_late(self, properties: Sequence[Property]) -> None:
+        """Let users' properties catch up. They are never copied: their functions may keep state anywhere."""
+        monitors = self._new_monitors(properties)
+        for entry in self.cluster.recorder.entries:
+            monitors.feed(entry)
+        self._monitors.join(monitors)
 
     def _begin(self) -> None:
         cluster = self.cluster
@@ -178,14 +224,16 @@ class Session:
         cluster.set_operator_present(False)
         if self._load is not None:
             self._load.begin()
-        self._start_s = self._loop.time()
-        if self._nemesis.listens:
-            self._listen()
 
     @property
     def nemesis(self) -> Nemesis[Cluster]:
         """Return the nemesis, for a caller that takes the cluster over."""
         return self._nemesis
+
+    @property
+    def facts(self) -> Mapping[str, Any]:
+        """Return what the monitors know about the run besides its history."""
+        return self._facts
 
     @property
     def violations(self) -> list[tuple[Property, Violation]]:
