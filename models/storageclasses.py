@@ -6,6 +6,7 @@ A class in the manifests is looked up by its provisioner. A class that only a cl
 from __future__ import annotations
 
 from enum import Enum
+from functools import lru_cache
 from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj
@@ -97,6 +98,7 @@ def volume_type_of_class(storage_class: Obj) -> VolumeType:
     return volume_type_of_name(" ".join((str(storage_class["provisioner"]), *copies)))
 
 
+@lru_cache(maxsize=256)  # a kubelet asks each time that it looks for a pod's volumes
 def volume_type_of_name(text: str) -> VolumeType:
     """Return the volume type for a provisioner or class name."""
     text = text.lower()

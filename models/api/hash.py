@@ -8,7 +8,10 @@ from __future__ import annotations
 
 import json
 import random
+from functools import cache, lru_cache
 from typing import Any
+
+import msgspec
 
 from kchaos.canonical import encode
 from kchaos.models.api.gotypes import members, types
@@ -35,6 +38,7 @@ def _fnv32a(data: bytes, value: int = 0x811C9DC5) -> int:
     return value
 
 
+@lru_cache(maxsize=256)  # the examples of a campaign roll out the same templates
 def _fnv32(data: bytes) -> int:
     value = 0x811C9DC5
     for byte in data:
@@ -44,7 +48,12 @@ def _fnv32(data: bytes) -> int:
 
 def pod_template_hash(template: Obj, collision_count: int | None = None) -> str:
     """Return the pod-template-hash of a defaulted pod template."""
-    data = dump(template, "core/v1.PodTemplateSpec{}").encode()
+    return _template_hash(encode(template), collision_count)
+
+
+@lru_cache(maxsize=256)
+def _template_hash(encoded: bytes, collision_count: int | None) -> str:
+    data = dump(msgspec.json.decode(encoded), "core/v1.PodTemplateSpec{}").encode()
     if collision_count is not None:
         data += int(collision_count).to_bytes(4, "little") + b"\0\0\0\0"
     return _safe_encode(str(_fnv32a(data)))
@@ -73,6 +82,7 @@ def dump(value: Any, go_type: str) -> str:
     return f"({_type_name(go_type)}){_body(value, go_type)}"
 
 
+@cache
 def _type_name(go_type: str) -> str:
     """Return a type's name in Go reflection.
 

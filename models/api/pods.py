@@ -74,7 +74,7 @@ def phase(pod: Obj) -> str:
 
 def ended(pod: Obj) -> bool:
     """Return whether the pod's phase is final: Succeeded or Failed."""
-    return phase(pod) in ("Succeeded", "Failed")
+    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
 def terminating(obj: Obj) -> bool:
@@ -104,7 +104,10 @@ def is_true(obj: Obj, kind: str) -> bool:
 
 def ready(pod: Obj) -> bool:
     """Return whether the pod's Ready condition is True."""
-    return is_true(pod, "Ready")
+    for one in (pod.get("status") or {}).get("conditions") or ():  # as is_true, which is two calls more
+        if one["type"] == "Ready":
+            return bool(one["status"] == "True")
+    return False
 
 
 def available(pod: Obj, min_ready_s: int, now_wall_s: float) -> bool:

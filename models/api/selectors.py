@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import lru_cache
 
+import msgspec
+
 from kchaos.canonical import encode
 from kchaos.models.api.tree import Obj
 
@@ -27,15 +29,13 @@ def compile_selector(selector: Obj | None) -> Predicate:
     """Compile a metav1.LabelSelector. None selects nothing, and an empty selector everything. Raises ValueError."""
     if selector is None:
         return _never
-    return _compiled(encode(selector).decode())
+    return _compiled(encode(selector))
 
 
 @lru_cache(maxsize=4096)
-def _compiled(text: str) -> Predicate:
-    import msgspec
-
+def _compiled(text: bytes) -> Predicate:
     selector: Obj = msgspec.json.decode(text)
-    tests = [requirement(k, "In", (v,)) for k, v in (selector.get("matchLabels") or {}).items()]
+    tests = [_having(selector["matchLabels"])] if selector.get("matchLabels") else []
     for one in selector.get("matchExpressions") or ():
         tests.append(requirement(one["key"], one["operator"], tuple(one.get("values") or ())))
     return all_of(tests)
@@ -43,7 +43,19 @@ def _compiled(text: str) -> Predicate:
 
 def from_map(labels: Labels) -> Predicate:
     """Compile the map selector of a Service or ReplicationController. An empty map selects nothing."""
-    return all_of([requirement(k, "In", (v,)) for k, v in labels.items()]) if labels else _never
+    return _having(labels) if labels else _never
+
+
+def _having(wanted: Labels) -> Predicate:
+    pairs = tuple(wanted.items())
+
+    def has_all(labels: Labels) -> bool:
+        for key, value in pairs:  # noqa: SIM110 (all() takes three times as long)
+            if labels.get(key) != value:
+                return False
+        return True
+
+    return has_all
 
 
 def all_of(tests: list[Predicate]) -> Predicate:

@@ -52,7 +52,6 @@ class DeploymentController(Controller):
         self._sets.add_index("orphan", lambda rs: (namespace(rs),) if controller_of(rs) is None else ())
         self._pods = ctx.owned("pods")
         self._queue = ctx.queue(self.name, self._sync)
-        self._hashes: dict[int, tuple[Obj, int | None, str]] = {}
         self._idle: dict[str, tuple[Obj, list[Obj]]] = {}
         """What the last sync saw, if it had nothing to do. A Deployment that lacks pods is synced every second."""
 
@@ -168,20 +167,10 @@ class DeploymentController(Controller):
         """Return the oldest set whose template is the Deployment's (FindNewReplicaSet)."""
         wanted = deployment["spec"]["template"]
         for rs in sets:
-            have = drop(rs["spec"]["template"], "metadata", "labels", HASH)
-            if have["spec"] == wanted["spec"] and _same_meta(have.get("metadata"), wanted.get("metadata")):
+            have = rs["spec"]["template"]
+            if have["spec"] == wanted["spec"] and _same_meta(have.get("metadata") or {}, wanted.get("metadata") or {}):
                 return rs
         return None
-
-    def _hash(self, deployment: Obj) -> str:
-        template = deployment["spec"]["template"]
-        count = get(deployment, "status", "collisionCount")
-        found = self._hashes.get(id(template))
-        if found is None or found[0] is not template or found[1] != count:
-            if len(self._hashes) > 2 * len(self._deployments.items) + 100:  # most are of templates that are gone
-                self._hashes.clear()
-            found = self._hashes[id(template)] = (template, count, pod_template_hash(template, count))
-        return found[2]
 
     @staticmethod
     def _revision(obj: Obj) -> int:
@@ -262,7 +251,8 @@ class DeploymentController(Controller):
         return deployment, new, [*[rs for rs in sets if uid(rs) != uid(new)], new]
 
     def _new_set(self, deployment: Obj, sets: list[Obj]) -> Obj:
-        template, digest = deployment["spec"]["template"], self._hash(deployment)
+        template = deployment["spec"]["template"]
+        digest = pod_template_hash(template, get(deployment, "status", "collisionCount"))
         pod_labels = {**((template.get("metadata") or {}).get("labels") or {}), HASH: digest}
         selector = deployment["spec"]["selector"]
         chosen = {**selector, "matchLabels": {**(selector.get("matchLabels") or {}), HASH: digest}}
@@ -383,8 +373,11 @@ def _size_annotations(deployment: Obj) -> dict[str, str]:
     return {rolling.DESIRED: str(want), rolling.MAX: str(want + surge)}
 
 
-def _same_meta(one: Obj | None, other: Obj | None) -> bool:
-    def bare(meta: Obj | None) -> Obj:
-        return {k: v for k, v in (meta or {}).items() if v not in (None, {}, []) and k != "creationTimestamp"}
+def _same_meta(hashed: Obj, wanted: Obj) -> bool:
+    """Return whether the metadata of a set's template is that of the Deployment's, but for the hash."""
 
-    return bare(one) == bare(other)
+    def bare(meta: Obj) -> Obj:
+        return {k: v for k, v in meta.items() if v not in (None, {}, []) and k != "creationTimestamp"}
+
+    have = drop(hashed, "labels", HASH)
+    return have == wanted or bare(have) == bare(wanted)

@@ -36,7 +36,10 @@ def new_condition(kind: str, status: str, reason: str, message: str, now: str) -
 
 def find(conditions: list[Obj], kind: str) -> Obj | None:
     """Return the condition of a type."""
-    return next((one for one in conditions if one["type"] == kind), None)
+    for one in conditions:
+        if one["type"] == kind:
+            return one
+    return None
 
 
 def with_condition(conditions: list[Obj], new: Obj) -> list[Obj]:

@@ -99,9 +99,11 @@ class GarbageCollector(Controller):
     @staticmethod
     def _affects_graph(old: Obj, new: Obj) -> bool:
         one, other = old["metadata"], new["metadata"]
-        return any(
-            one.get(field) != other.get(field)
-            for field in ("uid", "ownerReferences", "deletionTimestamp", "finalizers")
+        return (
+            one.get("uid") != other.get("uid")
+            or one.get("ownerReferences") != other.get("ownerReferences")
+            or one.get("deletionTimestamp") != other.get("deletionTimestamp")
+            or one.get("finalizers") != other.get("finalizers")
         )
 
     def _enqueue(self, work: Work) -> None:

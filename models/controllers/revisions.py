@@ -70,14 +70,15 @@ async def current_and_update(
     collisions = int((owner.get("status") or {}).get("collisionCount") or 0)
     past = ordered(revisions)
     number = past[-1]["revision"] + 1 if past else 1
-    wanted = new_revision(owner, number, collisions)
-    equal = [one for one in past if one["data"] == wanted["data"]]
+    data = revision_data(owner)
+    equal = [one for one in past if one["data"] == data]
     if equal and equal[-1] is past[-1]:
         update = past[-1]
     elif equal:
         update = await api.update("controllerrevisions", put(equal[-1], number, "revision"))
     else:
         while True:
+            wanted = new_revision(owner, number, collisions)
             try:
                 update = await api.create("controllerrevisions", namespace(owner), wanted)
                 break
@@ -85,11 +86,10 @@ async def current_and_update(
                 if error.reason != "AlreadyExists":
                     raise
                 found = await api.get("controllerrevisions", namespace(owner), wanted["metadata"]["name"])
-                if found["data"] == wanted["data"]:
+                if found["data"] == data:
                     update = found
                     break
                 collisions += 1
-                wanted = new_revision(owner, number, collisions)
     current = next((one for one in past if name(one) == current_name), update)
     return current, update, collisions
 

@@ -118,7 +118,7 @@ class NodeAuthorizer:
                 if resource == "serviceaccounts":
                     if pod["spec"].get("serviceAccountName") == name:
                         return True
-                elif (resource, name) in set(references(pod)):
+                elif (resource, name) in references(pod):
                     return True
         return False
 

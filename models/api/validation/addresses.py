@@ -47,6 +47,7 @@ def family_of(text: str) -> str:
     return "" if address is None else f"IPv{address.version}"
 
 
+@lru_cache(maxsize=4096)
 def parse_cidr(text: str) -> Network | None:
     """Return the block, or None."""
     head, _, bits = text.partition("/")
