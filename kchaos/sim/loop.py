@@ -17,6 +17,8 @@ from collections import deque
 from collections.abc import Callable, Coroutine
 from typing import Any, NoReturn
 
+import msgspec
+
 from kchaos.errors import HarnessError
 
 
@@ -41,26 +43,15 @@ WORLD = contextvars.Context()
 WORLD.run(_OWNER.set, None)
 
 
-class Handle:
-    """One callback to run; doubles as asyncio's Handle and TimerHandle."""
+class Handle(msgspec.Struct, eq=False):
+    """One callback to run; doubles as asyncio's Handle and TimerHandle. A Struct, because that is made in C."""
 
-    __slots__ = ("_when", "args", "background", "callback", "context", "owner")
-
-    def __init__(
-        self,
-        callback: Callable[..., object] | None,
-        args: tuple[Any, ...],
-        owner: Owner | None,
-        context: contextvars.Context | None,
-        when: float,
-        background: bool,
-    ) -> None:
-        self.callback = callback
-        self.args = args
-        self.owner = owner
-        self.context = context
-        self._when = when
-        self.background = background
+    callback: Callable[..., object] | None
+    args: tuple[Any, ...]
+    owner: Owner | None
+    context: contextvars.Context | None
+    _when: float
+    background: bool
 
     def cancel(self) -> None:
         """Cancel the callback and release its arguments."""

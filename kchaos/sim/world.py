@@ -59,17 +59,13 @@ class Process:
     def __init__(self, world: World, host: Host, name: str, incarnation: int = 0) -> None:
         self._world = world
         self._loop = world.loop
-        self._host = host
+        self.host = host
+        """Components see only its name, through :class:`SimRuntime`."""
         self.address = f"{host.name}/{name}"
         self.incarnation = incarnation
         self.owner = Owner(self.address)
         self.handler: Handler | None = None
         self._streams: dict[str, random.Random] = {}
-
-    @property
-    def host(self) -> Any:
-        """Return the Host. Components see only its name, through :class:`SimRuntime`."""
-        return self._host
 
 
 class SimRuntime:

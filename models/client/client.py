@@ -11,6 +11,8 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Any
 
+import msgspec
+
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import AS_CONNECTED, USER, Identity, Request
 from kchaos.models.api.tree import Obj
@@ -39,13 +41,10 @@ class WatchStream:
         self.server = server
 
 
-class _PendingRequest:
-    __slots__ = ("callback", "deadline", "server")
-
-    def __init__(self, callback: ResponseCallback, deadline: float, server: str) -> None:
-        self.callback = callback
-        self.deadline = deadline
-        self.server = server
+class _PendingRequest(msgspec.Struct):
+    callback: ResponseCallback
+    deadline: float
+    server: str
 
 
 class Client:

@@ -131,7 +131,7 @@ class LeaderElector:
     def _read(self) -> None:
         self.client.call(Request("get", "leases", "kube-system", self._name, identity=self.identity), self._on_read)
 
-    # -- skipped turns (kchaos.models.upkeep) ----------------------------------------------------------------------------
+    # -- skipped turns (kchaos.models.upkeep) --------------------------------------------------------------------------
 
     @property
     def lease_key(self) -> str:

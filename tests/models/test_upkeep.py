@@ -1,0 +1,178 @@
+"""Skipped upkeep leaves a cluster exactly as the long way does."""
+
+from __future__ import annotations
+
+import random
+
+import msgspec
+import pytest
+
+from kchaos.engine.simulation.boot import boot
+from kchaos.engine.simulation.session import Session
+from kchaos.engine.simulation.system import build
+from kchaos.models.apiserver.store import Store
+from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
+from kchaos.scenario import At, Nth, Scenario, Step
+from tests.random_scenarios import TEXT, scenarios
+from tests.support import step, system_of
+
+WEBHOOK = """---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: everything}
+webhooks:
+- name: all.example.com
+  admissionReviewVersions: [v1]
+  sideEffects: None
+  failurePolicy: Fail
+  clientConfig: {url: "https://hook.example.com"}
+  rules: [{apiGroups: ["*"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}]
+"""
+
+
+def booted_on(masters, text=TEXT):
+    one = system_of(text)
+    system = build({**msgspec.to_builtins(one.topology), "masters": masters}, one.inputs)
+    return system, boot(system)
+
+
+@pytest.fixture(scope="module", params=[1, 3])
+def cluster(request):
+    return booted_on(request.param)
+
+
+def hidden_state(cluster):
+    """Return what the history does not show, but a later fault could bring out."""
+    control, world = cluster.control, cluster.world
+    leases = control.store.table("leases")
+    parts = [*control.managers.values(), *control.schedulers.values()]
+    clients = [one.client for one in (*parts, *cluster.kubelets.values())]
+    return {
+        "revision": (control.store.revision, control.store.log_start, len(control.store.log)),
+        "leases": {key: lease["spec"] for key, lease in leases.items()},
+        "electors": [(one._elector._seen_at, one._elector._renewed_at, one._elector.leading) for one in parts],
+        "clients": [(one._tokens, one._filled, one.sweeping, one.server) for one in clients],
+        "kubelets": [(one._node_status._renewed_s, one._pods._rv) for one in cluster.kubelets.values()],
+        "health": [
+            one._health
+            for manager in control.managers.values()
+            for one in manager.controllers
+            if isinstance(one, NodeLifecycleController)
+        ],
+        "timers": [
+            (when, handle.owner and handle.owner.name, getattr(handle.callback, "__qualname__", ""))
+            for when, _, handle in sorted(world.loop._heap)
+            if handle.callback is not None and not (handle.owner and handle.owner.crashed)
+        ],
+    }
+
+
+def outcome(cluster, scenario, skips, look=None):
+    session = Session(*cluster, scenario, look=look)
+    try:
+        if not skips:
+            session.cluster.upkeep = None
+            session.cluster.world.loop.skip_with(None)
+        session.follow()
+        states = [hidden_state(session.cluster)]
+        digest = session.finish().run.digest
+        return (digest, *states, hidden_state(session.cluster)), session.cluster.world.loop.deliveries
+    finally:
+        session.close()
+
+
+def saved(cluster, *steps, **more):
+    """Compare both ways, and return the share of events that skipping saves."""
+    scenario = Scenario(steps=steps, **more)
+    (long, long_events), (short, short_events) = outcome(cluster, scenario, False), outcome(cluster, scenario, True)
+    assert short == long, scenario
+    return 1 - short_events / long_events
+
+
+def later(at_s, do, target, for_s=None):
+    return Step(do=do, args={"target": target}, when=At(at_s), for_s=for_s)
+
+
+def test_most_events_of_a_lost_node_are_skipped(cluster):
+    assert saved(cluster, step("node-power-loss", "node-1")) > 0.6
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [later(131.999, "network-partition", "node-2", 70.0)],
+        [later(62.0, "node-pause", "node-3", 35.0), later(250.0, "zone-power-loss", "zone-a")],
+        [later(90.0, "leader-crash", "kube-controller-manager"), later(200.5, "node-power-loss", "node-1")],
+        [later(15.0, "clock-skew", "node-1", 40.0), later(400.0, "drain", "node-1")],
+    ],
+    ids=lambda steps: steps[0].do,
+)
+def test_a_fault_after_a_skipped_stretch_goes_the_same_way(cluster, steps):
+    assert saved(cluster, *steps) > 0.2
+
+
+def test_a_trigger_counts_every_renewal(cluster):
+    at_renewal = Step(do="drain", args={"target": "node-1"}, when=Nth({"on": "commit", "resource": "leases"}, 150))
+    saved(cluster, at_renewal, later(200.0, "pod-kill", "Deployment/default/api"))
+
+
+def test_a_trigger_on_pods_does_not_keep_upkeep_from_being_skipped(cluster):
+    never = Step(do="drain", args={"target": "node-1"}, when=Nth({"on": "commit", "resource": "pods"}, 9999))
+    assert saved(cluster, never, later(200.0, "pod-kill", "Deployment/default/api")) > 0.5
+
+
+def test_noise_numbers_every_message(cluster):
+    assert saved(cluster, step("drain", "node-1"), noise={"type": "seeded", "seed": 1, "p": 0.01}) == 0
+
+
+def test_a_webhook_is_asked_about_every_renewal():
+    assert saved(booted_on(1, TEXT + WEBHOOK), later(100.0, "drain", "node-1")) == 0
+
+
+def test_checks_of_the_cluster_are_made_at_the_same_times(cluster):
+    def times(skips):
+        seen = []
+        scenario = Scenario(steps=(step("node-power-loss", "node-1"),))
+        outcome(cluster, scenario, skips, lambda one, _: seen.append(one.world.loop.time()) or ())
+        return seen
+
+    assert times(True) == times(False)
+
+
+def compare_drawn(cluster, count, seed):
+    rng = random.Random(seed)
+    for drawn in scenarios(count, seed):
+        steps = [
+            later(rng.choice([5 * one.when.s, round(3 * one.when.s), 2.0 + 10 * rng.randrange(30)]), one.do, "")
+            if isinstance(one.when, At)
+            else one
+            for one in drawn.steps
+        ]
+        lasting = [rng.choice([None, 3.0, 10.0, 45.0, 120.0]) for _ in steps]
+        saved(
+            cluster,
+            *(
+                msgspec.structs.replace(new, args=old.args, for_s=for_s)
+                for old, new, for_s in zip(drawn.steps, steps, lasting, strict=True)
+            ),
+        )
+
+
+def test_drawn_faults_go_the_same_way(cluster):
+    compare_drawn(cluster, 8, 0)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", [1, 2])
+def test_many_drawn_faults_go_the_same_way(cluster, seed):
+    compare_drawn(cluster, 200, seed)
+
+
+def test_revisions_that_are_passed_over_compact_the_log_like_writes():
+    written, passed = Store(retain=10), Store(retain=10)
+    for _ in range(57):
+        written.put("leases", "a", {"metadata": {}}, "")
+    passed.pass_over(56)
+    passed.put("leases", "a", {"metadata": {}}, "")
+    assert (passed.revision, passed.log_start, len(passed.log)) == (58, written.log_start, len(written.log))
+    assert [event.key for event in passed.since(57)] == ["a"]
