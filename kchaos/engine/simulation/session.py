@@ -19,6 +19,7 @@ from kchaos.check.property import Context, Monitors, Property, Violation
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
 from kchaos.engine.simulation.beginnings import Same
 from kchaos.engine.simulation.boot import QUIET_S, Boot, System, ready_counts
+from kchaos.engine.support.workers import collected_after
 from kchaos.errors import HarnessError
 from kchaos.history.record import Run
 from kchaos.history.view import View
@@ -26,7 +27,7 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import is_true, phase
 from kchaos.models.api.request import Request
 from kchaos.models.apiserver.store import Event
-from kchaos.models.cluster import SOON_S, Cluster
+from kchaos.models.cluster import SOON_S, STEP_S, Cluster
 from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.jobs import job_of, rerunnable_jobs
 from kchaos.models.faults.load import DAY, SPIKE
@@ -50,8 +51,6 @@ BEFORE_CHAOS_S = 8.0
 """Components start and elect their leaders before chaos begins."""
 CHECK_INTERVAL_S = 1.0
 """How often the ``look`` callback checks the cluster while it changes."""
-STEP_S = 5.0
-"""How often to check whether the cluster has settled."""
 
 
 class Outcome(NamedTuple):
@@ -94,6 +93,11 @@ def _start_traffic(cluster: Cluster, booted: Boot, settings: Mapping[str, Any]) 
         cluster.names.watch(service, looked_up[service])
     for service in (*booted.services, *(service for service in named if service in cluster.names.entries)):
         cluster.traffic.watch(service, float(rates.get(service, RATE)), service in settings.get("kept", ()))
+
+
+def settings_of(system: System, booted: Boot) -> dict[str, Any]:
+    """Return the settings that monitors read."""
+    return {**system.settings, "backing": booted.backing, "pods_behind": booted.pods_behind}
 
 
 class Session:
@@ -203,8 +207,7 @@ class Session:
     def _new_monitors(self, properties: Sequence[Property]) -> Monitors:
         tables = self._booted.image.store.tables
         view = View({plural: table for plural, table in tables.items() if plural != "leases"})
-        settings = {**self._system.settings, "backing": self._booted.backing, "pods_behind": self._booted.pods_behind}
-        return Monitors(properties, Context(view, settings, self._facts))
+        return Monitors(properties, Context(view, settings_of(self._system, self._booted), self._facts))
 
     def _attach_late(self, properties: Sequence[Property]) -> None:
         """Let users' properties catch up. They are never copied: their functions may keep state anywhere."""
@@ -256,11 +259,10 @@ class Session:
     def advance(self, to_s: float) -> None:
         """Advance time to ``to_s``. A time in the past has no effect."""
         while self.t < to_s:
-            at = (
-                to_s
-                if self._look is None
-                else min(to_s, (math.floor(self.t / CHECK_INTERVAL_S) + 1) * CHECK_INTERVAL_S)
-            )
+            at = to_s
+            if self._look is not None:  # nothing is recorded during upkeep, so there is nothing to look at
+                idle = self.cluster.idle_until(self._start_s + to_s) - self._start_s
+                at = min(to_s, (math.floor(max(self.t, idle) / CHECK_INTERVAL_S) + 1) * CHECK_INTERVAL_S)
             self.cluster.world.run(self._start_s + at)
             self.t = at
             self._check_if_changed()
@@ -269,7 +271,8 @@ class Session:
         """Advance time until the cluster settles, for at most ``at_most_s``."""
         end = self.t + at_most_s
         while self.t < end:
-            self.advance(min(end, (math.floor(self.t / STEP_S) + 1) * STEP_S))
+            busy = self.cluster.busy_until(QUIET_S, self._start_s + end) - self._start_s
+            self.advance(min(end, (math.floor(max(self.t, busy) / STEP_S) + 1) * STEP_S))
             if self.cluster.quiet(QUIET_S):
                 self.advance(min(end, self.t + SOON_S))  # a timer that is due soon may start new work
                 if self.cluster.quiet(QUIET_S):
@@ -467,6 +470,8 @@ class Session:
 
         self.cluster.control.hooks.on_request.append(on_request)
         self.cluster.control.store.subscribe(on_commit)
+        if self.cluster.upkeep is not None:
+            self.cluster.upkeep.awaits = nemesis.awaits
 
 
 def run(
@@ -477,7 +482,11 @@ def run(
     look: ClusterCheck | None = None,
 ) -> Outcome:
     """Run one scenario from the booted image and judge it."""
-    session = Session(system, booted, scenario, properties, look)
+    with collected_after():
+        return _run(Session(system, booted, scenario, properties, look))
+
+
+def _run(session: Session) -> Outcome:
     try:
         session.follow()
         return session.finish()

@@ -22,6 +22,8 @@ from multiprocessing.process import BaseProcess
 from types import ModuleType
 from typing import Any
 
+OLDER_EVERY = 20
+"""After this many collections of one generation, the next older one is collected too."""
 PIPE_BYTES = 7000
 """What a pipe holds for certain: macOS gives it 8 kB."""
 IGNORED_SIGNALS = tuple(getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name))
@@ -43,7 +45,7 @@ def seldom_collect() -> None:
 
     Only for processes that kchaos owns. Measured: it saves a seventh of the time of an example.
     """
-    gc.set_threshold(20_000, 20, 20)
+    gc.set_threshold(20_000, OLDER_EVERY, OLDER_EVERY)
 
 
 @contextmanager
@@ -59,6 +61,22 @@ def gc_paused() -> Generator[None]:
     finally:
         if was:
             gc.enable()
+
+
+@contextmanager
+def collected_after() -> Generator[None]:
+    """Collect once, at the end of code that leaves a large cycle behind, such as a simulated cluster.
+
+    Its objects are then visited once, and their memory is used again while the processor still caches it. Measured: it
+    saves a sixth of the time of an example.
+    """
+    if not gc.isenabled():
+        yield
+        return
+    with gc_paused():
+        yield
+        _, young, old = gc.get_count()
+        gc.collect(2 if old >= OLDER_EVERY else 1 if young >= OLDER_EVERY else 0)
 
 
 def can_fork() -> bool:

@@ -24,7 +24,7 @@ from tests.support import SITUATIONS, system_of
 def ran(examples: int = 12, **options: Any) -> CampaignRun:
     system = system_of((SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8"))
     booted = boot(system)
-    plan = sweep(system, booted, ["drain"])
+    plan = sweep(system, booted, ["drain", "rollout"])
     space = search_space(system, booted, ["drain"], 0)
     return campaign(system, booted, plan, budget=BudgetOption(examples), space=space, **options)
 
