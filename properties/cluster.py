@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from operator import itemgetter
 
 from kchaos.check.property import Context, Guarantee, Violation
 from kchaos.history.record import Write
@@ -15,8 +16,10 @@ from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.deletion import FOREGROUND, ORPHAN
 from kchaos.models.apiserver.quota import pod_resources
-from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, everywhere, stateless
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, candidates, declare, everywhere, stateless
 from kchaos.properties.stale_views import FreshViewMonitor
+
+_UID = itemgetter("uid")
 
 
 def _garbage(context: Context, entry: Write) -> Iterable[Violation]:
@@ -42,21 +45,19 @@ class _Collected(FreshViewMonitor):
         if not self.views_fresh:
             return
         table = self.context.view.table
-        alive = {one["metadata"]["uid"]: None for plural in BY_PLURAL for one in table(plural).values()}
+        alive = {one["metadata"]["uid"] for plural in BY_PLURAL for one in table(plural).values()}
         for plural in BY_PLURAL:
             for one in table(plural).values() if plural not in ("leases", "events") else ():
-                refs = one["metadata"].get("ownerReferences") or ()
-                known = [ref for ref in refs if by_kind(ref["apiVersion"], ref["kind"]) is not None]
-                held = one["metadata"].get("finalizers") or ()
+                refs, held = one["metadata"].get("ownerReferences"), one["metadata"].get("finalizers")
                 if (
                     refs
-                    and len(known) == len(refs)
-                    and not any(ref["uid"] in alive for ref in refs)
+                    and alive.isdisjoint(map(_UID, refs))
+                    and all(by_kind(ref["apiVersion"], ref["kind"]) is not None for ref in refs)
                     and not terminating(one)
                 ):
                     text = f"still exists although its owner {refs[0]['kind']} {refs[0]['name']} is gone"
                     yield Violation(t=t, object=short_id(one), summary=text, root="left over")
-                elif terminating(one) and held and all(name in (FOREGROUND, ORPHAN) for name in held):
+                elif held and terminating(one) and all(name in (FOREGROUND, ORPHAN) for name in held):
                     text = f"is still being deleted: its finalizer {held[0]} was never removed"
                     yield Violation(t=t, object=short_id(one), summary=text, root="left over")
 
@@ -221,12 +222,8 @@ def _endpoints(context: Context, t: float) -> Iterable[Violation]:
         fits = from_map(selector)
         want = sorted(
             pod["metadata"]["name"]
-            for pod_key, pod in context.view.table("pods").items()
-            if pod_key.startswith(key.partition("/")[0] + "/")
-            and fits(labels(pod))
-            and ready(pod)
-            and not terminating(pod)
-            and get(pod, "status", "podIP")
+            for pod in candidates(context, key.partition("/")[0], selector)
+            if fits(labels(pod)) and ready(pod) and not terminating(pod) and get(pod, "status", "podIP")
         )
         have = sorted(
             get(e, "targetRef", "name", default="")

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Any, TypeVar
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Property, Violation
 from kchaos.history.record import Write
-from kchaos.models.api.pods import phase, ready, terminating
+from kchaos.models.api.pods import controller_of, labels, phase, ready, terminating, uid
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.workloads import workload_id
 
@@ -23,6 +24,36 @@ _Handler = TypeVar("_Handler")
 def workload_of(context: Context, pod: Obj) -> str:
     """Return the id of the workload that a pod belongs to: its Deployment rather than its ReplicaSet."""
     return workload_id(pod, context.view.get)
+
+
+def _controller(obj: Obj) -> tuple[tuple[str, str | None], ...]:
+    ref = controller_of(obj)
+    return () if ref is None else ((obj["metadata"].get("namespace", ""), ref.get("uid")),)
+
+
+def owned(context: Context, resource: str, owner: Obj) -> list[Obj]:
+    """Return the live objects of a kind that ``owner`` controls."""
+    return context.view.having(resource, _controller, (owner["metadata"].get("namespace", ""), uid(owner)))
+
+
+def _namespace_and_labels(obj: Obj) -> list[tuple[str, ...]]:
+    space = obj["metadata"].get("namespace", "")
+    return [(space,), *[(space, key, value) for key, value in labels(obj).items()]]
+
+
+def candidates(context: Context, space: str, match_labels: Mapping[str, str] | None) -> list[Obj]:
+    """Return some pods of a namespace, among them all that have these labels."""
+    pairs = [(space, key, value) for key, value in (match_labels or {}).items()]
+    return context.view.having("pods", _namespace_and_labels, *pairs or [(space,)])
+
+
+def _node(pod: Obj) -> tuple[str | None]:
+    return (pod["spec"].get("nodeName"),)
+
+
+def pods_on(context: Context, node: str) -> list[Obj]:
+    """Return the pods that are bound to a node."""
+    return context.view.having("pods", _node, node)
 
 
 def begins_deletion(entry: Write) -> bool:
@@ -56,12 +87,8 @@ class _Stateless(BaseMonitor):
         self._end = end
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
-        context = self.context
-
-        def bound(check: Check) -> Callable[[Write], Iterable[Violation]]:
-            return lambda entry: check(context, entry)
-
-        return {resource: bound(check) for resource, check in self._checks.items()}
+        bound = {check: partial(check, self.context) for check in self._checks.values()}
+        return {resource: bound[check] for resource, check in self._checks.items()}
 
     def finish(self, t: float) -> Iterable[Violation]:
         return self._end(self.context, t) if self._end is not None else ()

@@ -13,10 +13,9 @@ from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.controllers.daemonset_decide import should_run, target_of, with_tolerations
 from kchaos.properties.advice import rejection_advice
-from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, owned
 from kchaos.properties.pending_reasons import CreateFailures
 from kchaos.properties.stale_views import FreshViewMonitor
-from kchaos.properties.workloads import owned
 
 REVISION = "controller-revision-hash"
 TOLERATED = {

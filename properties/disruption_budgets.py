@@ -11,10 +11,14 @@ from kchaos.models.api.pods import condition, labels, phase, ready, terminating,
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, stops_serving
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, candidates, declare, stops_serving
 from kchaos.properties.stale_views import FreshViewMonitor
 
 CONTROLLER = "disruption-controller"
+
+
+def _candidates(context: Context, budget: Obj) -> list[Obj]:
+    return candidates(context, budget["metadata"]["namespace"], get(budget, "spec", "selector", "matchLabels"))
 
 
 class _Budgets(BaseMonitor):
@@ -39,12 +43,8 @@ class _Budgets(BaseMonitor):
 
     def _living(self, budget: Obj, new: Obj | None = None) -> int:
         """Return how many non-terminating pods a PDB selects once ``new`` is written."""
-        fits, space = compile_selector(budget["spec"].get("selector")), budget["metadata"]["namespace"]
-        pods = {
-            pod["metadata"]["name"]: pod
-            for key, pod in self.context.view.table("pods").items()
-            if key.startswith(space + "/")
-        }
+        fits = compile_selector(budget["spec"].get("selector"))
+        pods = {pod["metadata"]["name"]: pod for pod in _candidates(self.context, budget)}
         if new is not None:
             pods[new["metadata"]["name"]] = new
         return sum(1 for pod in pods.values() if fits(labels(pod)) and not terminating(pod))
@@ -126,9 +126,7 @@ class _Counted(FreshViewMonitor):
         status, space = entry.obj.get("status") or {}, entry.obj["metadata"]["namespace"] + "/"
         fits = compile_selector(entry.obj["spec"].get("selector"))
         healthy, desired = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)
-        selected = [
-            pod for key, pod in self.context.view.table("pods").items() if key.startswith(space) and fits(labels(pod))
-        ]
+        selected = [pod for pod in _candidates(self.context, entry.obj) if fits(labels(pod))]
         stopped = [
             pod
             for t, pod in self._just_stopped

@@ -13,7 +13,7 @@ from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.node.assumptions import DEFAULTS
 from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
-from kchaos.properties.common import Obj, declare, stateless
+from kchaos.properties.common import Obj, declare, owned, stateless
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
 from kchaos.properties.pending_reasons import group_reasons, why_pod_unready
 from kchaos.properties.stale_views import FreshViewMonitor
@@ -39,13 +39,7 @@ def _finished(job: Obj) -> bool:
 
 
 def _active(context: Context, job: Obj) -> list[Obj]:
-    space = job["metadata"]["namespace"] + "/"
-    found = []
-    for key, pod in context.view.table("pods").items():
-        ref = controller_of(pod) if key.startswith(space) else None
-        if ref is not None and ref["uid"] == uid(job) and not ended(pod) and not terminating(pod):
-            found.append(pod)
-    return found
+    return [pod for pod in owned(context, "pods", job) if not ended(pod) and not terminating(pod)]
 
 
 def _is_creation(entry: Write) -> bool:

@@ -13,7 +13,7 @@ from kchaos.models.api.tree import get
 from kchaos.models.controllers.tainteviction import tolerates
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
-from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, stateless
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, pods_on, stateless
 from kchaos.properties.stale_views import FreshViewMonitor
 
 NOTICED_S = 90.0
@@ -182,8 +182,8 @@ class _Evictions(FreshViewMonitor):
         for taint in _no_execute_taints(node) if self.views_fresh and node is not None else ():
             name = node["metadata"]["name"] if node is not None else ""
             since = self._since.get(name, {}).get(taint["key"], t)
-            for pod in self.context.view.table("pods").values():
-                if pod["spec"].get("nodeName") != name or terminating(pod) or ended(pod):
+            for pod in pods_on(self.context, name):
+                if terminating(pod) or ended(pod):
                     continue
                 stays = _toleration_s(pod, taint)
                 bound = condition(pod, "PodScheduled")

@@ -13,7 +13,7 @@ from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.controllers.daemonset_decide import node_fits
-from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, candidates, declare, pods_on
 from kchaos.properties.stale_views import FreshViewMonitor
 
 SCHEDULER = "kube-scheduler"
@@ -170,9 +170,13 @@ class _Rules(FreshViewMonitor):
             if volume is not None:
                 yield volume
 
-    def _placed(self) -> Iterator[tuple[Obj, Obj]]:
+    def _near(self, pod: Obj, term: Obj) -> list[Obj]:
+        """Return the pods in a pod's namespace that a term or constraint may select."""
+        return candidates(self.context, pod["metadata"]["namespace"], get(term, "labelSelector", "matchLabels"))
+
+    def _placed(self, pods: Iterable[Obj]) -> Iterator[tuple[Obj, Obj]]:
         """Yield (pod, node) for each bound pod that has not ended."""
-        for pod in self.context.view.table("pods").values():
+        for pod in pods:
             node = self.context.view.get("nodes", pod["spec"].get("nodeName") or "")
             if node is not None and not ended(pod):
                 yield pod, node
@@ -180,11 +184,9 @@ class _Rules(FreshViewMonitor):
     def _ports(self, pod: Obj, node: Obj) -> Iterator[tuple[str, str]]:
         """Yield (root, reason) for each host port conflict."""
         wanted = dict.fromkeys(_host_ports(pod))
-        for other, where in self._placed() if wanted else ():
-            taken = (
-                [one for one in _host_ports(other) if one in wanted] if where is node and uid(other) != uid(pod) else []
-            )
-            if taken:
+        for other in pods_on(self.context, node["metadata"]["name"]) if wanted else ():
+            taken = [one for one in _host_ports(other) if one in wanted]
+            if taken and uid(other) != uid(pod) and not ended(other):
                 yield "host port", f"whose port {taken[0][1]}/{taken[0][0]} is used by {other['metadata']['name']}"
 
     def _anti_affinity(self, pod: Obj, node: Obj) -> Iterator[tuple[str, str]]:
@@ -193,9 +195,8 @@ class _Rules(FreshViewMonitor):
             if term.keys() & {"namespaces", "namespaceSelector", "matchLabelKeys", "mismatchLabelKeys"}:
                 continue
             here, fits = labels(node).get(term["topologyKey"]), compile_selector(term.get("labelSelector"))
-            for other, where in self._placed() if here is not None else ():
-                same = other["metadata"]["namespace"] == pod["metadata"]["namespace"] and uid(other) != uid(pod)
-                if same and labels(where).get(term["topologyKey"]) == here and fits(labels(other)):
+            for other, where in self._placed(self._near(pod, term)) if here is not None else ():
+                if uid(other) != uid(pod) and labels(where).get(term["topologyKey"]) == here and fits(labels(other)):
                     yield "anti-affinity", f"near {other['metadata']['name']}, which its anti-affinity excludes"
                     break
 
@@ -211,14 +212,9 @@ class _Rules(FreshViewMonitor):
             ]
             counts = dict.fromkeys((labels(n)[key] for n in nodes), 0)
             space = pod["metadata"]["namespace"]
-            for other, where in self._placed():
+            for other, where in self._placed(self._near(pod, one)):
                 value = labels(where).get(key)
-                if (
-                    value in counts
-                    and not terminating(other)
-                    and other["metadata"]["namespace"] == space
-                    and fits(labels(other))
-                ):
+                if value in counts and not terminating(other) and fits(labels(other)):
                     counts[value] += uid(other) != uid(pod)
             in_domain = counts.get(labels(node).get(key, ""), 0) + 1
             for _, gone in self._just_deleted:  # the scheduler may not have seen these deletions

@@ -20,6 +20,7 @@ from kchaos.properties.common import (
     Obj,
     begins_deletion,
     declare,
+    owned,
     running_at_start,
     serves,
     stateless,
@@ -175,8 +176,7 @@ class _Rolling(_AsSeen):
 
 def _newest_revision(context: Context, owner: Obj) -> str:
     """Return the newest revision. The status shows it only after the first pod has been deleted."""
-    owned = [one for one in context.view.table("controllerrevisions").values() if _owns(owner, one)]
-    newest = max(owned, key=lambda one: int(one["revision"]), default=None)
+    newest = max(owned(context, "controllerrevisions", owner), key=lambda one: int(one["revision"]), default=None)
     return str(newest["metadata"]["name"] if newest is not None else get(owner, "status", "updateRevision"))
 
 
@@ -307,11 +307,11 @@ def _converge(context: Context, t: float) -> Iterable[Violation]:
         if terminating(owner):
             continue
         start, want = get(owner, "spec", "ordinals", "start", default=0), owner["spec"].get("replicas", 1)
-        owned = {ordinal(pod): pod for pod in context.view.table("pods").values() if _owns(owner, pod)}
-        extra = [i for i in sorted(owned) if not start <= i < start + want]
+        pods = {ordinal(pod): pod for pod in owned(context, "pods", owner)}
+        extra = [i for i in sorted(pods) if not start <= i < start + want]
         # OrderedReady removes extra pods only when all others are ready, which a bad template prevents
         waits = owner["spec"].get("podManagementPolicy") != "Parallel" and any(
-            not ready(pod) for i, pod in owned.items() if i not in extra
+            not ready(pod) for i, pod in pods.items() if i not in extra
         )
         if extra and not waits:
             text = f"pod {owner['metadata']['name']}-{extra[0]} still exists although replicas is {want}"

@@ -12,24 +12,13 @@ from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import active, condition, controller_of, ready, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, everywhere, stateless
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, everywhere, owned, stateless
 from kchaos.properties.stale_views import FreshViewMonitor
 
 SETS = {"ReplicaSet": "replicasets", "ReplicationController": "replicationcontrollers"}
 EXPECTATIONS_S = 290.0
 """Less than the five minutes after which expectations expire (ExpectationsTimeout)."""
 CONTROLLERS = ("replicaset-controller", "replication-controller")
-
-
-def owned(context: Context, resource: str, owner: Obj) -> list[Obj]:
-    """Return the live objects of a kind that ``owner`` controls."""
-    mine = uid(owner)
-    space = owner["metadata"].get("namespace", "") + "/"
-    return [
-        one
-        for key, one in context.view.table(resource).items()
-        if key.startswith(space) and (controller_of(one) or {}).get("uid") == mine
-    ]
 
 
 def _one_controller(context: Context, entry: Write) -> Iterable[Violation]:
@@ -358,12 +347,14 @@ def _history(context: Context, t: float) -> Iterable[Violation]:
         limit = deployment["spec"].get("revisionHistoryLimit")
         if limit is None or terminating(deployment) or deployment["spec"].get("paused"):
             continue
+        sets = [one for one in owned(context, "replicasets", deployment) if not terminating(one)]
+        if len(sets) <= limit:
+            continue
         status, want = deployment.get("status") or {}, deployment["spec"].get("replicas", 1)
         counts = [status.get(field, 0) for field in ("replicas", "updatedReplicas", "availableReplicas")]
         done = counts == [want] * 3 and status.get("observedGeneration", 0) >= deployment["metadata"].get(
             "generation", 0
         )
-        sets = [one for one in owned(context, "replicasets", deployment) if not terminating(one)]
         newest = max(sets, key=_revision, default=None)
         old = [
             one

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from enum import StrEnum
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 import msgspec
 
@@ -125,22 +125,31 @@ class Property(msgspec.Struct, frozen=True, kw_only=True):
     line: int = 0
 
 
+E = TypeVar("E", Write, Mark)
+_Handlers = dict[str, tuple[tuple[Property, Callable[[E], Iterable[Violation]]], ...]]
+
+
+def _subscribe(table: _Handlers[E], prop: Property, handlers: Mapping[str, Callable[[E], Iterable[Violation]]]) -> None:
+    """Add a monitor's handlers. Many listen to every resource, and one pair for all is less to copy for each run."""
+    pairs = {handler: (prop, handler) for handler in handlers.values()}
+    for name, handler in handlers.items():
+        table[name] = (*table.get(name, ()), pairs[handler])
+
+
 class Monitors:
     """All properties over one run: feed it entries as they happen, then :meth:`finish`."""
 
     def __init__(self, properties: Iterable[Property], context: Context) -> None:
         self.violations: list[tuple[Property, Violation]] = []
         self._views = [context.view]
-        self._writes: dict[str, list[tuple[Property, Callable[[Write], Iterable[Violation]]]]] = {}
-        self._marks: dict[str, list[tuple[Property, Callable[[Mark], Iterable[Violation]]]]] = {}
+        self._writes: _Handlers[Write] = {}
+        self._marks: _Handlers[Mark] = {}
         self._all: list[tuple[Property, Monitor]] = []
         for one in properties:
             monitor = one.monitor(context)
             self._all.append((one, monitor))
-            for resource, on_write in monitor.writes().items():
-                self._writes.setdefault(resource, []).append((one, on_write))
-            for what, on_mark in monitor.marks().items():
-                self._marks.setdefault(what, []).append((one, on_mark))
+            _subscribe(self._writes, one, monitor.writes())
+            _subscribe(self._marks, one, monitor.marks())
 
     def join(self, other: Monitors) -> None:
         """Take in monitors that have been fed the same entries, with a view of their own."""
@@ -148,9 +157,9 @@ class Monitors:
         self._views += other._views
         self._all += other._all
         for resource, on_writes in other._writes.items():
-            self._writes.setdefault(resource, []).extend(on_writes)
+            self._writes[resource] = self._writes.get(resource, ()) + on_writes
         for what, on_marks in other._marks.items():
-            self._marks.setdefault(what, []).extend(on_marks)
+            self._marks[what] = self._marks.get(what, ()) + on_marks
 
     def feed(self, entry: Entry) -> None:
         """Pass an entry to the monitors that need it. A corruption of the store only updates the view."""
