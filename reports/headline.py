@@ -139,6 +139,7 @@ def verdict_label(result: Result) -> str:
         + (" with a long outage" if tone(result) == "warning" else "")
         + (f" (shard {result.shard})" if result.shard else "")
         + (" (interrupted)" if result.examples.interrupted else "")
+        + (" (stopped at the first finding)" if result.examples.stopped_early else "")
     )
 
 
@@ -213,6 +214,6 @@ def gaps(result: Result, most: int) -> list[str]:
     lines = [f"Remark on etcd: {one}" for one in remarks if not one.endswith("not exercised")][:most]  # said above
     if inert := inert_faults(result):
         lines.append(f"Tried without effect, so these attempts prove nothing: {first_few(inert, most)}")
-    if untried := untried_faults(result):
+    if (untried := untried_faults(result)) and not result.examples.stopped_early:
         lines.append(f"Never exercised: {first_few(untried, most)} (use --faults NAME or a larger --budget)")
     return lines

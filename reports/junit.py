@@ -52,6 +52,8 @@ def junit(result: Result, fail_on: Severity = Severity.ERROR) -> bytes:
         case = add_case(suite, f"{ident} {rules[ident]}")
         if ident in unchecked:
             ElementTree.SubElement(case, "skipped", message=NEVER_CHECKED)
+        elif result.examples.stopped_early:
+            ElementTree.SubElement(case, "skipped", message="not tried to the end (--fail-fast)")
     _kubernetes_on_etcd(suite, result)
     return document(suite, result.reasons if result.verdict == "unknown" else None)
 
@@ -61,8 +63,8 @@ def document(suite: ElementTree.Element, unknown: Sequence[str] | None) -> bytes
     if unknown is not None:
         why = "; ".join(unknown)
         ElementTree.SubElement(
-            add_case(suite, "verdict"), "error", message=_clean(why)[:500], type="unknown"
-        ).text = _clean(why)
+            add_case(suite, "verdict"), "error", message=clean(why)[:500], type="unknown"
+        ).text = clean(why)
     for counted, element in (("tests", ""), ("failures", "/failure"), ("errors", "/error"), ("skipped", "/skipped")):
         suite.set(counted, str(len(suite.findall(f"testcase{element}"))))
     body: bytes = ElementTree.tostring(suite, encoding="utf-8", xml_declaration=True)
@@ -82,7 +84,7 @@ def _kubernetes_on_etcd(suite: ElementTree.Element, result: Result) -> None:
 
 def add_case(suite: ElementTree.Element, name: str) -> ElementTree.Element:
     """Add a case, which has passed unless something is added to it."""
-    return ElementTree.SubElement(suite, "testcase", classname="kchaos", name=_clean(name), time="0")
+    return ElementTree.SubElement(suite, "testcase", classname="kchaos", name=clean(name), time="0")
 
 
 def _name(finding: Finding, result: Result) -> str:
@@ -96,8 +98,8 @@ def add_finding(
 ) -> None:
     """Add a finding to its case: as a failure, as skipped (known, accepted or never checked), or as plain output."""
     if finding.file:
-        case.set("file", _clean(finding.file))
-    title = _clean(f"{finding.object}: {finding.summary}" if finding.object else finding.summary)
+        case.set("file", clean(finding.file))
+    title = clean(f"{finding.object}: {finding.summary}" if finding.object else finding.summary)
     where = [f"{finding.file}:{finding.line}"] if finding.file else []
     lines = [
         f"{finding.severity.value}: {title}",
@@ -106,18 +108,18 @@ def add_finding(
         *finding.story,
         *more,
     ]
-    details = _clean("\n".join(lines))
+    details = clean("\n".join(lines))
     if finding.fails(fail_on):
         ElementTree.SubElement(case, "failure", message=title[:500], type=finding.severity.value).text = details
     elif finding.accepted or finding.known:
         why = f"accepted in kchaos.yaml: {finding.accepted}" if finding.accepted else "known: in the baseline"
-        ElementTree.SubElement(case, "skipped", message=_clean(why)[:500]).text = details
+        ElementTree.SubElement(case, "skipped", message=clean(why)[:500]).text = details
     elif unchecked:
         ElementTree.SubElement(case, "skipped", message=NEVER_CHECKED).text = details
     else:
         ElementTree.SubElement(case, "system-out").text = details
 
 
-def _clean(text: str) -> str:
+def clean(text: str) -> str:
     """Return text without the characters that XML 1.0 forbids."""
     return _FORBIDDEN.sub("\ufffd", text)

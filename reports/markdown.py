@@ -57,7 +57,7 @@ def markdown(result: Result) -> str:
         parts += [*(f"- {_sentence(one)}" for one in result.reasons[:REASONS]), ""]
     judged = [f for f in result.findings if not f.please_report]
     findings = open_findings(result)
-    parts += _table(findings)
+    parts += findings_table(findings)
     parts += _store(result)
     parts += _baseline(result)
     remarks = sum(f.severity.value == "info" and not f.accepted and not f.known for f in judged)
@@ -150,7 +150,8 @@ def _please_report(findings: list[Finding]) -> list[str]:
     return [f"**Please report**: {prose(PLEASE_REPORT)}.", "", *lines, *more, ""]
 
 
-def _table(findings: list[Finding]) -> list[str]:
+def findings_table(findings: list[Finding]) -> list[str]:
+    """Return the lines of a table with a row for each cause, of at most :data:`TABLE` characters."""
     if not findings:
         return []
     rows = ["| | Rule | Where | What breaks, and what to change |", "|---|---|---|---|"]

@@ -64,26 +64,33 @@ def sarif(result: Result, folder: Path, root: Path) -> bytes:
     locator = Locator(folder, result.inputs)
     reported = [one for one in result.findings if not (one.accepted or one.known or one.please_report)]
     placed = [(one, place) for one in reported if (place := locator.locate(one)) is not None]
+    return document(
+        result.kchaos,
+        [_rule(ident, known.get(ident), used) for ident in rules],
+        _invocation(result),
+        _artifacts(result, locator, root),
+        _results(result, placed, index, root),
+        {"verdict": result.verdict, "seed": result.seed, "digest": result.digest, "kubernetes": result.kubernetes},
+    )
+
+
+def document(
+    version: str,
+    rules: Sequence[Mapping[str, Any]],
+    invocation: Mapping[str, Any],
+    artifacts: Sequence[Mapping[str, Any]],
+    results: Sequence[Mapping[str, Any]],
+    properties: Mapping[str, Any],
+) -> bytes:
+    """Return a document with one run of this version of kchaos."""
     run = {
-        "tool": {
-            "driver": {
-                "name": "kchaos",
-                "version": result.kchaos,
-                "semanticVersion": result.kchaos,
-                "rules": [_rule(ident, known.get(ident), used) for ident in rules],
-            }
-        },
-        "invocations": [_invocation(result)],
+        "tool": {"driver": {"name": "kchaos", "version": version, "semanticVersion": version, "rules": rules}},
+        "invocations": [invocation],
         "originalUriBaseIds": {ROOT: {"description": {"text": "The root of the repository."}}},
-        "artifacts": _artifacts(result, locator, root),
+        "artifacts": artifacts,
         "columnKind": "unicodeCodePoints",
-        "results": _results(result, placed, index, root),
-        "properties": {
-            "verdict": result.verdict,
-            "seed": result.seed,
-            "digest": result.digest,
-            "kubernetes": result.kubernetes,
-        },
+        "results": results,
+        "properties": properties,
     }
     return json.dumps({"$schema": SCHEMA, "version": "2.1.0", "runs": [run]}, indent=1).encode() + b"\n"
 
@@ -97,10 +104,10 @@ def _rule(ident: str, known: Property | Rule | PropertyResult | None, used: dict
     return {
         "id": ident,
         "name": known.name,
-        "shortDescription": {"text": _text(known.claim)},
-        "fullDescription": {"text": _text(known.claim)},
+        "shortDescription": {"text": plain_text(known.claim)},
+        "fullDescription": {"text": plain_text(known.claim)},
         "help": {
-            "text": _text(description) + f"kchaos explain {ident}",
+            "text": plain_text(description) + f"kchaos explain {ident}",
             "markdown": f"{description}`kchaos explain {ident}`",
         },
         **source,
@@ -110,7 +117,7 @@ def _rule(ident: str, known: Property | Rule | PropertyResult | None, used: dict
 
 def _invocation(result: Result) -> dict[str, Any]:
     """Describe the invocation. An unknown verdict counts as unsuccessful, because it proves nothing."""
-    conclusive = result.verdict != "unknown" and not result.examples.interrupted
+    conclusive = result.verdict != "unknown" and not (result.examples.interrupted or result.examples.stopped_early)
     notes = [("warning", one) for one in result.reasons]
     if result.store is not None:
         notes += [("note", one) for one in (SCOPE, *gaps(result, LISTED))]
@@ -119,7 +126,7 @@ def _invocation(result: Result) -> dict[str, Any]:
         "exitCode": result.exit_code,
         "exitCodeDescription": _clean(headline(result)),
         "executionSuccessful": conclusive,
-        "toolExecutionNotifications": [{"level": level, "message": {"text": _text(one)}} for level, one in notes],
+        "toolExecutionNotifications": [{"level": level, "message": {"text": plain_text(one)}} for level, one in notes],
     }
 
 
@@ -147,7 +154,7 @@ def _result(finding: Finding, message: str, index: int, location: dict[str, Any]
         "ruleId": finding.id,
         "ruleIndex": index,
         "level": LEVELS[finding.severity],
-        "message": {"text": _text(message)},
+        "message": {"text": plain_text(message)},
         "locations": [location],
         "partialFingerprints": {LINE: line, FINGERPRINT: finding.fingerprint},
         "properties": {
@@ -201,7 +208,7 @@ def _artifact(path: Path, root: Path) -> dict[str, str]:
     return {"uri": "file://" + quote(path.as_posix(), errors="replace")}
 
 
-def _text(text: str) -> str:
+def plain_text(text: str) -> str:
     """Return a plain text message with link syntax escaped."""
     return _LINK.sub(r"\\[\1\\](", "\n".join(_clean(line) for line in text.splitlines()))
 

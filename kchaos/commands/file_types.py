@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kchaos.engine.on_etcd.options import SYSTEM as ON_ETCD
+from kchaos.engine.results.repository import FORMAT as REPOSITORY
 from kchaos.errors import InvalidScenario, Location
 from kchaos.history.record import FORMAT as RUN
 from kchaos.scenario import FORMAT as SCENARIO
@@ -53,6 +54,9 @@ ETCD_RESULT = FileType(
     "the result of a run of etcd", "`kchaos etcd check` with the etcd.run.jsonl beside it writes its report"
 )
 SESSION = FileType("the report of a pytest session", "each of its campaigns has a `result` of its own")
+REPOSITORY_RESULT = FileType(
+    "the result of `kchaos run --all`", "each application has a result.json of its own, in a folder beside it"
+)
 SARIF = FileType("a SARIF report", "it is for code scanning; the same run's result.json (-o json) has all findings")
 DOCUMENT = FileType("the JSON output of a command", "give the file that the command was given")
 PAGE = FileType("an HTML report", "open it in a browser; the same run's result.json (-o json) has all findings")
@@ -133,7 +137,7 @@ def _json(data: bytes) -> Any:
 
 def _document(found: dict[str, Any]) -> FileType | None:
     scenario = STEPS_ON_ETCD if found.get("system") == ON_ETCD else SCENARIO_FILE
-    by_format = {SCENARIO: scenario, "kchaos-session": SESSION, CASE: CASE_FILE}
+    by_format = {SCENARIO: scenario, "kchaos-session": SESSION, CASE: CASE_FILE, REPOSITORY: REPOSITORY_RESULT}
     if str(found.get("format")) in by_format:
         return by_format[found["format"]]
     if str(found.get("format")).startswith("kchaos-operator/"):

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import os
 import shlex
+import time
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext
 from pathlib import Path
 
 from rich.console import Console
-from rich.status import Status
+from rich.live import Live
+from rich.spinner import Spinner
 
+from kchaos.commands.run_progress import REDRAW_S
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.engine.support.output import PATCH, Files
@@ -24,12 +26,18 @@ FIX = "fix"
 
 def change(question: RunRequest, answer: RunOutput, where: FixLocations, errors: Console, quiet: bool) -> ChangeResult:
     """Search for a fix, showing a spinner on a terminal."""
-    shown = errors.is_terminal and not quiet
-    with Status("what to change …", console=errors) if shown else nullcontext() as status:
+    if quiet or not errors.is_terminal:
+        return suggest(question, answer, where, lambda count: None)
+    spinner, drawn = Spinner("dots", "what to change …"), 0.0
+    # The thread of an automatic refresh would keep workers from being forked.
+    with Live(spinner, console=errors, transient=True, auto_refresh=False) as live:
 
         def tick(count: int) -> None:
-            if isinstance(status, Status):
-                status.update(f"what to change: {count} examples")
+            nonlocal drawn
+            if time.monotonic() - drawn >= REDRAW_S:
+                drawn = time.monotonic()
+                spinner.update(text=f"what to change: {count} examples")
+                live.refresh()
 
         return suggest(question, answer, where, tick)
 

@@ -77,6 +77,9 @@ formats_option = click.option(
     type=click.IntRange(1, 256),
     help="Number of processes; does not affect the result. Default: one per CPU, if the run is long enough.",
 )
+@click.option(
+    "--workers", metavar="tcp://HOST:PORT", help="Run the examples on this Dask cluster; does not affect the result."
+)
 @formats_option
 @click.option("--out", type=PATH, help="Folder for reports and replays. Default: .kchaos/NAME.")
 @click.option(

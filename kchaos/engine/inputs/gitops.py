@@ -79,12 +79,17 @@ class Kustomization(NamedTuple):
     component: bool = False
     namespace: str = ""
 
+    @property
+    def listed_files(self) -> tuple[Path, ...]:
+        """Return its manifests and its other files."""
+        return self.files + self.helpers
+
 
 def read_repository(files: Sequence[Path], suffixes: Sequence[str], tools: Tools) -> Iterator[Text] | None:
     """Return the manifests that a folder with these files deploys, or None if it has no kustomization or chart."""
     charts = _outermost(path.parent for path in files if path.name == "Chart.yaml")
     outside_charts = [path for path in files if not any(chart in path.parents for chart in charts)]
-    read = (_kustomization(path) for path in outside_charts if path.name in KUSTOMIZATION)
+    read = (read_kustomization(path) for path in outside_charts if path.name in KUSTOMIZATION)
     found = {one.folder: one for one in read if one is not None}
     if (
         not charts
@@ -102,17 +107,17 @@ def with_charts(texts: Iterable[Text], charts: Sequence[Path], tools: Tools) -> 
     """
     known = list(texts)
     yield from known
-    left = {_real(one): one for one in charts}
+    left = {real_path(one): one for one in charts}
     for path, chart in list(left.items()):
         if any(_deploys(file, tools) for file in (chart / "templates").glob("*.*")) and path not in {
-            _real(one.chart) for one in releases(known)
+            real_path(one.chart) for one in releases(known)
         }:
             rendered = list(_chart(left.pop(path), tools, [None]))
             known += rendered
             yield from rendered
     wanted: dict[Path, list[Release | None]] = {path: [] for path in left}
     for one in releases(known):
-        wanted.setdefault(_real(one.chart), []).append(one)
+        wanted.setdefault(real_path(one.chart), []).append(one)
     for path, several in wanted.items():
         yield from _chart(
             left[path] if path in left else _display_path(path, Path(known[0].name)), tools, several or [None]
@@ -127,16 +132,16 @@ def _deploys(path: Path, tools: Tools) -> bool:
 def _read(
     outside_charts: list[Path], found: dict[Path, Kustomization], suffixes: Sequence[str], tools: Tools
 ) -> Iterator[Text]:
-    known = {_real(folder): one for folder, one in found.items()}
+    known = {real_path(folder): one for folder, one in found.items()}
     named = {below for one in found.values() for below in one.below + one.components}
-    roots = [one for folder, one in found.items() if _real(folder) not in named and not one.component]
-    closures = {one.folder: _closure(one, known) for one in roots}
-    used = {file for one in found.values() for file in one.files + one.helpers}
+    roots = [one for folder, one in found.items() if real_path(folder) not in named and not one.component]
+    closures = {one.folder: _closure(one, known.get) for one in roots}
+    used = {file for one in found.values() for file in one.listed_files}
     for path in outside_charts:
         if (
             path.suffix.lower() not in suffixes
             or (path.name in KUSTOMIZATION and path.parent in found)
-            or _real(path) in used
+            or real_path(path) in used
         ):
             continue
         if path.parent in found:
@@ -159,7 +164,8 @@ def _read(
             yield text
 
 
-def _real(path: Path) -> Path:
+def real_path(path: Path) -> Path:
+    """Return an absolute path without ``..``, by which paths can be compared. Links stay."""
     return Path(os.path.normpath(path.absolute()))
 
 
@@ -174,7 +180,7 @@ def _outermost(folders: Iterable[Path]) -> list[Path]:
 # -- parsing kustomizations --------------------------------------------------------------------------------------------
 
 
-def _kustomization(path: Path) -> Kustomization | None:
+def read_kustomization(path: Path) -> Kustomization | None:
     """Parse a kustomization file, or return None if it is a Flux object. Errors are left to the rendering tool."""
     folder = path.parent
     try:
@@ -190,7 +196,7 @@ def _kustomization(path: Path) -> Kustomization | None:
     files: list[Path] = []
     remote: list[str] = []
     for name in [*_texts(tree.get("resources")), *_texts(tree.get("bases"))]:
-        target = _real(folder / name)
+        target = real_path(folder / name)
         if _REMOTE.match(name) and not target.exists():
             remote.append(name)
         else:
@@ -199,9 +205,9 @@ def _kustomization(path: Path) -> Kustomization | None:
     return Kustomization(
         folder,
         tuple(below),
-        tuple(_real(folder / name) for name in _texts(tree.get("components"))),
+        tuple(real_path(folder / name) for name in _texts(tree.get("components"))),
         tuple(files),
-        tuple(_real(folder / name) for name in _helpers(tree)),
+        tuple(real_path(folder / name) for name in _helpers(tree)),
         tuple(remote),
         tuple(_generated(tree)),
         PLAIN.issuperset(tree),
@@ -245,7 +251,16 @@ def _generated(tree: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
             yield {"apiVersion": "v1", "kind": kind, "metadata": {"name": str(one.get("name") or "")}, "data": data}
 
 
-def _closure(root: Kustomization, known: Mapping[Path, Kustomization]) -> list[Kustomization]:
+def included(root: Kustomization) -> list[Kustomization]:
+    """Return a kustomization and all that it includes, wherever they lie."""
+
+    def read(folder: Path) -> Kustomization | None:
+        return next((read_kustomization(folder / name) for name in KUSTOMIZATION if (folder / name).is_file()), None)
+
+    return _closure(root, read)
+
+
+def _closure(root: Kustomization, find: Callable[[Path], Kustomization | None]) -> list[Kustomization]:
     """Return a kustomization and all that it includes, each once."""
     out: dict[Path, Kustomization] = {}
     todo = [root]
@@ -253,7 +268,7 @@ def _closure(root: Kustomization, known: Mapping[Path, Kustomization]) -> list[K
         one = todo.pop(0)
         if one.folder not in out:
             out[one.folder] = one
-            todo += [known[path] for path in one.below + one.components if path in known]
+            todo += filter(None, map(find, one.below + one.components))
     return list(out.values())
 
 
@@ -333,10 +348,18 @@ def _rank(folder: Path) -> tuple[int, str]:
     return next((place for place, word in enumerate(_PREFERRED) if word in parts), len(_PREFERRED)), folder.as_posix()
 
 
+def is_library(chart: Path) -> bool:
+    """Return whether a chart only lends templates to others. If it cannot be read, helm says so."""
+    try:
+        text, _ = decode((chart / "Chart.yaml").read_bytes())
+    except OSError:
+        return False
+    return any(isinstance(one, Document) and get(one.value, "type") == "library" for one in parse(text))
+
+
 def _chart(folder: Path, tools: Tools, several: Iterable[Release | None]) -> Iterator[Text]:
     """Render a chart for each release (None means default values). Library charts yield nothing."""
-    text, _ = decode((folder / "Chart.yaml").read_bytes())
-    if any(isinstance(one, Document) and get(one.value, "type") == "library" for one in parse(text)):
+    if is_library(folder):
         return
     try:
         yield from join_by_template(text for one in several for text in tools.chart(folder, one))

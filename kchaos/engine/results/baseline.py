@@ -51,7 +51,8 @@ def was_retried(one: Finding, before: Result, now: Result) -> bool:
     fault. Several steps count only if exactly these steps ran again (see :mod:`kchaos.engine.results.corpus`).
     """
     counts = now.examples
-    if now.shard or counts.interrupted or counts.level1_done < counts.level1 or now.seed != before.seed:
+    unfinished = counts.interrupted or counts.stopped_early or counts.level1_done < counts.level1
+    if now.shard or unfinished or now.seed != before.seed:
         return False
     if one.fingerprint in now.corpus.get("passed", ()):
         return True

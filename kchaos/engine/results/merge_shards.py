@@ -250,6 +250,8 @@ def _counts(parts: Sequence[Result]) -> Counts:
         triggers=sum(c.triggers for c in counts),
         corpus=sum(c.corpus for c in counts),
         interrupted=any(c.interrupted for c in counts),
+        stopped_early=any(c.stopped_early for c in counts),
+        shared=sum(c.shared for c in counts),
     )
 
 

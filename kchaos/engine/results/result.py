@@ -48,10 +48,15 @@ class Counts(msgspec.Struct, frozen=True, kw_only=True):
     """Failures of earlier runs that were replayed."""
     interrupted: bool = False
     """Whether the run was stopped early, for example by Ctrl-C."""
+    stopped_early: bool = False
+    """Whether ``--fail-fast`` ended the run at a finding, so that the rest was not tried."""
+    shared: int = 0
+    """Examples of level 1 that shared a run with faults on other workloads."""
 
     def words(self) -> str:
         """Return text such as ``level 1 212/212, pairs 40/3800, random 20``."""
-        text = f"level 1 {self.level1_done}/{self.level1}, pairs {self.pairs_done}/{self.pairs}"
+        shared = f" ({self.shared} in shared runs)" if self.shared else ""
+        text = f"level 1 {self.level1_done}/{self.level1}{shared}, pairs {self.pairs_done}/{self.pairs}"
         if self.triggers:
             return (
                 f"operations {self.level1_done}/{self.level1}, faults at their events {self.triggered}/{self.triggers}"

@@ -36,6 +36,8 @@ def counts(done: CampaignRun) -> Counts:
         triggers=done.triggers[1],
         corpus=done.count(CaseKind.CORPUS),
         interrupted=done.interrupted,
+        shared=sum(one.shared for one in done.examples),
+        stopped_early=done.stopped_early,
     )
 
 

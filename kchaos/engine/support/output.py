@@ -8,6 +8,7 @@ import shlex
 import sys
 import tempfile
 from collections.abc import Callable, Mapping
+from itertools import pairwise
 from pathlib import Path
 
 from kchaos.models.manifests.controls import replace_controls
@@ -17,6 +18,7 @@ PATCH = "fix.patch"
 """The suggested changes, as a diff."""
 UNFINISHED = "unfinished.json"
 """The result so far. A killed run leaves only this file and its scenarios."""
+WORKERS = "--workers"
 _RUN = re.compile(r"[A-Za-z][A-Za-z0-9._-]*-[0-9a-f]{8}\.run\.jsonl")
 
 
@@ -89,5 +91,8 @@ def write_all(folder: Path, files_at: Callable[[Path], Files], keep: bool = Fals
 
 def command_line(sets: Mapping[str, str] | None = None) -> str:
     """Return the command that started this process, quoted for a shell. ``sets`` says what to show for a --set."""
+    words = [  # the cluster of workers does not change the result, and may be gone when the command is repeated
+        word for before, word in pairwise(sys.argv) if WORKERS not in (before, word.partition("=")[0])
+    ]
     shown = {before + given: before + hidden for given, hidden in (sets or {}).items() for before in ("", "--set=")}
-    return shlex.join(["kchaos", *(shown.get(word, word) for word in sys.argv[1:])])
+    return shlex.join(["kchaos", *(shown.get(word, word) for word in words)])

@@ -1,0 +1,119 @@
+"""Turns `kchaos run --all` into one `kchaos run` for each application, with its own settings, corpus and folder."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import click
+
+from kchaos.engine.inputs.applications import FoundApplication, find_applications
+from kchaos.engine.inputs.gitops import real_path
+from kchaos.engine.inputs.settings import FILE as SETTINGS
+from kchaos.engine.results.corpus import FOLDER as CORPUS
+from kchaos.engine.results.repository import read_results
+from kchaos.engine.results.result import Result
+from kchaos.engine.support.output import output_name
+from kchaos.errors import InvalidScenario, Location
+
+_NOT_REPEATED = ("repository", "out", "formats", "as_json", "quiet", "jobs", "workers", "baseline")
+"""Options that the command of one application leaves out: they do not change what it finds."""
+
+
+class Planned(NamedTuple):
+    """One application, and the arguments of its run."""
+
+    name: str
+    paths: tuple[str, ...]
+    options: Mapping[str, Any]
+    command: str
+    baseline: tuple[str, Result] | None
+    workloads: int
+
+
+def plan(paths: Sequence[str], options: Mapping[str, Any], out: Path) -> tuple[list[Planned], list[str]]:
+    """Return the applications below the folders, and the folders that are left out. Raises InvalidScenario."""
+    roots = _roots(paths)
+    before = read_results(options["baseline"]) if options["baseline"] else {}
+    own = (out, options["corpus"], options["topology"], options["config"], *options["beside"])
+    without = [Path(one) for one in own if one not in (None, "none")]
+    found: dict[str, tuple[Path, FoundApplication]] = {}
+    left_out: list[str] = []
+    for root in roots:
+        applications, others = find_applications(root, without)
+        base = root if len(roots) == 1 else Path()
+        found |= {_name(one.place, base): (root, one) for one in applications}
+        left_out += (_name(one, base) for one in others)
+    if not found:
+        raise InvalidScenario(
+            "no application here: no chart, no kustomization and no manifest of a workload",
+            location=Location(paths[0]),
+            hint="give the folder that holds the applications",
+        )
+    arguments = {name: tuple(path.as_posix() for path in one.paths) for name, (_, one) in found.items()}
+    folders = _folders(arguments)
+    planned = []
+    for name, (root, one) in found.items():
+        changed = {"config": options["config"] or _settings(one.folder, root), "corpus": options["corpus"]}
+        if options["corpus"] != "none" and folders[name] != output_name(arguments[name]):
+            changed["corpus"] = Path(options["corpus"] or CORPUS, folders[name]).as_posix()
+        mine = {**options, **changed, "out": out / folders[name], "baseline": None}
+        baseline = (str(options["baseline"]), before[name]) if name in before else None
+        command = shlex.join(["kchaos", "run", *arguments[name], *_words(mine)])
+        planned.append(Planned(name, arguments[name], mine, command, baseline, one.workloads))
+    return planned, left_out
+
+
+def _roots(paths: Sequence[str]) -> list[Path]:
+    """Return the folders, without those that lie in another."""
+    for path in paths:
+        if not path or not Path(path).is_dir():
+            why = "--all takes folders" if path == "-" or os.path.lexists(path) else "no such folder"
+            raise InvalidScenario(why, location=Location(path), hint="give the folder that holds the applications")
+    roots = {real_path(Path(path)): Path(path) for path in paths}
+    return [root for real, root in roots.items() if roots.keys().isdisjoint(real.parents)]
+
+
+def _name(path: Path, base: Path) -> str:
+    name = Path(os.path.relpath(path, base)).as_posix()
+    return (real_path(path).name if name == "." else name).encode("utf-8", "replace").decode("utf-8")
+
+
+def _folders(arguments: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
+    """Return a folder name for each application: that of its own run, or its whole path if others share that."""
+    usual = {name: output_name(paths) for name, paths in arguments.items()}
+    uses = Counter(one.lower() for one in usual.values())  # some file systems ignore case
+    taken = {one for one, count in uses.items() if count == 1}
+    folders = {}
+    for name, folder in usual.items():
+        if uses[folder.lower()] > 1:
+            stem = folder = output_name((name.replace("/", "-"),))
+            number = 1
+            while folder.lower() in taken:
+                number += 1
+                folder = f"{stem}-{number}"
+            taken.add(folder.lower())
+        folders[name] = folder
+    return folders
+
+
+def _settings(folder: Path, root: Path) -> Path | None:
+    """Return the nearest kchaos.yaml from an application's folder up to the repository's."""
+    places = (one for one in (folder, *folder.parents) if one.is_relative_to(root))
+    return next((one / SETTINGS for one in places if os.path.isfile(one / SETTINGS)), None)  # noqa: PTH113  (it never raises)
+
+
+def _words(options: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the words of the command line for the options that differ from their defaults."""
+    for one in click.get_current_context().command.params:
+        if not isinstance(one, click.Option) or one.name is None or one.name in _NOT_REPEATED:
+            continue
+        value = options[one.name]
+        if value is True:
+            yield one.opts[-1]
+        elif value not in (None, False, (), one.default):
+            yield from (word for each in (value if one.multiple else (value,)) for word in (one.opts[-1], str(each)))

@@ -1,0 +1,107 @@
+"""Refuses options of `kchaos run` that contradict each other, or that would be ignored."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.campaign.sweep import parse_faults
+from kchaos.engine.inputs.files import check_namespace
+from kchaos.engine.results.replay_command import DEFAULTS
+from kchaos.errors import InvalidScenario
+from kchaos.models.api.versions import DEFAULT, constants
+from kchaos.models.faults.catalog import catalog
+from kchaos.reports.formats import parse
+
+_FLAGS = {"repository": "--all", "as_json": "--json", "sets": "--set"}
+"""Options whose flag does not follow from their name."""
+_ONE_CHART = "it is for one chart"
+_CONFLICTS = (
+    ("fix", "shard", "no shard knows what the others find"),
+    ("fix", "fail_fast", "an edit is judged by all that a whole run finds"),
+    ("workers", "jobs", "that is for processes on this computer; the cluster's workers decide how many run"),
+    ("watch", "as_json", "it prints one document; -o json writes result.json after each run"),
+    ("watch", "shard", "a part of a run does not show what is fixed"),
+    ("watch", "repository", "a save would run all applications again; watch the one that you edit"),
+    ("repository", "shard", "the results could not be merged; give each machine some of the folders"),
+    ("repository", "values", _ONE_CHART),
+    ("repository", "sets", _ONE_CHART),
+    ("repository", "release_name", _ONE_CHART),
+)
+_NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository")
+
+
+def check_options(options: Mapping[str, Any]) -> None:
+    """Raise InvalidScenario unless the options fit together."""
+    parse(options["formats"])
+    _check_store_options(options)
+    _check_corpus_name(options["corpus"])
+    for one, other, why in _CONFLICTS:
+        if _given(options, one) and _given(options, other):
+            raise InvalidScenario(
+                f"{_flag(one)} can't be used with {_flag(other)}: {why}", hint=f"run it without {_flag(other)}"
+            )
+    _check_sweep_options(options)
+    if options["workers"] is not None:
+        from kchaos.engine.remote.connection import check_address
+
+        check_address(options["workers"], "--workers", instead_of_number="write -j N")
+    if options["watch"] or options["repository"]:
+        _check_values(options)
+
+
+def _check_values(options: Mapping[str, Any]) -> None:
+    """Reject now what each of many runs would reject."""
+    BudgetOption.of(options["budget"])
+    parse_faults(options["faults"], catalog())
+    check_namespace(options["namespace"])
+    constants(options["version"] or DEFAULT)
+
+
+def _flag(name: str) -> str:
+    return _FLAGS.get(name, f"--{name.replace('_', '-')}")
+
+
+def _given(options: Mapping[str, Any], name: str) -> bool:
+    return options[name] not in (None, False, (), DEFAULTS.get(name))
+
+
+def _check_corpus_name(corpus: str | None) -> None:
+    """Reject an empty name: an unset shell variable would otherwise mean the current folder."""
+    if corpus is not None and not corpus.strip():
+        raise InvalidScenario("--corpus names no folder", hint="write `none` to keep nothing")
+
+
+def _check_store_options(options: Mapping[str, Any]) -> None:
+    """Reject options that the chosen store would ignore."""
+    if options["store"] == "memory":
+        for name in ("backend", "members", "binary", "image", "speed"):
+            if options[name] is not None:
+                raise InvalidScenario(f"--{name} is for a run on a real etcd", hint="add --store etcd")
+        if options["faults"]:
+            from kchaos.models.faults.etcd import KLASS, own_kinds
+
+            for name in (KLASS, *(kind.name for kind in own_kinds())):
+                if name in map(str.strip, options["faults"].split(",")):
+                    raise InvalidScenario(f"--faults {name} needs a real etcd", hint="add --store etcd")
+        return
+    for name in ("sweep", "corpus", "jobs", "workers", "autoscale", "no_shared_runs", *_NEED_FINDINGS):
+        if options[name] not in (None, False, "faults", "none"):
+            raise InvalidScenario(
+                f"{_flag(name)} can't be used with --store etcd, which makes one run in real time",
+                hint="leave out one of the two",
+            )
+
+
+def _check_sweep_options(options: Mapping[str, Any]) -> None:
+    """Reject options that the chosen sweep would ignore.
+
+    Write sweeps produce no findings, and trigger events are known only after all operations have run.
+    """
+    refused = {"writes": _NEED_FINDINGS, "stale": _NEED_FINDINGS, "triggers": ("shard", "fix")}
+    for name in refused.get(options["sweep"], ()):
+        if _given(options, name):
+            raise InvalidScenario(
+                f"{_flag(name)} can't be used with --sweep {options['sweep']}", hint="leave out one of the two"
+            )

@@ -1,0 +1,181 @@
+"""The steps of `kchaos run` for one application: read it, search, save, print. --watch and --all use them too."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from contextlib import AbstractContextManager, closing
+from functools import partial
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import click
+import msgspec
+from rich.console import Console
+
+from kchaos.check.property import Severity
+from kchaos.commands.application import application
+from kchaos.commands.file_types import refuse_case
+from kchaos.commands.printing import print_result, warn
+from kchaos.commands.report import read_result
+from kchaos.commands.run_files import add_to_corpus, check_writable, corpus_folder, write_result
+from kchaos.commands.run_progress import ProgressListener
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.campaign.shard import Shard
+from kchaos.engine.pipeline import execute
+from kchaos.engine.request import PartialResult, RunOutput, RunRequest
+from kchaos.engine.results.corpus import read as read_corpus
+from kchaos.engine.results.result import Result
+from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.engine.support.local_pool import AUTO, LocalPool
+from kchaos.engine.support.output import FOLDER, output_name, terminal_safe
+from kchaos.engine.support.pool import Pool
+from kchaos.engine.support.signals import Terminated
+from kchaos.models.manifests.notes import RULES
+from kchaos.reports.formats import parse
+
+
+class Job(NamedTuple):
+    """An application as it was read, and what to do with it."""
+
+    question: RunRequest
+    out: Path
+    formats: tuple[str, ...]
+    corpus: Path | None
+    """Where new failures are kept."""
+    problems: list[str]
+    """Files of the corpus that could not be read."""
+    fix: bool
+    quiet: bool
+
+
+class Stopped(NamedTuple):
+    """Whether a signal stopped the run, whether it was SIGTERM rather than Ctrl-C, and the message to print."""
+
+    early: bool
+    terminated: bool = False
+    message: str = "this is what is known so far"
+
+
+class Searched(NamedTuple):
+    """What a search gave, before anything is written."""
+
+    answer: RunOutput
+    result: Result
+    stopped: Stopped
+
+
+class Saved(NamedTuple):
+    """The result with the paths of its replays, its folder, the corpus if it grew, and what went wrong."""
+
+    result: Result
+    folder: Path | None
+    kept_in: str
+    problems: list[str]
+
+
+def output_folder(paths: tuple[str, ...], options: Mapping[str, Any]) -> Path:
+    """Return the folder for reports and replays."""
+    return options["out"] or Path(FOLDER) / output_name(paths)
+
+
+def pool_of(options: Mapping[str, Any], errors: Console) -> AbstractContextManager[Pool]:
+    """Return the workers that the options ask for. Leaving it raises HarnessError if a cluster of them was lost."""
+    if options["workers"] is None:
+        return closing(LocalPool(options["jobs"] or AUTO, fork=True))
+    from kchaos.engine.remote.connection import connected
+
+    return connected(options["workers"], partial(warn, errors))
+
+
+def read_job(paths: tuple[str, ...], options: Mapping[str, Any], pool: Pool) -> Job:
+    """Read the application, its corpus and its baseline. Raises InvalidScenario."""
+    refuse_case(paths)
+    asked = application(paths, options).question
+    corpus = corpus_folder(options["corpus"], paths)
+    kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
+    question = asked._replace(
+        faults=options["faults"],
+        budget=BudgetOption.of(options["budget"]),
+        seed=options["seed"],
+        fail_on=Severity(options["fail_on"]),
+        fail_fast=options["fail_fast"],
+        shared_runs=not options["no_shared_runs"],
+        pool=pool,
+        corpus=kept,
+        triggers=options["sweep"] == "triggers",
+        shard=Shard.parse(options["shard"]),
+        baseline=(str(options["baseline"]), read_result(options["baseline"])) if options["baseline"] else None,
+    )
+    out = output_folder(paths, options)
+    return Job(question, out, parse(options["formats"]), corpus, problems, options["fix"], options["quiet"])
+
+
+def search(job: Job, errors: Console, name: str = "") -> Searched:
+    """Run the campaign and, if asked, the search for a fix. ``name`` marks the lines of one application of many."""
+    writable = check_writable(job.out, errors)
+
+    def keep(known: PartialResult) -> None:
+        if writable:
+            write_result(known.scenarios, {}, known.result, (), job.out, unfinished=True)
+
+    progress = ProgressListener(errors, job.quiet, keep, name)
+    began = time.monotonic()
+    try:
+        answer = execute(job.question, progress)
+    finally:
+        progress.stop()
+    progress.correct(answer.result)
+    result, stopped = answer.result, Stopped(answer.result.examples.interrupted, answer.terminated)
+    if job.fix and not stopped.early:
+        result, stopped = _with_change(job, answer, errors, job.quiet or bool(name))
+    return Searched(answer, msgspec.structs.replace(result, duration_s=round(time.monotonic() - began, 3)), stopped)
+
+
+def _with_change(job: Job, answer: RunOutput, errors: Console, quiet: bool) -> tuple[Result, Stopped]:
+    """Search for a fix and add it to the result."""
+    from kchaos.commands import fix
+
+    try:
+        found = fix.change(job.question, answer, fix.places(job.question.texts, job.out), errors, quiet)
+    except KeyboardInterrupt as stop:  # outside the search, which handles interrupts itself
+        found = ChangeResult(stopped="interrupted", terminated=isinstance(stop, Terminated))
+    stopped = Stopped(found.stopped == "interrupted", found.terminated, "this is the best fix found so far")
+    return msgspec.structs.replace(answer.result, change=found), stopped
+
+
+def save(job: Job, searched: Searched) -> Saved:
+    """Write the reports, scenarios and new failures of the corpus."""
+    answer = searched.answer
+    result, folder, unwritten = write_result(answer.scenarios, answer.replays, searched.result, job.formats, job.out)
+    problems = [*job.problems, *unwritten]
+    if job.corpus is not None:
+        problems += add_to_corpus(answer.corpus, job.corpus)
+    problems += [f"not tried again: {file}: {why}" for file, why in result.corpus.get("why", {}).items()]
+    return Saved(result, folder, str(job.corpus or "") if answer.corpus else "", problems)
+
+
+def show(job: Job, saved: Saved, errors: Console, as_json: bool = False) -> None:
+    """Print the result, the next step, and what went wrong."""
+    result, folder = saved.result, saved.folder
+    where = str(folder / "report.html") if folder is not None and "html" in job.formats else str(folder or "")
+    print_result(result, where, as_json, job.quiet, saved.kept_in)
+    if folder is not None and not as_json and not job.quiet:
+        question = job.question
+        _print_next_step(result, folder, can_fix=question.shard.whole and not (question.triggers or question.fail_fast))
+    for problem in saved.problems:
+        warn(errors, problem)
+
+
+def _print_next_step(result: Result, folder: Path, can_fix: bool) -> None:
+    """Print how to apply the fix or, without one, the command that searches for it."""
+    if result.change is not None:
+        from kchaos.commands.fix import how_to_apply
+
+        lines = how_to_apply(result.change, folder)
+    else:
+        of_input = {rule.id for rule in RULES}  # --fix edits only what a simulation has shown
+        fixable = can_fix and any(one.fails(Severity.WARNING) and one.id not in of_input for one in result.findings)
+        lines = [f"To search for the smallest edit that fixes this: {result.command} --fix"] if fixable else []
+    for line in lines:
+        click.echo(terminal_safe(line))

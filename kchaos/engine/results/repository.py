@@ -1,0 +1,114 @@
+"""The result of `kchaos run --all`: one versioned JSON document that holds the result of each application."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+
+import msgspec
+
+from kchaos import __version__
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Verdict, compose
+from kchaos.engine.results.result import Result
+from kchaos.errors import ExitCode, InvalidScenario, Location, worst
+
+FORMAT = "kchaos-repository"
+SCHEMA_VERSION = 1
+BROKEN, NOT_RUN = "broken", "not run"
+STATUSES = ("fail", BROKEN, "unknown", NOT_RUN, "pass")
+"""The worst first."""
+
+
+class ApplicationResult(msgspec.Struct, frozen=True, kw_only=True):
+    """One application of a repository."""
+
+    name: str
+    """Its path in the repository."""
+    status: str
+    """Its verdict; ``broken`` if its run gave an error; ``not run`` if the whole run ended before."""
+    exit_code: int
+    """Exit code of its own run; 3 if it was not run."""
+    command: str
+    """Command that runs it alone."""
+    folder: str = ""
+    """Folder of its reports and replays; empty if nothing was written."""
+    error: str = ""
+    """Why it is broken."""
+    result: Result | None = None
+    """Its result, unless it is broken or was not run."""
+
+    def count(self, severity: Severity) -> int:
+        """Return its findings of one severity that are neither accepted nor in the baseline."""
+        findings = self.result.findings if self.result is not None else ()
+        return sum(one.severity is severity and one.fails(severity) for one in findings)
+
+
+class RepositoryResult(msgspec.Struct, frozen=True, kw_only=True):
+    """The document that ``kchaos run --all --json`` prints and ``-o json`` writes to ``result.json``."""
+
+    format: str = FORMAT
+    """Tells it from the result of one application."""
+    schema_version: int = SCHEMA_VERSION
+    """Changes when a field is removed or changes its meaning."""
+    kchaos: str = __version__
+    """Version of kchaos."""
+    verdict: str
+    """``fail`` if an application fails, ``pass`` if all pass, else ``unknown``."""
+    exit_code: int
+    """The first of 4, 2, 1, 3 and 0 that an application has."""
+    command: str
+    """Command that repeats the run."""
+    applications: tuple[ApplicationResult, ...]
+    """The worst first."""
+    left_out: tuple[str, ...] = ()
+    """Folders with Kubernetes objects that belong to no application."""
+    stopped: str = ""
+    """Why the run ended early; empty if it did not."""
+    duration_s: float = 0.0
+    """Real time that the run took, in seconds."""
+
+    def to_json(self) -> bytes:
+        """Return the document as indented JSON."""
+        return msgspec.json.format(msgspec.json.encode(self), indent=2) + b"\n"
+
+
+def together(
+    applications: Iterable[ApplicationResult], command: str, left_out: Iterable[str], stopped: str, duration_s: float
+) -> RepositoryResult:
+    """Return the result of a repository, with its verdict."""
+    ranked = sorted(
+        applications,
+        key=lambda one: (
+            STATUSES.index(one.status),
+            -one.count(Severity.ERROR),
+            -one.count(Severity.WARNING),
+            one.name,
+        ),
+    )
+    return RepositoryResult(
+        verdict=compose(Verdict(one.result.verdict) if one.result else Verdict.UNKNOWN for one in ranked).value,
+        exit_code=int(worst(ExitCode(one.exit_code) for one in ranked)),
+        command=command,
+        applications=tuple(ranked),
+        left_out=tuple(left_out),
+        stopped=stopped,
+        duration_s=round(duration_s, 3),
+    )
+
+
+def read_results(file: Path) -> dict[str, Result]:
+    """Return the results in a saved document, by the name of their application. Raises InvalidScenario."""
+    where, hint = Location(str(file)), "write one with kchaos run --all DIR -o json"
+    try:
+        found = msgspec.json.decode(file.read_bytes())
+        if not isinstance(found, dict) or found.get("format") != FORMAT:
+            raise InvalidScenario("not the result of a run with --all", location=where, hint=hint)
+        if (version := found.get("schema_version")) != SCHEMA_VERSION:
+            raise InvalidScenario(f"not a result of this version (schema_version {version})", location=where, hint=hint)
+        saved = msgspec.convert(found, RepositoryResult)
+    except OSError as error:
+        raise InvalidScenario(f"can't read the result: {error.strerror}", location=where, hint=hint) from error
+    except msgspec.DecodeError as error:
+        raise InvalidScenario(f"not a result: {error}", location=where, hint=hint) from error
+    return {one.name: one.result for one in saved.applications if one.result is not None}

@@ -1,0 +1,150 @@
+"""A repository in each format of ``-o``, put together from the reports of its applications."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+from xml.etree import ElementTree
+
+from kchaos.engine.results.repository import ApplicationResult, RepositoryResult
+from kchaos.reports import headline as summary
+from kchaos.reports import junit, markdown, sarif
+from kchaos.reports.formats import FORMATS
+from kchaos.reports.html_page import render_page
+from kchaos.reports.repository import words
+
+CAUSES = 20
+"""Most causes of one application in the overview. Its own report has them all."""
+NAMES = 50
+
+
+def render(name: str, result: RepositoryResult, folder: Path) -> bytes:
+    """Return the report in a format, as it is written to ``folder``."""
+    return _html(result, folder) if name == "html" else _RENDERERS[name](result)
+
+
+def _html(result: RepositoryResult, folder: Path) -> bytes:
+    def link(one: ApplicationResult) -> str:
+        page = Path(os.path.relpath(one.folder, folder), FORMATS["html"].file)
+        return quote(page.as_posix(), errors="replace")
+
+    helpers = {"summary": summary, "words": words, "link": link, "most": CAUSES, "names": NAMES}
+    return render_page("repository.html.j2", helpers, {"r": result}, __package__).encode("utf-8")
+
+
+def _junit(result: RepositoryResult) -> bytes:
+    """Return a suite for each application. CI systems tell cases apart by class and name, so the class names it too."""
+    suites = ElementTree.Element("testsuites", name="kchaos")
+    for one in result.applications:
+        if one.result is not None:
+            document = FORMATS["junit"].render(one.result)
+        else:
+            document = junit.document(ElementTree.Element("testsuite"), [f"{one.status}: {_why(one)}"])
+        suite, name = ElementTree.fromstring(document), junit.clean(one.name)
+        suite.set("name", name)
+        for case in suite:
+            case.set("classname", f"kchaos.{name}")
+        suites.append(suite)
+    for counted in ("tests", "failures", "errors", "skipped"):
+        suites.set(counted, str(sum(int(suite.get(counted, "0")) for suite in suites)))
+    body: bytes = ElementTree.tostring(suites, encoding="utf-8", xml_declaration=True)
+    return body + b"\n"
+
+
+def _why(one: ApplicationResult) -> str:
+    return one.error or words.outcome(one)
+
+
+def _sarif(result: RepositoryResult) -> bytes:
+    """Return one run: code scanning refuses several of one tool in a file."""
+    rules: dict[str, Any] = {}
+    artifacts: dict[str, Any] = {}
+    results: dict[tuple[str, str, str], dict[str, Any]] = {}
+    notes: list[dict[str, Any]] = []
+    conclusive = not result.stopped
+    for one in sorted(result.applications, key=lambda one: one.name):  # so that the same one keeps a shared line
+        name = sarif.plain_text(one.name)
+        if one.result is None:
+            notes.append({"level": "error", "message": {"text": f"{name}: {sarif.plain_text(_why(one))}"}})
+            conclusive = False
+            continue
+        (run,) = json.loads(FORMATS["sarif"].render(one.result))["runs"]
+        rules |= {rule["id"]: rule for rule in run["tool"]["driver"]["rules"]}
+        artifacts |= {artifact["location"]["uri"]: artifact for artifact in run["artifacts"]}
+        (invocation,) = run["invocations"]
+        conclusive = conclusive and invocation["executionSuccessful"]
+        notes += invocation["toolExecutionNotifications"]
+        for entry in (*invocation["toolExecutionNotifications"], *run["results"]):
+            entry["message"]["text"] = f"{name}: {entry['message']['text']}"
+        for entry in run["results"]:
+            entry["properties"]["application"] = name
+            file = entry["locations"][0]["physicalLocation"]["artifactLocation"]["uri"]
+            prints = entry["partialFingerprints"]
+            if (entry["ruleId"], file, prints[sarif.LINE]) in results:  # two overlays of one base
+                prints[sarif.LINE] += f":{name}"
+            results[entry["ruleId"], file, prints[sarif.LINE]] = entry
+    index = {ident: number for number, ident in enumerate(rules)}
+    invocation = {
+        "commandLine": sarif.plain_text(result.command),
+        "exitCode": result.exit_code,
+        "exitCodeDescription": sarif.plain_text(words.headline(result)),
+        "executionSuccessful": conclusive,
+        "toolExecutionNotifications": notes,
+    }
+    return sarif.document(
+        result.kchaos,
+        list(rules.values()),
+        invocation,
+        list(artifacts.values()),
+        [{**entry, "ruleIndex": index[entry["ruleId"]]} for entry in results.values()],
+        {"verdict": result.verdict},
+    )
+
+
+def _markdown(result: RepositoryResult) -> bytes:
+    """Return a table of the applications, then their findings, as far as they fit into a comment."""
+    prose = markdown.prose
+    parts = [f"### {markdown.ICONS[result.verdict]} {prose(words.headline(result))}", ""]
+    parts += ["| | Application | Result |", "|---|---|---|"]
+    rows = [
+        f"| {markdown.ICONS[words.tone_of(one)]} {one.status} | {prose(one.name)} | {prose(words.outcome(one))} |"
+        for one in result.applications
+    ]
+    shown = _fitting(rows, markdown.TABLE)
+    parts += [*shown, ""]
+    if len(shown) < len(rows):
+        parts.append(f"… and {len(rows) - len(shown)} more applications, no worse than these.\n")
+    sections = [
+        "\n".join([f"<details><summary>Findings of {prose(one.name)}</summary>", "", *table, "</details>", ""])
+        for one in result.applications
+        if one.result is not None and (table := markdown.findings_table(summary.open_findings(one.result)))
+    ]
+    shown = _fitting(sections, markdown.LIMIT - len("\n".join(parts)) - 2 * markdown.SENTENCE)
+    parts += shown
+    if len(shown) < len(sections):
+        parts.append(f"The findings of {len(sections) - len(shown)} more are in their own reports.\n")
+    if result.left_out:
+        parts.append(f"{prose(words.left_out(result, 5))}.\n")
+    parts += [f"{words.what_ran(result)}.\n", f"Command: {markdown.code(result.command)}\n"]
+    return "\n".join(parts).encode("utf-8")
+
+
+def _fitting(texts: list[str], room: int) -> list[str]:
+    """Return the first texts that fit into so many characters."""
+    for count, text in enumerate(texts):
+        room -= len(text) + 1
+        if room < 0:
+            return texts[:count]
+    return texts
+
+
+_RENDERERS: dict[str, Callable[[RepositoryResult], bytes]] = {
+    "json": RepositoryResult.to_json,
+    "junit": _junit,
+    "sarif": _sarif,
+    "md": _markdown,
+}

@@ -1,0 +1,54 @@
+"""The statements that all reports of a repository share."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from kchaos.check.property import Severity
+from kchaos.engine.results.repository import BROKEN, NOT_RUN, STATUSES, ApplicationResult, RepositoryResult
+from kchaos.reports.headline import first_few, long_outage, overload, plural, tone
+
+_COUNTED = {"fail": "failed", BROKEN: "broken", "unknown": "unknown", NOT_RUN: "not run", "pass": "passed"}
+
+
+def headline(result: RepositoryResult) -> str:
+    """Return one line such as ``FAIL: 5 applications: 2 failed, 3 passed``."""
+    counts = Counter(one.status for one in result.applications)
+    parts = ", ".join(f"{counts[status]} {_COUNTED[status]}" for status in STATUSES if counts[status])
+    text = f"{result.verdict.upper()}: {plural(len(result.applications), 'application')}: {parts}"
+    return f"{text}; {result.stopped}" if result.stopped else text
+
+
+def tone_of(one: ApplicationResult) -> str:
+    """Return the key for an application's colour and icon."""
+    return tone(one.result) if one.result is not None else "unknown"
+
+
+def outcome(one: ApplicationResult) -> str:
+    """Return what an application's run gave, in one line and without its status."""
+    result = one.result
+    if result is None:
+        return one.error.partition("\n")[0] or "the run ended before its turn"
+    levels = (Severity.ERROR, Severity.WARNING)
+    found = " and ".join(plural(one.count(level), level.value) for level in levels if one.count(level))
+    parts = [found or ("no finding" if result.baseline is None else "no new finding")]
+    if result.baseline is not None:
+        parts[0] += f" ({result.baseline.known} known, {len(result.baseline.mended)} fixed)"
+    parts.append(long_outage(result) or overload(result))
+    if result.examples.interrupted or result.examples.stopped_early:
+        parts.append(f"stopped after {plural(result.examples.run, 'example')}")
+    elif result.verdict == "unknown":
+        parts += result.reasons[:1]
+    return "; ".join(part for part in parts if part)
+
+
+def left_out(result: RepositoryResult, most: int) -> str:
+    """Name the folders that were not tested, if there are any."""
+    names = first_few(result.left_out, most)
+    return f"Left out, because they have no workload or no kustomization lists them: {names}" if names else ""
+
+
+def what_ran(result: RepositoryResult) -> str:
+    """Return the closing line of a report."""
+    ran = [one.result.examples.run for one in result.applications if one.result is not None]
+    return f"Ran {plural(sum(ran), 'example')} on {plural(len(ran), 'application')} in {result.duration_s:.0f} s"
