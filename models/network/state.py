@@ -11,6 +11,7 @@ from functools import lru_cache
 
 from kchaos.models.apiserver.store import Event, Store
 from kchaos.models.network.addresses import text_of
+from kchaos.models.network.agents import Agents
 from kchaos.models.network.base_chains import frame, with_masquerade
 from kchaos.models.network.overlay import (
     NETWORK,
@@ -76,12 +77,10 @@ class NodeNetwork:
         self._cuts = cuts
         self._cut: frozenset[tuple[str, str]] = frozenset()
         """The directed links between nodes that are cut."""
-        self._stale: dict[str, None] | None = None
-        """Nodes whose entries differ from the leases; None if not computed since the last change."""
         self.leases: dict[str, Lease] = {}
         self.home: dict[str, Lease] = {}
         """Each node's last lease. Its bridge and pods keep their addresses even if the lease is deleted."""
-        self.peers: dict[str, Peers] = {}
+        self.peers = Agents(self.leases)
         self.drops_overlay: dict[str, None] = {}
         self.touched = False
         """A fault has changed a table."""
@@ -89,12 +88,13 @@ class NodeNetwork:
         self._lost: list[list[str]] = []
         self._record_pending = False
         self._due: dict[str, None] = {}
+        self._all_due = False
         self._fabric: Fabric | None = None
         self._paths: dict[tuple[str, str], str] = {}
         for node in store.table("nodes").values():
             self._learn(node["metadata"]["name"], lease_of(node))
         for name in self.leases:
-            self.peers[name] = peers_of(self.leases.values(), name)
+            self.peers.sync(name)
         store.subscribe(self._committed)
 
     # -- leases --------------------------------------------------------------------------------------------------------
@@ -105,7 +105,8 @@ class NodeNetwork:
         else:
             self.leases[name] = lease
             self.home[name] = lease
-            self.peers.setdefault(name, Peers({}, {}, {}))
+            self.peers.join(name)
+        self.peers.leases_changed()
 
     def _committed(self, event: Event) -> None:
         if event.resource != "nodes":
@@ -114,10 +115,15 @@ class NodeNetwork:
         after = lease_of(event.obj) if event.type != "DELETED" else None
         if before == after:
             return
-        self._learn(event.obj["metadata"]["name"], after)
+        node = event.obj["metadata"]["name"]
+        self._learn(node, after)
         self.invalidate()
-        for name in self.peers:
-            self.sync_later(name)
+        if not self._all_due:
+            self._all_due = True
+            for name in self.peers:
+                self.sync_later(name)
+        elif node in self.peers:  # it may be new
+            self.sync_later(node)
 
     def sync_later(self, name: str, after_s: float = AGENT_S) -> None:
         """Schedule a node's agent to sync with the leases."""
@@ -127,14 +133,14 @@ class NodeNetwork:
 
     def _sync(self, name: str) -> None:
         self._due.pop(name, None)
+        self._all_due = False
         if name not in self.peers:
             return
         if not self._reachable(name):
             self.sync_later(name, RETRY_S)
             return
-        want = peers_of(self.leases.values(), name)
-        if self.peers.get(name) != want:
-            self.peers[name] = want
+        if not self.peers.in_sync(name):
+            self.peers.sync(name)
             self.invalidate()
         if not self._record_pending:  # once for all agents of this instant
             self._record_pending = True
@@ -154,7 +160,7 @@ class NodeNetwork:
 
     def forget(self, name: str) -> None:
         """Drop the tables of a machine that was removed."""
-        self.peers.pop(name, None)
+        self.peers.leave(name)
         self.home.pop(name, None)
         if self._recorded.pop(name, None):
             self._mark("overlay", node=name, wrong=[])
@@ -166,7 +172,7 @@ class NodeNetwork:
         self._changed()
 
     def _clear_cache(self) -> None:
-        self._fabric = self._stale = None
+        self._fabric = None
         self._paths.clear()
 
     def links_changed(self) -> None:
@@ -179,7 +185,7 @@ class NodeNetwork:
 
     def set_peers(self, name: str, peers: Peers) -> None:
         """Overwrite a node's entries; used by faults."""
-        self.peers[name] = peers
+        self.peers.overwrite(name, peers)
         self.touched = True
         self.invalidate()
         self.record_changes()
@@ -187,8 +193,9 @@ class NodeNetwork:
     def record_changes(self) -> None:
         """Record which nodes' entries differ from the leases, when that changes."""
         self._record_pending = False
-        for name, peers in self.peers.items():
-            found = wrong_peers(peers, peers_of(self.leases.values(), name), self.leases.values())
+        leases = self.leases.values()
+        for name in self.peers:
+            found = [] if self.peers.in_sync(name) else wrong_peers(self.peers[name], peers_of(leases, name), leases)
             if self._recorded.get(name, []) != found:
                 self._recorded[name] = found
                 self._mark("overlay", node=name, wrong=found)
@@ -231,8 +238,7 @@ class NodeNetwork:
         key = (node, target)
         found = self._paths.get(key)
         if found is None:
-            nodes = self.fabric().nodes
-            if node not in nodes or target not in nodes:
+            if not all(one in self.peers and one in self.home for one in key):
                 found = ""  # outside this network (a manually created endpoint)
             elif self._is_intact(node) and self._is_intact(target) and not {key, (target, node)} & self._cut:
                 found = healthy(tuple(self.home.values()), tuple(self.leases.values()), node, target)
@@ -243,10 +249,7 @@ class NodeNetwork:
 
     def _is_intact(self, name: str) -> bool:
         """Return whether a node's entries match the leases and it drops no overlay packets."""
-        if self._stale is None:
-            leases = self.leases.values()
-            self._stale = {one: None for one, peers in self.peers.items() if peers != peers_of(leases, one)}
-        return name not in self._stale and name not in self.drops_overlay
+        return self.peers.in_sync(name) and name not in self.drops_overlay
 
 
 def reason_of(verdict: Verdict) -> str:
