@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -28,7 +27,7 @@ class Image(NamedTuple):
 
 def copy_states(states: Mapping[str, PodState]) -> dict[str, PodState]:
     """Copy the states of a node's pods. The API objects never change, so they are shared."""
-    return {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in states.items()}
+    return {key: one.copy() for key, one in states.items()}
 
 
 def initial_objects(image: Image) -> dict[str, dict[str, Obj]]:

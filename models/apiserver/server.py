@@ -21,7 +21,7 @@ from kchaos.models.api.request import AS_CONNECTED, Identity, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.registry import Registry
 from kchaos.models.apiserver.store import Event, Key, Store, StoreView
-from kchaos.models.apiserver.watchcache import Change, WatchCache, Watcher
+from kchaos.models.apiserver.watchcache import Change, WatchCache, Watcher, selected_node
 from kchaos.models.security.authentication import ANONYMOUS
 from kchaos.models.security.request_stages import Security, with_identity
 from kchaos.models.security.reviews import KINDS as REVIEWS
@@ -242,6 +242,9 @@ class ApiServer:
         if "api_version" in request.options:
             self.catch_up()
         self._reload_if_lost()
+        fields = request.options.get("field_selector") if self.extension is None else None
+        if fields and (node := selected_node(request.resource, fields)):
+            return self.cache.pods_on(node)
         return self.cache.table(request.resource)
 
     def _receive(self, sender: str, payload: Any) -> None:

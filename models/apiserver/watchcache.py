@@ -16,6 +16,12 @@ Change = tuple[str, Obj]
 """Watch event type and object."""
 
 
+def selected_node(resource: str, fields: str) -> str:
+    """Return the node whose pods a field selector asks for, as a kubelet's does, or else an empty string."""
+    prefix, _, node = fields.partition("spec.nodeName=")
+    return node if resource == "pods" and not prefix and "," not in node and not node.startswith("=") else ""
+
+
 class Watcher:
     """One open watch."""
 
@@ -40,9 +46,7 @@ class Watcher:
         self.resource = resource
         self.namespace = namespace + "/" if namespace else ""
         self.labels: Callable[[Obj], bool] | None = parse_labels(labels) if labels else None
-        prefix, _, node = fields.partition("spec.nodeName=")
-        indexed = bool(node) and not prefix and "," not in node and not node.startswith("=")
-        self.node = node if indexed and resource == "pods" else ""
+        self.node = selected_node(resource, fields)
         self.other: Callable[[Obj], bool] | None = parse_fields(fields) if fields and not self.node else None
         self.bookmarks = bookmarks
         self.pending: list[Change] = []
@@ -87,6 +91,10 @@ class WatchCache:
         self._store = store
         self.applied = store.revision
         self._tables: dict[str, dict[Key, Obj]] = {}
+        self._pods_on: dict[str, dict[Key, Obj]] | None = None
+        self._created = store.revision
+        self._latest: dict[str, int] = {}
+        """The revision of the last applied event of each kind."""
         self._watchers: dict[tuple[str, int], Watcher] = {}
         self._by_resource: dict[str, dict[tuple[str, int], Watcher]] = {}
         self._by_node: dict[str, dict[tuple[str, int], Watcher]] = {}
@@ -105,15 +113,24 @@ class WatchCache:
             self._tables[resource] = found
         return found
 
+    def pods_on(self, node: str) -> dict[Key, Obj]:
+        """Return this cache's pods on a node."""
+        if self._pods_on is None:  # filled on first use, then maintained by apply()
+            self._pods_on = {}
+            for key, pod in self.table("pods").items():
+                self._pods_on.setdefault(pod["spec"].get("nodeName", ""), {})[key] = pod
+        return self._pods_on.get(node, {})
+
     def open(self, watcher: Watcher, since_rv: int) -> list[Change]:
         """Start a watch and return its initial changes. Raises LookupError if ``since_rv`` is compacted (410)."""
         if since_rv == 0:
             items = self.table(watcher.resource).items()
             first: list[Change] = [("ADDED", obj) for key, obj in items if watcher.selects(key, obj)]
         else:
+            events = self._store.since(since_rv)
             first = [
                 change
-                for event in self._store.since(since_rv)
+                for event in (events if self._latest.get(watcher.resource, self._created) > since_rv else ())
                 if event.rv <= self.applied and event.resource == watcher.resource
                 for change in (watcher.change(event),)
                 if change is not None
@@ -159,6 +176,7 @@ class WatchCache:
         for event in self._store.since(self.applied):
             self.applied = event.rv
             resource = event.resource
+            self._latest[resource] = event.rv
             table = self._tables.get(resource)
             if table is not None:
                 if event.type == "DELETED":
@@ -169,9 +187,13 @@ class WatchCache:
             if group:
                 for watcher in group.values():
                     self._feed(watcher, event, touched)
-            if resource == "pods" and self._by_node:
+            if resource == "pods":
                 node = event.obj["spec"].get("nodeName", "")
                 before = event.prev["spec"].get("nodeName", "") if event.prev is not None else node
+                if self._pods_on is not None:
+                    self._pods_on.get(before, {}).pop(event.key, None)
+                    if event.type != "DELETED":
+                        self._pods_on.setdefault(node, {})[event.key] = event.obj
                 for name in (node,) if node == before else (before, node):
                     for watcher in self._by_node.get(name, {}).values() if name else ():
                         self._feed(watcher, event, touched)

@@ -85,7 +85,7 @@ class Kubelet:
             self.static.remember(state.pod)
             self._arm_deadline(state)
         self.rt.spawn(self._node_status.register(), f"register {self.node}")
-        self._renew()
+        self._node_status.start_heartbeats()
         self._node_status.schedule_report()
         self._pods.add_handler(self._pod_changed)
         self._pods.start()
@@ -112,10 +112,6 @@ class Kubelet:
         """Write the status of every pod whose status is out of date."""
         for state in self.pod_states.values():
             self._changed(state)
-
-    def _renew(self) -> None:
-        self.rt.call_later(self._constants.node_lease_renew_s, self._renew, background=True)
-        self._node_status.heartbeat()
 
     # -- pods ----------------------------------------------------------------------------------------------------------
 

@@ -7,7 +7,8 @@ Sources: pkg/kubelet/kubelet_pods.go (getPhase, convertStatusToAPIStatus) and pk
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
+from operator import attrgetter
 
 from kchaos.models.api.pods import controller_of, is_true
 from kchaos.models.api.times import stamp
@@ -123,6 +124,12 @@ class PodState:
             if policy == "Never" or (policy == "OnFailure" and not one.init and (one.found or {}).get("exitCode") == 0):
                 one.stays_dead()
         return cls(pod, key, pod["metadata"]["uid"], assumptions, containers)
+
+    def copy(self) -> PodState:
+        """Return a state that changes independently of this one."""
+        state = PodState(*_POD_FIELDS(self))
+        state.containers = [Container(*_CONTAINER_FIELDS(c)) for c in self.containers]
+        return state
 
     def spec_of(self, container: Container) -> Obj:
         """Return a container's specification."""
@@ -305,6 +312,10 @@ class PodState:
         if last is not None:
             out["lastState"] = {"terminated": last}
         return out
+
+
+_CONTAINER_FIELDS = attrgetter(*(one.name for one in fields(Container)))
+_POD_FIELDS = attrgetter(*(one.name for one in fields(PodState)))
 
 
 def _ended(c: Container, epoch_s: float) -> Obj:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.node import runtime
-from kchaos.models.node.kubelet import Kubelet
+from kchaos.models.node.node_status import NodeStatus
 from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.node.runtime import ContainerRuntime
 from kchaos.scenario import At, Step
@@ -113,4 +113,4 @@ def kubelet_lets_pods_go_before_they_have_stopped(patch: Patch) -> None:
 @MUTANTS.caught_by("KC040", WEB)
 def kubelet_does_not_renew_its_lease(patch: Patch) -> None:
     """A node that renews its lease is ready."""
-    patch.setattr(Kubelet, "_renew", lambda self: None)
+    patch.setattr(NodeStatus, "start_heartbeats", lambda self: None)
