@@ -4,16 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from kchaos.models.api.pods import controller_of, labels, name
+from kchaos.models.api.pods import controller_of, labels, name, terminating
 from kchaos.models.api.resources import plurals
-from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.informer import Informers
 from kchaos.models.scheduler.matches import Group, Matches
 from kchaos.models.scheduler.nodeinfo import NodeInfo, interleaved, zone_key
 from kchaos.models.scheduler.nodetable import NodeTable
-from kchaos.models.scheduler.podinfo import PodInfo, Shape, shape_reader
-from kchaos.models.scheduler.spread import Constraint, Domains
+from kchaos.models.scheduler.podinfo import PodInfo, Shape, shape_reader, start_of
 
 LOG_LIMIT = 200_000
 TABLES = 300
@@ -30,7 +28,7 @@ class Cache:
         self.nodes: dict[str, NodeInfo] = {}
         self.order: list[NodeInfo] = []
         self.placed: dict[str, tuple[PodInfo, NodeInfo]] = {}
-        self.matches = Matches(self.namespace_labels, self.nodes)
+        self.matches = Matches(self.namespace_labels)
         self.claim_users: dict[str, int] = {}
         self._infos: dict[str, PodInfo] = {}
         self._shape = shape_reader()
@@ -39,7 +37,6 @@ class Cache:
         self.version = 0
         """Incremented whenever a node or a placed pod changes."""
         self._tables: dict[bytes, NodeTable] = {}
-        self._domains: dict[tuple[bytes, bool, tuple[tuple[str, bool, bool], ...]], tuple[NodeTable, int, Domains]] = {}
         self._groups: dict[tuple[str, bytes], tuple[int, list[Group]]] = {}
         self._services: dict[tuple[str, bytes], list[Obj]] = {}
 
@@ -67,11 +64,12 @@ class Cache:
         old = info.node
         info.set_node(node)
         self.version += 1
-        self.matches.places.version += 1
         if old is None or zone_key(old) != zone_key(node):
             self._stale = True
         elif info.index >= 0:
             self._log.append(~info.index)
+            if labels(old) != labels(node):
+                self.matches.places.reset(self.order)
 
     def drop_node(self, node: str) -> None:
         """Forget a node; its pods stay known until they are removed."""
@@ -81,7 +79,6 @@ class Cache:
             self.version += 1
             info.index = -1
             info.labels = {}
-            self.matches.places.version += 1
             if not info.pods:
                 del self.nodes[node]
             self._stale = True
@@ -90,6 +87,8 @@ class Cache:
         """Return a pod's cached PodInfo, recomputing it if the pod has changed."""
         key = pod["metadata"]["uid"]
         found = self._infos.get(key)
+        if found is not None and found.pod is not pod and _only_status_differs(found, pod):
+            found.pod, found.started = pod, start_of(pod)
         if found is None or found.pod is not pod:
             fresh = PodInfo(pod, self._shape(pod))
             if found is not None and _same(found, fresh):
@@ -160,11 +159,11 @@ class Cache:
             self.order = interleaved(info for info in self.nodes.values() if info.node is not None)
             for i, info in enumerate(self.order):
                 info.index = i
+            self.matches.places.reset(self.order)
         elif len(self._log) <= LOG_LIMIT:
             return
         self._log.clear()
         self._tables.clear()
-        self._domains.clear()
 
     def table(self, shape: Shape) -> NodeTable:
         """Return the table of a shape, up to date."""
@@ -173,18 +172,9 @@ class Cache:
             if len(self._tables) >= TABLES:
                 for old in list(self._tables)[: TABLES // 3]:
                     del self._tables[old]
-                self._domains.clear()
             found = self._tables[shape.key] = NodeTable(shape, self.order, len(self._log))
         found.follow(self._log)
         return found
-
-    def domains(self, table: NodeTable, constraints: list[Constraint], all_keys: bool) -> Domains:
-        """Return the topology values for a list of constraints."""
-        key = (table.tests.shape.key, all_keys, tuple((c.key, c.affinity, c.taints) for c in constraints))
-        found = self._domains.get(key)
-        if found is None or found[0] is not table or found[1] != table.object_version:
-            found = self._domains[key] = (table, table.object_version, Domains(constraints, table, all_keys))
-        return found[2]
 
     def groups(self, info: PodInfo) -> list[Group]:
         """Return the affinity terms of placed pods that match this pod."""
@@ -209,7 +199,7 @@ class Cache:
                 if (
                     service["metadata"].get("namespace", "") == info.namespace
                     and selector
-                    and from_map(selector)(info.labels)
+                    and selector.items() <= info.labels.items()
                 ):
                     found.append({"matchLabels": selector})
             self._services[info.label_key] = found
@@ -221,6 +211,10 @@ class Cache:
             if selector:
                 out.append({"matchLabels": selector} if ref["kind"] == "ReplicationController" else selector)
         return out
+
+
+def _only_status_differs(info: PodInfo, pod: Obj) -> bool:
+    return pod["spec"] is info.pod["spec"] and labels(pod) == info.labels and terminating(pod) == info.terminating
 
 
 def _same(one: PodInfo, other: PodInfo) -> bool:

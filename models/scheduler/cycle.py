@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from kchaos.models.scheduler.cache import Cache
-from kchaos.models.scheduler.interpod import AffinityFilter, affinity_scores
+from kchaos.models.scheduler.interpod import affinity_refusals, affinity_scores
 from kchaos.models.scheduler.matches import terms_of
-from kchaos.models.scheduler.nodefilters import Refusal, named_nodes
+from kchaos.models.scheduler.nodefilters import Refusal, Refused, named_nodes
 from kchaos.models.scheduler.nodeinfo import NodeInfo
-from kchaos.models.scheduler.nodetable import NodeTable
+from kchaos.models.scheduler.nodesets import Grouped, NodeSet, grouped, summed, within
+from kchaos.models.scheduler.nodetable import NodeTable, ShapeTests
 from kchaos.models.scheduler.podinfo import PodInfo
-from kchaos.models.scheduler.spread import HardSpread, constraints_of, default_constraints, soft_scores
+from kchaos.models.scheduler.spread import constraints_of, default_constraints, soft_scores, spread_refusals
 from kchaos.models.scheduler.volumefilters import Assumed, VolumeCheck
 
 MIN_FEASIBLE_NODES = 100
@@ -37,8 +38,10 @@ class Cycle:
         """Why a PreFilter failed, in which case no node needs to be checked."""
         self.volumes: VolumeCheck | None = None
         self._table: NodeTable | None = None
-        self._spread: HardSpread | None = None
-        self._affinity: AffinityFilter | None = None
+        # Each pod of a DaemonSet names its node, and so has a shape of its own. A table of all nodes would be wasted.
+        self._pinned = ShapeTests(info.shape) if self.names is not None and len(self.names) == 1 else None
+        self._refused: Refused = []
+        """The nodes that spread constraints and inter-pod affinity reject."""
         self.prepare()
         if self.volumes is not None and not self.problem:
             self.problem = self.volumes.problem
@@ -55,36 +58,32 @@ class Cycle:
         cache, info = self._cache, self.info
         if info.claims:
             self.volumes = VolumeCheck(info, cache.informers, *self._assumed, cache.claim_users)
-        if info.spread:
-            hard = constraints_of(info, "DoNotSchedule")
-            if hard:
-                self._spread = HardSpread(hard, cache.domains(self.table, hard, True), cache.matches, info.namespace)
+        self._refused = []
+        if info.spread and (hard := constraints_of(info, "DoNotSchedule")):
+            self._refused += spread_refusals(hard, self.table, cache.matches, info.namespace)
         groups = cache.groups(info)
         if info.affinity or groups:
-            found = AffinityFilter(info, terms_of(info), groups, cache.matches)
-            self._affinity = None if found.idle else found
-        else:
-            self._affinity = None
+            self._refused += affinity_refusals(info, terms_of(info), groups, cache.matches)
 
-    @property
-    def depends_on_others(self) -> bool:
-        """Return whether any filter depends on more than the node itself."""
-        return self.volumes is not None or self._spread is not None or self._affinity is not None
+    def fitting(self) -> NodeSet:
+        """Return the nodes that pass all filters, except those of volumes."""
+        nodes = self.table.fitting
+        for refused, _ in self._refused:
+            nodes &= ~refused
+        return nodes
 
     def refused_by_others(self, node: NodeInfo) -> Refusal | None:
         """Return why volumes, spread constraints or inter-pod affinity reject a node, or None."""
-        refusal: Refusal | None = None
-        if self.volumes is not None:
-            refusal = self.volumes.refused(node)
-        if refusal is None and self._spread is not None:
-            refusal = self._spread.refused(node)
-        if refusal is None and self._affinity is not None:
-            refusal = self._affinity.refused(node)
-        return refusal
+        if self.volumes is not None and (refusal := self.volumes.refused(node)) is not None:
+            return refusal
+        for nodes, why in self._refused:
+            if nodes >> node.index & 1:
+                return why
+        return None
 
     def refused(self, node: NodeInfo) -> Refusal | None:
         """Return why any filter rejects the node in its current state, or None."""
-        tests = self.table.tests
+        tests = self._pinned or self.table.tests
         return tests.refused_by_node(node) or tests.refused_by_use(node) or self.refused_by_others(node)
 
     def refused_with(self, node: NodeInfo, nominated: Iterable[PodInfo]) -> Refusal | None:
@@ -104,33 +103,31 @@ class Cycle:
 
     # -- scores --------------------------------------------------------------------------------------------------------
 
-    def scores(self, chosen: list[int]) -> list[int]:
-        """Return the weighted score of each node in ``chosen``, omitting parts that are equal for all nodes."""
+    def best(self, chosen: NodeSet) -> NodeSet:
+        """Return those of the ``chosen`` nodes that have the highest weighted score."""
         cache, info, table = self._cache, self.info, self.table
-        base = table.base
-        total = [base[i] for i in chosen]
-        if table.taints_vary:
-            raw = [table.taints[i] for i in chosen]
-            high = max(raw)
-            if high:
-                total = [t + 3 * (100 - 100 * r // high) for t, r in zip(total, raw, strict=True)]
-        if table.affinity_varies:
-            raw = [table.preferred[i] for i in chosen]
-            high = max(raw)
-            if high:
-                total = [t + 2 * (100 * r // high) for t, r in zip(total, raw, strict=True)]
+        parts: list[tuple[int, Grouped[int]]] = []
+        if len(taints := within(table.taints.groups, chosen)) > 1:
+            parts.append((-3, _normalised(taints)))
+        if len(preferred := within(table.preferred.groups, chosen)) > 1:
+            parts.append((2, _normalised(preferred)))
         if info.spread:
             soft = constraints_of(info, "ScheduleAnyway")
         else:
             soft = default_constraints(cache.default_selectors(info))
         if soft:
-            spread = soft_scores(
-                soft, cache.domains(table, soft, bool(info.spread)), cache.matches, info.namespace, chosen, table
-            )
-            total = [t + 2 * s for t, s in zip(total, spread, strict=True)]
+            parts.append((2, soft_scores(soft, bool(info.spread), table, cache.matches, info.namespace, chosen)))
         groups = cache.groups(info)
         if info.affinity or groups:
-            affine = affinity_scores(terms_of(info), groups, cache.matches, [table.nodes[i] for i in chosen])
-            if affine is not None:
-                total = [t + 2 * s for t, s in zip(total, affine, strict=True)]
-        return total
+            parts.append((2, affinity_scores(terms_of(info), groups, cache.matches, chosen)))
+        total = within(table.base.groups, chosen)
+        for weight, scores in parts:
+            if len(scores) > 1:
+                total = summed(total, {weight * score: nodes for score, nodes in scores.items()})
+        return total[max(total)]
+
+
+def _normalised(raw: Grouped[int]) -> Grouped[int]:
+    """Scale scores so that the highest is 100 (DefaultNormalizeScore)."""
+    high = max(raw)
+    return grouped([(100 * score // high, nodes) for score, nodes in raw.items()])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import random
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
@@ -14,7 +15,8 @@ from kchaos.models.controllers.volumes_decide import SELECTED_NODE
 from kchaos.models.scheduler.cache import Cache
 from kchaos.models.scheduler.cycle import Cycle, nodes_to_find
 from kchaos.models.scheduler.nodefilters import Refusal
-from kchaos.models.scheduler.nodeinfo import scheduling_change
+from kchaos.models.scheduler.nodeinfo import NodeInfo, scheduling_change
+from kchaos.models.scheduler.nodesets import NodeSet, between, nth
 from kchaos.models.scheduler.podinfo import PodInfo
 from kchaos.models.scheduler.preemption import NOT_HELPFUL, not_eligible, search
 from kchaos.models.scheduler.volumefilters import Assumed
@@ -55,7 +57,8 @@ class Engine:
         informers.of("namespaces").add_handler(self.cache.namespace_changed)
         self.pending: dict[str, str] = {}
         """Keys of the pods that were tried and are not placed, by uid; kept by the caller."""
-        self._start = 0
+        self.position = 0
+        """The index of the node at which the next search starts."""
         self._nominated: dict[str, tuple[str, PodInfo]] = {}
         self._volumes: Assumed = {}
         self._claims: Assumed = {}
@@ -142,11 +145,9 @@ class Engine:
         if cycle.problem:
             return Decision(None, "Unschedulable", f"0/{total} nodes are available: {cycle.problem}. not found")
         refusals: dict[str, Refusal] = {}
-        chosen = self._nominated_first(cycle)
-        if not chosen:
-            chosen = self._fitting(cycle, refusals)
-        if chosen:
-            node = self._best(cycle, chosen)
+        start = self.position % total
+        if chosen := self._nominated_first(cycle) or self._fitting(cycle, start, refusals):
+            node = self._best(cycle, start, chosen)
             actions = cycle.volumes.actions(node) if cycle.volumes is not None else ()
             return Decision(node, volumes=actions)
         return self._refused(cycle, refusals)
@@ -169,70 +170,69 @@ class Engine:
         node_name = get(info.pod, "status", "nominatedNodeName")
         return str(node_name) if node_name else None
 
-    def _nominated_first(self, cycle: Cycle) -> list[int]:
+    def _nominated_first(self, cycle: Cycle) -> NodeSet:
         """Return the pod's nominated node if it fits there now (evaluateNominatedNode)."""
         wanted = self._nominated_node(cycle.info)
         node = self.cache.nodes.get(wanted) if wanted else None
         if node is None or node.node is None or (cycle.names is not None and node.name not in cycle.names):
-            return []
-        return [node.index] if cycle.refused_with(node, self._nominated_to(cycle).get(node.name, ())) is None else []
+            return 0
+        return 1 << node.index if cycle.refused_with(node, self._nominated_to(cycle).get(node.name, ())) is None else 0
 
-    def _fitting(self, cycle: Cycle, refusals: dict[str, Refusal]) -> list[int]:
+    def _fitting(self, cycle: Cycle, start: int, refusals: dict[str, Refusal]) -> NodeSet:
         """Return enough feasible nodes, starting where the last search ended (findNodesThatPassFilters)."""
-        cache = self.cache
         nominated = self._nominated_to(cycle) if self._nominated else {}
-        total = len(cache.order)
+        chosen = 0
         if cycle.names is not None:
-            named = [
-                cache.nodes[one] for one in cycle.names if one in cache.nodes and cache.nodes[one].node is not None
-            ]
-            chosen = []
-            for node in named:
+            for node in self._named(cycle.names):
                 refusal = cycle.refused_with(node, nominated.get(node.name, ()))
                 if refusal is None:
-                    chosen.append(node.index)
+                    chosen |= 1 << node.index
                 else:
                     refusals[node.name] = refusal
             return chosen
-        wanted, start = nodes_to_find(total), self._start % total
-        table = cycle.table
-        order = [*range(start, total), *range(start)]
-        if not cycle.depends_on_others and not nominated:
-            refused = table.refused
-            chosen = [i for i in order if refused[i] is None][:wanted]
-            if not chosen:
-                refusals.update(
-                    (node.name, one) for node, one in zip(table.nodes, refused, strict=True) if one is not None
-                )
-        else:
-            chosen = []
-            for i in order:
-                node = table.nodes[i]
-                if node.name in nominated:
-                    found = cycle.refused_with(node, nominated[node.name])
-                else:
-                    found = table.refused[i]
-                    if found is None:
-                        found = cycle.refused_by_others(node)
-                if found is not None:
-                    refusals[node.name] = found
-                    continue
-                chosen.append(i)
-                if len(chosen) == wanted:
-                    break
-        if len(chosen) == wanted:
-            self._start = (chosen[-1] + 1) % total
+        total = len(self.cache.order)
+        wanted = nodes_to_find(total)
+        if cycle.volumes is None and not nominated:
+            chosen = cycle.fitting()
+        chosen = chosen or self._one_by_one(cycle, start, wanted, nominated, refusals)
+        if chosen.bit_count() < wanted:
+            return chosen
+        last = nth(chosen, start, wanted - 1)
+        self.position = (last + 1) % total
+        return between(chosen, start, last)
+
+    def _named(self, names: list[str]) -> list[NodeInfo]:
+        nodes = self.cache.nodes
+        return [nodes[one] for one in names if one in nodes and nodes[one].node is not None]
+
+    @staticmethod
+    def _one_by_one(
+        cycle: Cycle, start: int, wanted: int, nominated: dict[str, list[PodInfo]], refusals: dict[str, Refusal]
+    ) -> NodeSet:
+        """Check each node until enough fit, and note why the others do not."""
+        table, chosen = cycle.table, 0
+        for i in itertools.chain(range(start, len(table.nodes)), range(start)):
+            node = table.nodes[i]
+            if node.name in nominated:
+                refusal = cycle.refused_with(node, nominated[node.name])
+            else:
+                refusal = table.refused[i] or cycle.refused_by_others(node)
+            if refusal is not None:
+                refusals[node.name] = refusal
+                continue
+            chosen |= 1 << i
+            wanted -= 1
+            if not wanted:
+                break
         return chosen
 
-    def _best(self, cycle: Cycle, chosen: list[int]) -> str:
-        """Return the node with the highest score, breaking ties at random (selectHost)."""
-        order = self.cache.order
-        if len(chosen) == 1:
-            return order[chosen[0]].name
-        scores = cycle.scores(chosen)
-        high = max(scores)
-        ties = [i for i, score in zip(chosen, scores, strict=True) if score == high]
-        return order[ties[0] if len(ties) == 1 else ties[self._rng.randrange(len(ties))]].name
+    def _best(self, cycle: Cycle, start: int, chosen: NodeSet) -> str:
+        """Return the node with the highest score, breaking ties at random in the order of the search (selectHost)."""
+        ties = cycle.best(chosen) if chosen.bit_count() > 1 else chosen
+        rank = self._rng.randrange(count) if (count := ties.bit_count()) > 1 else 0
+        if cycle.names is not None:
+            return [node.name for node in self._named(cycle.names) if ties >> node.index & 1][rank]
+        return self.cache.order[nth(ties, start, rank)].name
 
     # -- unschedulable -------------------------------------------------------------------------------------------------
 

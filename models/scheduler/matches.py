@@ -14,7 +14,8 @@ import msgspec
 from kchaos.canonical import encode
 from kchaos.models.api.selectors import Predicate, compile_selector
 from kchaos.models.api.tree import Obj
-from kchaos.models.scheduler.nodeinfo import NodeInfo
+from kchaos.models.scheduler.domains import Domains, Levels, Places
+from kchaos.models.scheduler.nodesets import Grouped
 from kchaos.models.scheduler.podinfo import PodInfo
 
 NamespaceLabels = Callable[[str], Mapping[str, str]]
@@ -30,19 +31,6 @@ def merged_selector(selector: Obj | None, tags: Mapping[str, str], same: list[st
     if not extra or selector is None:
         return selector
     return {**selector, "matchExpressions": [*(selector.get("matchExpressions") or ()), *extra]}
-
-
-class NodeLabels:
-    """The labels of the nodes; ``version`` changes with them."""
-
-    def __init__(self, nodes: Mapping[str, NodeInfo]) -> None:
-        self._nodes = nodes
-        self.version = 0
-
-    def label(self, node: str, topology: str) -> str | None:
-        """Return the value of a node's label, None if there is none."""
-        found = self._nodes.get(node)
-        return found.labels.get(topology) if found is not None else None
 
 
 class Term:
@@ -106,35 +94,28 @@ def terms_of(info: PodInfo) -> list[tuple[int, bytes, int]]:
 
 
 class Tally:
-    """Pod counts by node and, on demand, by the value of a node label."""
+    """Pod counts by node and, on demand, by domain."""
 
-    __slots__ = ("_by_value", "_places", "by_node")
+    __slots__ = ("_levels", "_places", "by_node")
 
-    def __init__(self, places: NodeLabels) -> None:
+    def __init__(self, places: Places) -> None:
         self._places = places
         self.by_node: dict[str, int] = {}
-        self._by_value: dict[str, tuple[int, dict[str, int]]] = {}
+        self._levels: dict[Domains, Levels] = {}
 
     def add(self, node: str, sign: int) -> None:
         """Add (``sign`` 1) or remove (-1) one pod."""
         _step(self.by_node, node, sign)
-        for topology, (version, counts) in self._by_value.items():
-            if version == self._places.version:
-                value = self._places.label(node, topology)
-                if value is not None:
-                    _step(counts, value, sign)
+        for levels in self._levels.values():
+            levels.add(node, sign)
 
-    def by_value(self, topology: str) -> dict[str, int]:
-        """Return the pod counts by the value of a node label. Values without pods are omitted."""
-        found = self._by_value.get(topology)
-        if found is None or found[0] != self._places.version:
-            counts: dict[str, int] = {}
-            for node, count in self.by_node.items():
-                value = self._places.label(node, topology)
-                if value is not None:
-                    counts[value] = counts.get(value, 0) + count
-            found = self._by_value[topology] = (self._places.version, counts)
-        return found[1]
+    def levels(self, domains: Domains) -> Grouped[int]:
+        """Return the nodes by the number of these pods in their domain."""
+        found = self._levels.get(domains)
+        if found is None:
+            self._levels = {one: levels for one, levels in self._levels.items() if not one.outdated}
+            found = self._levels[domains] = Levels(domains, self._places.everywhere, self.by_node)
+        return found.groups
 
 
 def _step(counts: dict[str, int], key: str, sign: int) -> None:
@@ -150,7 +131,7 @@ class Counter(Tally):
 
     __slots__ = ("alive", "test")
 
-    def __init__(self, places: NodeLabels, test: Callable[[str, Mapping[str, str]], bool], alive: bool) -> None:
+    def __init__(self, places: Places, test: Callable[[str, Mapping[str, str]], bool], alive: bool) -> None:
         super().__init__(places)
         self.test = test
         self.alive = alive
@@ -161,7 +142,7 @@ class Group(Tally):
 
     __slots__ = ("kind", "term", "weight")
 
-    def __init__(self, places: NodeLabels, kind: int, key: bytes, weight: int) -> None:
+    def __init__(self, places: Places, kind: int, key: bytes, weight: int) -> None:
         super().__init__(places)
         self.kind = kind
         self.term = term(key)
@@ -171,10 +152,11 @@ class Group(Tally):
 class Matches:
     """All counters and groups of one scheduler."""
 
-    def __init__(self, namespace_labels: NamespaceLabels, nodes: Mapping[str, NodeInfo]) -> None:
+    def __init__(self, namespace_labels: NamespaceLabels) -> None:
         self._namespace_labels = namespace_labels
-        self.places = NodeLabels(nodes)
-        self._placed: dict[str, tuple[PodInfo, str]] = {}
+        self.places = Places()
+        self._placed: dict[tuple[str, bytes], dict[str, tuple[PodInfo, str]]] = {}
+        """The placed pods with their nodes, by namespace and labels, then by uid."""
         self._counters: dict[bytes, Counter] = {}
         self._memo: dict[tuple[str, bytes], list[Counter]] = {}
         self.groups: dict[tuple[int, bytes, int], Group] = {}
@@ -191,12 +173,15 @@ class Matches:
 
     def add(self, info: PodInfo, node: str) -> None:
         """Add a placed pod to the counts."""
-        self._placed[info.uid] = (info, node)
+        self._placed.setdefault(info.label_key, {})[info.uid] = (info, node)
         self._count(info, node, 1)
 
     def remove(self, info: PodInfo, node: str) -> None:
         """Remove a placed pod from the counts."""
-        del self._placed[info.uid]
+        alike = self._placed[info.label_key]
+        del alike[info.uid]
+        if not alike:
+            del self._placed[info.label_key]
         self._count(info, node, -1)
 
     def _count(self, info: PodInfo, node: str, sign: int) -> None:
@@ -237,12 +222,12 @@ class Matches:
                 self._memo.clear()
             found = self._counters[key] = Counter(self.places, make(), alive)
             results: dict[tuple[str, bytes], bool] = {}
-            for info, node in self._placed.values():
-                hit = results.get(info.label_key)
-                if hit is None:
-                    hit = results[info.label_key] = found.test(info.namespace, info.labels)
-                if hit and not (alive and info.terminating):
-                    found.add(node, 1)
+            for label_key, alike in self._placed.items():
+                first = next(iter(alike.values()))[0]
+                results[label_key] = found.test(first.namespace, first.labels)
+                for info, node in alike.values() if results[label_key] else ():
+                    if not (alive and info.terminating):
+                        found.add(node, 1)
             for (space, encoded), counters in self._memo.items():
                 hit = results.get((space, encoded))
                 if hit is None:
@@ -251,14 +236,14 @@ class Matches:
                     counters.append(found)
         return found
 
-    def selected(self, space: str, selectors: list[Obj | None]) -> dict[str, int]:
-        """Return, by node, the live pods of a namespace that match all ``selectors`` (countPodsMatchSelector)."""
+    def selected(self, space: str, selectors: list[Obj | None]) -> Counter:
+        """Count the live pods of a namespace that match all ``selectors`` (countPodsMatchSelector)."""
 
         def make() -> Callable[[str, Mapping[str, str]], bool]:
             tests = [compile_selector(one) for one in selectors]
             return lambda where, tags: where == space and all(test(tags) for test in tests)
 
-        return self._counter(encode(["live", space, selectors]), make, True).by_node
+        return self._counter(encode(["live", space, selectors]), make, True)
 
     def matching_terms(self, keys: list[bytes]) -> Counter:
         """Return the counter of the pods that match all of these terms."""

@@ -17,6 +17,7 @@ from kchaos.canonical import encode
 from kchaos.models.api.selectors import requirement
 from kchaos.models.api.tree import Obj
 from kchaos.models.scheduler.nodeinfo import NodeInfo
+from kchaos.models.scheduler.nodesets import NodeSet
 from kchaos.models.scheduler.podinfo import Shape
 
 
@@ -25,6 +26,10 @@ class Refusal(NamedTuple):
 
     reasons: tuple[str, ...]
     final: bool
+
+
+Refused = list[tuple[NodeSet, Refusal]]
+"""Nodes and why they are rejected. The first reason that applies to a node counts."""
 
 
 def _final(reason: str) -> Refusal:

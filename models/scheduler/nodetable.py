@@ -18,6 +18,7 @@ from kchaos.models.scheduler.nodefilters import (
     tolerates,
 )
 from kchaos.models.scheduler.nodeinfo import NodeInfo
+from kchaos.models.scheduler.nodesets import Column, NodeSet
 from kchaos.models.scheduler.podinfo import Shape
 
 
@@ -63,16 +64,16 @@ class NodeTable:
 
     __slots__ = (
         "_by_node",
-        "affinity_varies",
+        "affine",
         "base",
+        "fitting",
         "nodes",
-        "object_version",
         "position",
         "preferred",
         "refused",
         "taints",
-        "taints_vary",
         "tests",
+        "tolerated",
     )
 
     def __init__(self, shape: Shape, nodes: list[NodeInfo], position: int) -> None:
@@ -80,34 +81,38 @@ class NodeTable:
         self.nodes = nodes
         self.position = position
         """The number of change log entries already processed."""
-        self.object_version = 0
         size = len(nodes)
         self._by_node: list[Refusal | None] = [None] * size
         self.refused: list[Refusal | None] = [None] * size
-        self.base = [0] * size
-        self.taints = [0] * size
-        self.preferred = [0] * size
-        self.taints_vary = self.affinity_varies = False
+        self.fitting: NodeSet = (1 << size) - 1
+        """The nodes without a refusal."""
+        self.affine: NodeSet = 0
+        """The nodes that match selector and required affinity."""
+        self.tolerated: NodeSet = 0
+        """The nodes whose taints are tolerated."""
+        self.base, self.taints, self.preferred = Column(size), Column(size), Column(size)
         for i in range(size):
             self._object(i)
             self._use(i)
 
     def _object(self, i: int) -> None:
-        node, tests = self.nodes[i], self.tests
-        self._by_node[i] = tests.refused_by_node(node)
-        self.taints[i] = soft_taints(tests.shape, node)
-        self.taints_vary = self.taints_vary or self.taints[i] > 0
+        node, tests, bit = self.nodes[i], self.tests, 1 << i
+        refusal = self._by_node[i] = tests.refused_by_node(node)
+        self.affine = self.affine | bit if refusal is None or tests.affine(node) else self.affine & ~bit
+        tolerated = refusal is None or taints_tolerated(tests.shape, node)
+        self.tolerated = self.tolerated | bit if tolerated else self.tolerated & ~bit
+        self.taints.set(i, soft_taints(tests.shape, node))
         if tests.preferred:
-            self.preferred[i] = tests.preference(node)
-            self.affinity_varies = True
-        self.object_version += 1
+            self.preferred.set(i, tests.preference(node))
 
     def _use(self, i: int) -> None:
         refusal = self._by_node[i]
         if refusal is None:
             refusal = self.tests.refused_by_use(self.nodes[i])
             if refusal is None:
-                self.base[i] = resource_score(self.tests.shape, self.nodes[i])
+                self.base.set(i, resource_score(self.tests.shape, self.nodes[i]))
+        if (refusal is None) != (self.refused[i] is None):
+            self.fitting ^= 1 << i
         self.refused[i] = refusal
 
     def follow(self, log: list[int]) -> None:

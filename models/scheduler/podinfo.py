@@ -71,6 +71,11 @@ def host_ports(spec: Obj) -> tuple[Port, ...]:
     return tuple(out)
 
 
+def start_of(pod: Obj) -> str:
+    """Return when a pod started."""
+    return str(get(pod, "status", "startTime", default=NOT_STARTED))
+
+
 class Shape(NamedTuple):
     """The data that pods of one template share. Pods with equal ``key`` are equivalent for per-node filters."""
 
@@ -114,7 +119,7 @@ class PodInfo:
         self.priority = int(spec.get("priority") or 0)
         self.shape = shape
         self.terminating = terminating(pod)
-        self.started = str(get(pod, "status", "startTime", default=NOT_STARTED))
+        self.started = start_of(pod)
         affinity = spec.get("affinity") or {}
         self.affinity: Obj = {k: affinity[k] for k in ("podAffinity", "podAntiAffinity") if affinity.get(k)}
         self.spread: list[Obj] = spec.get("topologySpreadConstraints") or []

@@ -5,14 +5,13 @@ from __future__ import annotations
 import copy
 from typing import Any
 
+from kchaos.models.scheduler import cycle as cycles
 from kchaos.models.scheduler import nodetable, preemption, volumefilters
 from kchaos.models.scheduler.cycle import Cycle
 from kchaos.models.scheduler.engine import Engine
-from kchaos.models.scheduler.interpod import AffinityFilter
 from kchaos.models.scheduler.nodeinfo import NodeInfo
 from kchaos.models.scheduler.nodetable import ShapeTests
 from kchaos.models.scheduler.shell import Scheduler
-from kchaos.models.scheduler.spread import HardSpread
 from kchaos.scenario import At, Step
 from tests.mutants.applications import APART, FULL, PAIR, PICKY, PORTS, RANKED, ROBUST, STORE, TAINTED, TIGHT
 from tests.mutants.mutant import Mutants, Patch
@@ -71,7 +70,7 @@ def scheduler_ignores_host_ports(patch: Patch) -> None:
 @MUTANTS.caught_by("KC138", APART)
 def scheduler_ignores_anti_affinity(patch: Patch) -> None:
     """Required anti-affinity holds when a pod is bound."""
-    patch.setattr(AffinityFilter, "refused", lambda self, node: None)
+    patch.setattr(cycles, "affinity_refusals", lambda info, terms, groups, matches: [])
 
 
 TWO_DRAINS = (step("drain", "node-1"), Step(do="drain", args={"target": "node-2"}, when=At(20.0)))
@@ -80,7 +79,7 @@ TWO_DRAINS = (step("drain", "node-1"), Step(do="drain", args={"target": "node-2"
 @MUTANTS.caught_by("KC138", PAIR, "none", TWO_DRAINS)
 def scheduler_ignores_hard_spreading(patch: Patch) -> None:
     """DoNotSchedule holds when a pod is bound."""
-    patch.setattr(HardSpread, "refused", lambda self, node: None)
+    patch.setattr(cycles, "spread_refusals", lambda constraints, table, matches, space: [])
 
 
 @MUTANTS.caught_by("KC138", STORE)

@@ -82,9 +82,9 @@ def test_cached_rows_equal_recomputed_rows(make_lab: Any) -> None:
     for one in (lab, fresh):
         one.decide(probe)
     old, new = lab.engine._last, fresh.engine._last
-    fits = [i for i, refusal in enumerate(old.table.refused) if refusal is None]
     assert old.table.refused == new.table.refused
-    assert old.scores(fits) == new.scores(fits)
+    assert old.fitting() == new.fitting()
+    assert all(old.best(nodes) == new.best(nodes) for nodes in range(3, 1 << 12, 7))
 
 
 def test_a_story_end_to_end() -> None:
