@@ -6,19 +6,20 @@ owners' scale round up. A granted eviction counts against the PDB until its pod 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import controller_of, ended, labels, name, namespace, ready, set_condition, terminating, uid
 from kchaos.models.api.resources import plurals
-from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.apiserver.store import key_of
+from kchaos.models.apiserver.store import Key, key_of
 from kchaos.models.controllers.base import Context, Controller
+from kchaos.models.controllers.pod_sets import Selections, TaggedPods, Tags
 
 DISRUPTED_S = 120.0
+ALL, HEALTHY = "all", "healthy"
 _UNSCALED = {"DaemonSet": "daemonsets.apps", "Job": "jobs.batch"}
 _OWNERS = plurals("ReplicaSet", "StatefulSet", "ReplicationController", "Deployment")
 
@@ -27,10 +28,10 @@ Scale = Callable[[Obj], tuple[str, int]]
 """Maps a pod that has a controller to the uid and replica count of its workload. Raises ValueError if unknown."""
 
 
-def expected(pdb: Obj, pods: list[Obj], scale: Scale) -> tuple[int, int, list[str]]:
+def expected(pdb: Obj, selected: int, pods: Iterable[Obj], scale: Scale) -> tuple[int, int, list[str]]:
     """Return (expected pods, desired healthy, names of unmanaged pods), like getExpectedPodCount.
 
-    Errors from ``scale`` are passed on.
+    Of the ``selected`` pods, one for each owner is enough. Errors from ``scale`` are passed on.
     """
     spec = pdb["spec"]
     if spec.get("maxUnavailable") is not None:
@@ -38,12 +39,12 @@ def expected(pdb: Obj, pods: list[Obj], scale: Scale) -> tuple[int, int, list[st
         return count, max(0, count - scaled(spec["maxUnavailable"], count, round_up=True)), unmanaged
     minimum = spec.get("minAvailable", 0)
     if isinstance(minimum, int):
-        return len(pods), minimum, []
+        return selected, minimum, []
     count, unmanaged = _owned(pods, scale)
     return count, scaled(minimum, count, round_up=True), unmanaged
 
 
-def _owned(pods: list[Obj], scale: Scale) -> tuple[int, list[str]]:
+def _owned(pods: Iterable[Obj], scale: Scale) -> tuple[int, list[str]]:
     """Return the total replicas of the pods' owners, and the names of pods without an owner.
 
     Each owner counts once, even a Deployment during a rollout.
@@ -80,14 +81,31 @@ def unmanaged_text(pdb: Obj) -> str:
     )
 
 
-def healthy(pods: list[Obj], disrupted: dict[str, str], wall_s: float) -> int:
-    """Return how many pods are ready and neither terminating nor about to be evicted."""
-    return sum(1 for pod in pods if not terminating(pod) and ready(pod) and not _pending(pod, disrupted, wall_s))
+def healthy(pod: Obj) -> bool:
+    """Return whether a pod is ready and not terminating. It counts as healthy unless it is about to be evicted."""
+    return not terminating(pod) and ready(pod)
 
 
-def _pending(pod: Obj, disrupted: dict[str, str], wall_s: float) -> bool:
-    evicted_at = disrupted.get(name(pod))
-    return evicted_at is not None and parse(evicted_at) + DISRUPTED_S > wall_s
+def pending(pdb: Obj, pods: Mapping[Key, Obj], wall_s: float) -> dict[str, str]:
+    """Return when the evictions were granted that still count against a PDB, by the pod's name."""
+    return {
+        evicted: granted
+        for evicted, granted in get(pdb, "status", "disruptedPods", default={}).items()
+        if (pod := pods.get(f"{namespace(pdb)}/{evicted}")) is not None
+        and not terminating(pod)
+        and parse(granted) + DISRUPTED_S > wall_s
+    }
+
+
+def _tags(pod: Obj) -> Tags:
+    ref = controller_of(pod)
+    owner = (ref["kind"], ref["name"], ref["uid"]) if ref is not None else ()
+    return (ALL, owner, HEALTHY) if healthy(pod) else (ALL, owner)
+
+
+def _one_of_each_owner(pods: TaggedPods) -> list[Obj]:
+    """Return the first pod of each controller, and the first without one."""
+    return [next(iter(owned.values())) for tag, owned in pods.by_tag.items() if tag not in (ALL, HEALTHY)]
 
 
 class DisruptionController(Controller):
@@ -100,24 +118,32 @@ class DisruptionController(Controller):
         self._pdbs = ctx.in_namespace("poddisruptionbudgets")
         self._pods = ctx.in_namespace("pods")
         self._owners = {kind: ctx.informer(plural) for kind, plural in _OWNERS.items()}
+        self._selected = Selections(
+            self._pdbs, self._pods, lambda pdb: pdb["spec"].get("selector"), lambda _: TaggedPods(_tags)
+        )
         self._queue = ctx.queue(self.name, self._sync, workers=1)
 
     def start(self) -> None:
         """Watch PDBs, pods and the replica counts of their owners."""
-        self._pdbs.add_handler(lambda old, new: self._queue.add(key_of(new if new is not None else old or {})))
+        self._pdbs.add_handler(self._pdb_changed)
         self._pods.add_handler(self._pod_changed)
         for informer in self._owners.values():
             informer.add_handler(self._owner_changed)
         self._queue.start()
 
+    def _pdb_changed(self, old: Obj | None, new: Obj | None) -> None:
+        self._selected.owner_changed(old, new)
+        self._queue.add(key_of(new if new is not None else old or {}))
+
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
+        if not self._pdbs.items:
+            return
+        self._selected.pod_changed(old, new)
         if old is not None and new is not None and self._facts(old) == self._facts(new):
             return
         for pod in (old, new):
-            if pod is not None:
-                for pdb in self._pdbs.by("namespace", namespace(pod)):
-                    if compile_selector(pdb["spec"].get("selector"))(labels(pod)):
-                        self._queue.add(key_of(pdb))
+            for key in self._selected.owners_of(pod):
+                self._queue.add(key)
 
     @staticmethod
     def _facts(pod: Obj) -> tuple[object, ...]:
@@ -151,18 +177,25 @@ class DisruptionController(Controller):
             raise ValueError(f'found no controllers for pod "{name(pod)}"')
         return uid(owner), int(owner["spec"].get("replicas", 1))
 
+    def _expected(self, pdb: Obj, selected: TaggedPods) -> tuple[int, int, list[str]]:
+        pods = selected.tagged(ALL)
+        try:
+            return expected(pdb, len(pods), _one_of_each_owner(selected), self._scale)
+        except ValueError:  # the error to report is that of the first pod
+            return expected(pdb, len(pods), pods.values(), self._scale)
+
     async def _sync(self, key: str) -> None:
         pdb = self._pdbs.get(key)
         if pdb is None:
             return
-        fits = compile_selector(pdb["spec"].get("selector"))
-        pods = [pod for pod in self._pods.by("namespace", namespace(pdb)) if fits(labels(pod))]
+        selected = self._selected.pods_of(pdb)
+        pods, well = selected.tagged(ALL), selected.tagged(HEALTHY)
         now, wall = self.ctx.now(), self.rt.wall()
         old = pdb.get("status") or {}
         conditions = list(old.get("conditions") or ())
         generation = pdb["metadata"].get("generation", 1)
         try:
-            count, desired, unmanaged = expected(pdb, pods, self._scale)
+            count, desired, unmanaged = self._expected(pdb, selected)
         except ValueError as error:
             failed = {
                 "type": "DisruptionAllowed",
@@ -180,13 +213,8 @@ class DisruptionController(Controller):
             )
             await self._write(pdb, status)
             return
-        present = {name(pod): pod for pod in pods}
-        disrupted = {
-            pod: evicted_at
-            for pod, evicted_at in (old.get("disruptedPods") or {}).items()
-            if pod in present and not terminating(present[pod]) and parse(evicted_at) + DISRUPTED_S > wall
-        }
-        up = healthy(pods, disrupted, wall)
+        disrupted = pending(pdb, pods, wall)
+        up = len(well) - sum(f"{namespace(pdb)}/{evicted}" in well for evicted in disrupted)
         allowed = up - desired if count > 0 and up > desired else 0
         good = allowed > 0
         condition = {

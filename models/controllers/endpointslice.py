@@ -7,15 +7,19 @@ publishNotReadyAddresses, ``ready`` is always true.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, name, namespace, owner_reference, ready, terminating
-from kchaos.models.api.selectors import from_map
+from kchaos.models.api.selector_index import service_selector
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.apiserver.store import key_of
+from kchaos.models.apiserver.store import Key, key_of
+from kchaos.models.client.informer import Informer
 from kchaos.models.controllers.base import Context, Controller
+from kchaos.models.controllers.pod_sets import PodSet, Selections
+from kchaos.models.controllers.volumes_decide import ZONE
 
 SERVICE = "kubernetes.io/service-name"
 MANAGER = "endpointslice.kubernetes.io/managed-by"
@@ -87,19 +91,13 @@ def pack(
     left = dict(wanted)
     kept: list[tuple[Obj, list[Obj], bool]] = []
     for one in slices:
-        endpoints: list[Obj] = []
-        changed = False
-        for endpoint in one.get("endpoints") or ():
-            key = get(endpoint, "targetRef", "uid", default="")
-            new = left.pop(key, None)
-            if new is None:
-                changed = True
-            else:
-                endpoints.append(new)
-                changed = changed or new != endpoint
-        kept.append((one, endpoints, changed))
-    delete = [one for one, endpoints, _ in kept if not endpoints and (left == {} or len([k for k in kept if k[1]]) > 0)]
-    kept = [k for k in kept if k[0] not in delete]
+        before = one.get("endpoints") or []
+        endpoints = [new for old in before if (new := left.pop((old.get("targetRef") or {}).get("uid", ""), None))]
+        kept.append((one, endpoints, endpoints != before))
+    delete: list[Obj] = []
+    if not left or any(endpoints for _, endpoints, _ in kept):
+        delete = [one for one, endpoints, _ in kept if not endpoints]
+        kept = [k for k in kept if k[1]]
     rest = list(left.values())
     for _, endpoints, changed in kept:
         if changed and rest:
@@ -117,6 +115,46 @@ def pack(
     return updates, creates, delete
 
 
+def _zone_of(node: Obj | None) -> str | None:
+    return labels(node).get(ZONE) if node is not None else None
+
+
+class Endpoints(PodSet[tuple[str, list[Obj]]]):
+    """The endpoints of one Service. The facts of a pod are its uid and its ports."""
+
+    def __init__(self, service: Obj, nodes: Informer) -> None:
+        super().__init__()
+        self._service = service
+        self._nodes = nodes
+        self._by_uid: dict[str, Obj] = {}
+        self._ports: list[list[Obj]] = []
+        """The different lists of ports that pods have had. Mostly there is one."""
+
+    def by_ports(self) -> list[tuple[list[Obj], dict[str, Obj]]]:
+        """Return each list of ports with its endpoints by uid. Without pods, there is one list."""
+        if not self.facts:
+            return [(ports_of({"spec": {"containers": []}}, self._service), {})]
+        if len(self._ports) == 1:
+            return [(self._ports[0], self._by_uid.copy())]
+        groups: dict[int, tuple[list[Obj], dict[str, Obj]]] = {}
+        for pod_uid, ports in self.facts.values():
+            groups.setdefault(id(ports), (ports, {}))[1][pod_uid] = self._by_uid[pod_uid]
+        self._ports = [ports for ports, _ in groups.values()]
+        return list(groups.values())
+
+    def _add(self, key: Key, pod: Obj) -> tuple[str, list[Obj]] | None:
+        if ended(pod) or not get(pod, "status", "podIP") or not pod["spec"].get("nodeName"):
+            return None
+        if (ports := ports_of(pod, self._service)) not in self._ports:
+            self._ports.append(ports)
+        zone = _zone_of(self._nodes.get(pod["spec"]["nodeName"]))
+        self._by_uid[pod["metadata"]["uid"]] = endpoint_of(pod, self._service, zone)
+        return pod["metadata"]["uid"], self._ports[self._ports.index(ports)]
+
+    def _remove(self, key: Key, fact: tuple[str, list[Obj]]) -> None:
+        self._by_uid.pop(fact[0], None)
+
+
 class EndpointSliceController(Controller):
     """Keeps each Service's EndpointSlices in sync with its pods."""
 
@@ -129,15 +167,25 @@ class EndpointSliceController(Controller):
         self._nodes = ctx.informer("nodes")
         self._slices = ctx.informer("endpointslices")
         self._slices.add_index("service", lambda one: (f"{namespace(one)}/{labels(one).get(SERVICE, '')}",))
+        self._selected = Selections(self._services, self._pods, service_selector, partial(Endpoints, nodes=self._nodes))
         self._awaited: dict[str, dict[str, tuple[int, float]]] = {}
         self._queue = ctx.queue(self.name, self._sync)
 
     def start(self) -> None:
-        """Watch Services, pods and our own slices."""
-        self._services.add_handler(lambda old, new: self._queue.add(key_of(new if new is not None else old or {})))
+        """Watch Services, pods, the zones of nodes and our own slices."""
+        self._nodes.add_handler(self._node_changed)
+        self._services.add_handler(self._service_changed)
         self._pods.add_handler(self._pod_changed)
         self._slices.add_handler(self._slice_changed)
         self._queue.start()
+
+    def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
+        if _zone_of(old) != _zone_of(new):
+            self._selected.forget()
+
+    def _service_changed(self, old: Obj | None, new: Obj | None) -> None:
+        self._selected.owner_changed(old, new)
+        self._queue.add(key_of(new if new is not None else old or {}))
 
     def _slice_changed(self, old: Obj | None, new: Obj | None) -> None:
         one = new if new is not None else old
@@ -150,14 +198,11 @@ class EndpointSliceController(Controller):
     MANAGED_BY = "endpointslice-controller.k8s.io"
 
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
-        pod = new if new is not None else old
-        assert pod is not None
+        self._selected.pod_changed(old, new)
         if old is not None and new is not None and endpoint_facts(old) == endpoint_facts(new):
             return
-        for service in self._services.by("namespace", namespace(pod)):
-            fits = from_map(service["spec"].get("selector") or {})
-            if any(fits(labels(one)) for one in (old, new) if one is not None):
-                self._queue.add(key_of(service))
+        for key in self._selected.owners_of(old, new):
+            self._queue.add(key)
 
     def _seen_own_writes(self, key: str) -> bool:
         """Return whether the cache has caught up with what we wrote (endpointslice tracker, StaleSlices)."""
@@ -182,47 +227,22 @@ class EndpointSliceController(Controller):
             return
         if terminating(service):
             return
-        groups = self._desired_endpoints(service)
+        groups = self._selected.pods_of(service).by_ports()
         existing = [
             one
             for one in self._slices.by("service", key)
             if labels(one).get(MANAGER) == self.MANAGED_BY and not terminating(one)
         ]
-        taken: list[Obj] = []
+        taken: dict[str, Obj] = {}
         for ports, wanted in groups:
-            slices = [one for one in existing if (one.get("ports") or []) == ports and one not in taken]
+            slices = [one for one in existing if (one.get("ports") or []) == ports and name(one) not in taken]
             if not slices and len(groups) == 1:
                 slices = existing
-            taken += slices
+            taken |= {name(one): one for one in slices}
             await self._bring(service, ports, wanted, slices)
         for one in existing:
-            if one not in taken:
+            if name(one) not in taken:
                 await self._delete(one)
-
-    def _desired_endpoints(self, service: Obj) -> list[tuple[list[Obj], dict[str, Obj]]]:
-        fits = from_map(service["spec"]["selector"])
-        groups: list[tuple[list[Obj], dict[str, Obj]]] = []
-        for pod in self._pods.by("namespace", namespace(service)):
-            if (
-                not fits(labels(pod))
-                or ended(pod)
-                or not get(pod, "status", "podIP")
-                or not pod["spec"].get("nodeName")
-            ):
-                continue
-            node = self._nodes.get(pod["spec"]["nodeName"])
-            zone = labels(node).get("topology.kubernetes.io/zone") if node is not None else None
-            ports = ports_of(pod, service)
-            for have, table in groups:
-                if have == ports:
-                    table[pod["metadata"]["uid"]] = endpoint_of(pod, service, zone)
-                    break
-            else:
-                groups.append((ports, {pod["metadata"]["uid"]: endpoint_of(pod, service, zone)}))
-        if not groups:
-            first: Obj = {"spec": {"containers": []}}
-            groups.append((ports_of(first, service), {}))
-        return groups
 
     async def _bring(self, service: Obj, ports: list[Obj], wanted: dict[str, Obj], slices: list[Obj]) -> None:
         updates, creates, deletes = pack(wanted, slices, self.ctx.constants.endpoints_per_slice)

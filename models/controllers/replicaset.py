@@ -7,7 +7,8 @@ its selector.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Mapping
+from functools import partial
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import (
@@ -30,6 +31,7 @@ from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.expectations import Expectations
 from kchaos.models.controllers.ownership import claim
+from kchaos.models.controllers.pod_sets import TaggedPods, Tags
 from kchaos.models.controllers.podcontrol import BURST, Response, pod_from_template, send_all, slow_start
 from kchaos.models.controllers.replicaset_victims import rank
 
@@ -37,17 +39,17 @@ Counts = tuple[int, int]
 """The number of active pods that have all the template's labels, and the number that are ready."""
 
 
-class PodFacts(NamedTuple):
-    """Cached facts about one pod object.
+ACTIVE, LABELLED, READY, FOREIGN = "active", "labelled", "ready", "foreign"
 
-    ``settled`` means that it need not be adopted or released. ``labelled`` means that it has the template's labels.
-    """
 
-    pod: Obj
-    settled: bool
-    active: bool
-    labelled: bool
-    ready: bool
+def _tags(fits: Predicate, template: Mapping[str, str], pod: Obj) -> Tags:
+    """Tag a pod that a set controls. It is ``LABELLED`` with the template's labels, and released if ``FOREIGN``."""
+    if not active(pod):
+        return ()
+    if not fits(labels(pod)):
+        return (FOREIGN,)
+    tags = (ACTIVE, LABELLED) if template.items() <= labels(pod).items() else (ACTIVE,)
+    return (*tags, READY) if ready(pod) else tags
 
 
 class ReplicaSetController(Controller):
@@ -66,12 +68,14 @@ class ReplicaSetController(Controller):
             "orphan", lambda pod: (pod["metadata"].get("namespace", ""),) if controller_of(pod) is None else ()
         )
         self._expect = Expectations(ctx.rt)
-        self._facts: dict[str, tuple[Obj | None, dict[int, PodFacts]]] = {}
+        self._controlled: dict[str, tuple[object, TaggedPods]] = {}
+        """By uid: the selector and labels of a set, and its pods."""
         self._queue = ctx.queue(self.name, self._sync)
 
     def start(self) -> None:
         """Watch sets and pods."""
         self._sets.add_handler(self._set_changed)
+        self._pods.add_handler(self._follow)
         self._pods.add_handler(self._pod_changed)
         self._queue.start()
 
@@ -87,8 +91,14 @@ class ReplicaSetController(Controller):
         key = key_of(obj)
         if new is None:
             self._expect.forget(key)
-            self._facts.pop(key, None)
+            self._controlled.pop(uid(obj), None)
         self._queue.add(key)
+
+    def _follow(self, old: Obj | None, new: Obj | None) -> None:
+        for pod, version in ((old, None), (new, new)) if self._controlled else ():
+            ref = controller_of(pod) if pod is not None else None
+            if pod is not None and ref is not None and ref["uid"] in self._controlled:
+                self._controlled[ref["uid"]][1].note(key_of(pod), version)
 
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
         if new is None:
@@ -132,12 +142,15 @@ class ReplicaSetController(Controller):
         if owner is None:
             return
         ready_to_act = self._expect.satisfied(key)
-        candidates = [*self._pods.by("controller", uid(owner)), *self._pods.by("orphan", namespace(owner))]
         fits = self.selector(owner)
-        owned_pods, counts = self._owned_pods(key, owner, candidates, fits)
-        if owned_pods is None:
-            live = [pod for pod in candidates if active(pod)]
+        pods, orphans = self._controlled_by(owner, fits), self._pods.by("orphan", namespace(owner))
+        counts: Counts | None = None
+        if pods.tagged(FOREIGN) or any(active(pod) and fits(labels(pod)) for pod in orphans):
+            live = [pod for pod in (*self._pods.by("controller", uid(owner)), *orphans) if active(pod)]
             owned_pods = await claim(self.api, self.resource, owner, "pods", live, fits)
+        else:
+            owned_pods = list(pods.tagged(ACTIVE).values())
+            counts = len(pods.tagged(LABELLED)), len(pods.tagged(READY))
         failure: ApiError | None = None
         if ready_to_act and not terminating(owner):
             failure = await self._manage(key, owner, owned_pods)
@@ -145,32 +158,17 @@ class ReplicaSetController(Controller):
         if failure is not None:
             raise failure
 
-    def _owned_pods(
-        self, key: str, owner: Obj, candidates: list[Obj], fits: Predicate
-    ) -> tuple[list[Obj] | None, Counts | None]:
-        """Return the owner's active pods and their counts, or (None, None) if any must be adopted or released.
-
-        Objects are immutable, so facts are cached by object identity. This keeps a sync of ten thousand pods cheap.
-        """
-        spec, known = self._facts.get(key, (None, {}))
-        if spec is not owner["spec"] or len(known) > 2 * len(candidates) + 100:
-            known = {}
-            self._facts[key] = (owner["spec"], known)
-        lookup = known.get
+    def _controlled_by(self, owner: Obj, fits: Predicate) -> TaggedPods:
+        """Return the pods that name the owner as their controller."""
         template = owner["spec"]["template"].get("metadata", {}).get("labels") or {}
-        for pod in [pod for pod in candidates if lookup(id(pod)) is None]:
-            up = active(pod)
-            ours = controller_of(pod) is not None and fits(labels(pod))
-            labelled = up and all(labels(pod).get(k) == v for k, v in template.items())
-            known[id(pod)] = PodFacts(pod, not up or ours, up, labelled, up and ready(pod))
-        facts = [known[id(pod)] for pod in candidates]
-        if not facts:
-            return [], (0, 0)
-        pods, settled, live, labels_right, ready_now = zip(*facts, strict=True)
-        if False in settled:
-            return None, None
-        owned_pods = list(pods) if False not in live else [pod for pod, up in zip(pods, live, strict=True) if up]
-        return owned_pods, (sum(labels_right), sum(ready_now))
+        rules = (owner["spec"].get("selector"), template)
+        known = self._controlled.get(uid(owner))
+        if known is None or known[0] != rules:
+            known = self._controlled[uid(owner)] = (rules, TaggedPods(partial(_tags, fits, template)))
+            for pod in self._pods.by("controller", uid(owner)):
+                known[1].note(key_of(pod), pod)
+        known[1].update()
+        return known[1]
 
     async def _manage(self, key: str, owner: Obj, owned_pods: list[Obj]) -> ApiError | None:
         missing = owner["spec"].get("replicas", 1) - len(owned_pods)

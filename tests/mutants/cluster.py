@@ -44,7 +44,7 @@ def eviction_is_not_charged(patch: Patch) -> None:
 @MUTANTS.caught_by("KC137", ROBUST)
 def budget_counts_pods_that_are_not_ready(patch: Patch) -> None:
     """What a budget allows are the ready pods beyond those that it wants."""
-    patch.setattr(disruption, "healthy", lambda pods, disrupted, wall_s: len(pods))
+    patch.setattr(disruption, "healthy", lambda pod: True)
 
 
 # -- endpoints --

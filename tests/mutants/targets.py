@@ -42,7 +42,7 @@ TARGETS = (
     _of(
         "controllers.disruption",
         f"{CONTROLLERS}test_workloads.py",
-        only=("expected", "_owned", "healthy", "_pending"),
+        only=("expected", "_owned", "healthy", "pending"),
         count=8,
     ),
     _of("controllers.garbagecollector_graph", f"{CONTROLLERS}test_garbagecollector.py", count=10),

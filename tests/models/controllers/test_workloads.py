@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from kchaos.models.controllers.deployment_rolling import plan_olds
-from kchaos.models.controllers.disruption import expected, healthy, unmanaged_text
+from kchaos.models.controllers.disruption import expected, healthy, pending, unmanaged_text
 from kchaos.models.controllers.statefulset_decide import Create, Delete, Retain, decide
 from kchaos.models.security.bootstrap import aggregated
 
@@ -84,8 +84,8 @@ def _owned(name: str, owner: str) -> dict[str, Any]:
 def test_deployment_counted_once() -> None:
     """In a rollout the pods of both sets lead to one Deployment, whose size counts once."""
     pods = [_owned("a", "old"), _owned("b", "new")]
-    assert expected({"spec": {"maxUnavailable": "25%"}}, pods, lambda pod: ("deployment", 4)) == (4, 3, [])
-    assert expected({"spec": {"minAvailable": 1}}, pods, lambda pod: ("deployment", 4)) == (2, 1, [])
+    assert expected({"spec": {"maxUnavailable": "25%"}}, 2, pods, lambda pod: ("deployment", 4)) == (4, 3, [])
+    assert expected({"spec": {"minAvailable": 1}}, 2, pods, lambda pod: ("deployment", 4)) == (2, 1, [])
 
 
 def test_unmanaged() -> None:
@@ -94,9 +94,9 @@ def test_unmanaged() -> None:
     def scale(pod: dict[str, Any]) -> tuple[str, int]:
         raise ValueError("jobs.batch does not implement the scale subresource")
 
-    assert expected({"spec": {"maxUnavailable": 1}}, [{"metadata": {"name": "p"}}], scale) == (0, 0, ["p"])
+    assert expected({"spec": {"maxUnavailable": 1}}, 1, [{"metadata": {"name": "p"}}], scale) == (0, 0, ["p"])
     with pytest.raises(ValueError, match=r"jobs\.batch"):
-        expected({"spec": {"maxUnavailable": 1}}, [_owned("a", "job")], scale)
+        expected({"spec": {"maxUnavailable": 1}}, 1, [_owned("a", "job")], scale)
     text = unmanaged_text({"spec": {"selector": {"matchLabels": {"app": "p"}}}})
     assert (
         "&LabelSelector{MatchLabels:map[string]string{app: p,},MatchExpressions:[]LabelSelectorRequirement{},}" in text
@@ -129,7 +129,9 @@ def test_healthy_pods_of_a_pdb() -> None:
         return {"metadata": {"name": name, **meta}, "status": {"conditions": [{"type": "Ready", "status": str(ready)}]}}
 
     pods = [pod("a"), pod("b", False), pod("c", deletionTimestamp="2026-01-01T00:00:00Z"), pod("d")]
-    granted = {"d": "1970-01-01T00:00:00Z"}
-    assert healthy(pods, {}, 0.0) == 2
-    assert healthy(pods, granted, 119.0) == 1
-    assert healthy(pods, granted, 121.0) == 2
+    assert [healthy(one) for one in pods] == [True, False, False, True]
+    granted = dict.fromkeys(("c", "d", "gone"), "1970-01-01T00:00:00Z")
+    pdb = {"metadata": {"namespace": "n"}, "status": {"disruptedPods": granted}}
+    by_key = {f"n/{one['metadata']['name']}": one for one in pods}
+    assert list(pending(pdb, by_key, 119.0)) == ["d"]
+    assert pending(pdb, by_key, 120.0) == {}
