@@ -16,6 +16,7 @@ from kchaos.engine.campaign.random_scenarios import SearchSpace
 from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
 from kchaos.engine.campaign.trigger_plan import plan_triggers
+from kchaos.engine.findings.confirmation import confirmed
 from kchaos.engine.findings.deciding_scenarios import deciding
 from kchaos.engine.findings.early import EarlyFindings
 from kchaos.engine.findings.grouping import (
@@ -179,8 +180,9 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
         ),
         enough=lambda: request.fail_fast and early.failed,
         variants=variants,
+        shared=request.shared_runs,
     )
-    return prepared, found(done), variants
+    return prepared, found(confirmed(done, variants, request.pool)), variants
 
 
 def _baseline_failures(request: RunRequest) -> list[CorpusEntry]:
@@ -278,7 +280,7 @@ def _conclude(
         result = msgspec.structs.replace(result, load_of_findings=load_of_findings(stories.findings, stories.replays))
         if stopped is None:
             result = msgspec.structs.replace(
-                result, flips=_flips(request, variants, shown, stories, found, Verdict(result.verdict))
+                result, flips=_flips(request, variants, stories, found, Verdict(result.verdict))
             )
     except KeyboardInterrupt as stop:
         stopped = stop
@@ -433,28 +435,24 @@ def _explain(
         tries=tries,
         interrupted=interrupted,
         until=lambda: until is not None and time.monotonic() >= until,
+        pool=request.pool,
         smaller=request.smaller and not found.done.stopped_early,
     )
 
 
-def _flips(
-    request: RunRequest,
-    variants: Variants,
-    shown: Sequence[FindingWithExample],
-    stories: Stories,
-    found: CampaignOutput,
-    verdict: Verdict,
-) -> Flips:
+def _flips(request: RunRequest, variants: Variants, stories: Stories, found: CampaignOutput, verdict: Verdict) -> Flips:
     """Change one assumption at a time. This may take an extra tenth of the budget, after shrinking."""
     budget, done = request.budget, found.done
     if done.interrupted or done.stopped_early:
         return Flips()
     until = found.began + budget.seconds * (1 + SHRINKING + SHARE) if budget.seconds is not None else None
     return flips(
-        deciding(shown, stories, variants, done.examples, request.fail_on),
+        variants,
+        deciding(stories, done.examples, request.fail_on),
         verdict=verdict.value,
         fail_on=request.fail_on,
         accepts=request.settings.accept,
+        pool=request.pool,
         tries=tries_of(len(done.examples), budget.examples),
         until=lambda: until is not None and time.monotonic() >= until,
     )

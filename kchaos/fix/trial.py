@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from typing import NamedTuple
 
 from kchaos.check.property import Severity, Violation
@@ -16,6 +17,7 @@ from kchaos.engine.findings.order import order
 from kchaos.engine.pipeline import InputNotes, assemble
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.simulation.boot import Boot
+from kchaos.engine.support.pool import in_order
 from kchaos.engine.support.signals import Terminated
 from kchaos.fix.files import Draft
 from kchaos.fix.weakness import Scene, Weakness
@@ -133,10 +135,11 @@ class Lab:
         """Run some cases."""
         variants = Variants(prepared.system, prepared.booted, self.question.seed)
         out = []
-        for number, case in enumerate(cases):
-            self.meter.check()
-            out.append(example(variants, number, case)[0])
-            self.meter.ran(out[-1])
+        with closing(in_order(self.question.pool, _example, variants, enumerate(cases))) as answers:
+            for _ in cases:
+                self.meter.check()
+                out.append(next(answers))
+                self.meter.ran(out[-1])
         return out
 
     def level1(self, draft: Draft) -> Attempt:
@@ -158,6 +161,7 @@ class Lab:
             seed=self.question.seed,
             pool=self.question.pool,
             progress=ran,
+            shared=self.question.shared_runs,
         )
         if done.interrupted:
             raise Terminated if done.terminated else KeyboardInterrupt
@@ -201,6 +205,10 @@ class Lab:
                     continue
                 groups.setdefault((rule, root, violation.object), []).append((one, violation))
         return sorted((_weakness(key, members) for key, members in groups.items()), key=lambda one: one.severity.rank)
+
+
+def _example(variants: Variants, work: tuple[int, Case]) -> Example:
+    return example(variants, *work)[0]
 
 
 def _weakness(key: tuple[str, str, str], members: list[tuple[Example, Violation]]) -> Weakness:

@@ -35,7 +35,7 @@ class WorkQueue:
         self._rt = rt
         self.name = name
         self._sync = sync
-        self._workers = workers
+        self.workers = workers
         self._base_s, self._max_s = base_s, max_s
         self._queue: deque[str] = deque()
         self._dirty: dict[str, None] = {}
@@ -44,6 +44,8 @@ class WorkQueue:
         self._timers: dict[str, tuple[float, Timer]] = {}
         self._running = False
         self.on_error: Callable[[str, ApiError], None] | None = None
+        self.on_delay: Callable[[str, float], None] | None = None
+        """Told a key and its time whenever :meth:`add_after` sets a timer."""
 
     def start(self) -> None:
         """Start processing keys."""
@@ -75,6 +77,8 @@ class WorkQueue:
                 return
             found[1].cancel()
         self._timers[key] = (due, self._rt.call_later(delay_s, self._due, key))
+        if self.on_delay is not None:
+            self.on_delay(key, due)
 
     def cancel_delayed(self, key: str) -> None:
         """Drop the sync of ``key`` that :meth:`add_after` has planned, if any."""
@@ -100,7 +104,7 @@ class WorkQueue:
         return self._failures.get(key, 0)
 
     def _feed(self) -> None:
-        while self._running and self._queue and len(self._active) < self._workers:
+        while self._running and self._queue and len(self._active) < self.workers:
             key = self._queue.popleft()
             del self._dirty[key]
             self._active[key] = None

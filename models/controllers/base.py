@@ -50,6 +50,7 @@ class Context:
         """Whether real clients see the objects. What only they would notice is left out of simulations."""
         self.controllers: list[Controller] = []
         """Those that run in this process."""
+        self.queues: list[WorkQueue] = []
 
     def running(self, kind: type[C]) -> C:
         """Return this process's controller of a type."""
@@ -81,7 +82,8 @@ class Context:
 
     def queue(self, controller: str, sync: Callable[[str], Awaitable[None]], workers: int = 5) -> WorkQueue:
         """Return a work queue of this process."""
-        return WorkQueue(self.rt, controller, sync, workers)
+        self.queues.append(WorkQueue(self.rt, controller, sync, workers))
+        return self.queues[-1]
 
     def event(self, controller: str, regarding: Obj, kind: str, reason: str, message: str) -> None:
         """Record a Kubernetes Event (``kind`` Normal or Warning)."""

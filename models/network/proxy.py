@@ -7,7 +7,7 @@ cluster. In iptables mode a backend is chosen at random, with no retry.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -117,8 +117,10 @@ class Proxy:
             "service", lambda one: (f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}",)
         )
         self._services = Informer(rt, client, "services", identity)
-        self._due = False
-        self._dirty: dict[str, None] = {}
+        self.batch_of: Mapping[str, str] = {}
+        """Services of different batches are not written together. Only runs that faults share have several."""
+        self._dirty: dict[str, dict[str, None]] = {}
+        """The changed Services of each batch whose sync is due."""
 
     def start(self) -> None:
         """Follow Services and their endpoint slices; the first rules are written when they are listed."""
@@ -166,14 +168,14 @@ class Proxy:
             self._sync_due(f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}")
 
     def _sync_due(self, service: str) -> None:
-        self._dirty[service] = None
-        if not self._due:
-            self._due = True
-            self._rt.call_later(self._constants.proxy_min_sync_s + SYNC_S, self._sync)
+        batch = self.batch_of.get(service, "")
+        if batch not in self._dirty:
+            self._dirty[batch] = {}
+            self._rt.call_later(self._constants.proxy_min_sync_s + SYNC_S, self._sync, batch)
+        self._dirty[batch][service] = None
 
-    def _sync(self) -> None:
-        self._due = False
-        dirty, self._dirty = self._dirty, {}
+    def _sync(self, batch: str) -> None:
+        dirty = self._dirty.pop(batch)
         if self.stopped:
             self.missed.update(dirty)
             return

@@ -18,7 +18,7 @@ from kchaos.engine.campaign.coverage import transitions
 from kchaos.engine.campaign.trigger_sweep import EventPattern, event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.figures import Figures, measure
-from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.session import ClusterCheck, Outcome, run
 from kchaos.engine.simulation.system import build
 from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.scenario import At, Scenario, Step
@@ -55,6 +55,12 @@ class Case(NamedTuple):
     scenario: Scenario
     masters: int
 
+    @classmethod
+    def of(cls, scenario: Scenario) -> Case:
+        """Return the case that repeats a whole scenario on its own system."""
+        bare = msgspec.structs.replace(scenario, topology={}, inputs={})
+        return cls(CaseKind.CORPUS, bare, scenario.topology.get("masters", 1))
+
     def drawn(self) -> RandomScenario:
         """Return the case as a random scenario that can be mutated."""
         return RandomScenario(self.scenario, self.masters)
@@ -75,6 +81,8 @@ class Example(NamedTuple):
     """The types of event that occurred, for examples of level 1."""
     exercised: tuple[str, ...] = ()
     """Ids of the user-defined properties that were checked."""
+    shared: bool = False
+    """Whether it was told apart from a run with other faults. Then ``digest`` is not that of its scenario."""
 
     @property
     def steps(self) -> tuple[Step, ...]:
@@ -140,6 +148,10 @@ class Variants:
             self._booted[key] = boot(system, key.seed)
         return system, self._booted[key]
 
+    def run(self, case: Case, look: ClusterCheck | None = None) -> Outcome:
+        """Run a case."""
+        return run(*self.of(case), case.scenario, look=look)
+
     def whole(self, case: Case) -> Scenario:
         """Return a case's scenario with topology and inputs: it can be saved and replayed anywhere."""
         system = self.system(case.masters)
@@ -157,6 +169,11 @@ def example(variants: Variants, number: int, case: Case) -> tuple[Example, Outco
         steps = encode(msgspec.to_builtins(case.scenario)).decode()
         error.add_note(f"in example {number} ({case.sort}, {case.masters} masters): {steps}")
         raise
+    return summarised(system, number, case, outcome), outcome
+
+
+def summarised(system: System, number: int, case: Case, outcome: Outcome) -> Example:
+    """Return what a campaign keeps of a run."""
     figures = measure(outcome.run, system.settings.get("rates", {}), charts=case.sort is CaseKind.LEVEL1)
     found = tuple(
         (prop.id, violation) for prop, violation in downgrade_model_bugs(outcome.violations, case.scenario.steps)
@@ -173,4 +190,4 @@ def example(variants: Variants, number: int, case: Case) -> tuple[Example, Outco
         transitions(outcome.run),
         words,
         outcome.exercised,
-    ), outcome
+    )

@@ -251,12 +251,14 @@ def campaign(
     keep: Callable[[CampaignRun], None] | None = None,
     enough: Callable[[], bool] = lambda: False,
     variants: Variants | None = None,
+    shared: bool = False,
 ) -> CampaignRun:
     """Run the corpus, level 1, then pairs and (with a ``space``) random scenarios, within the budget.
 
     Ctrl-C or SIGTERM returns what has run so far. ``corpus`` does not count towards the budget. ``keep`` periodically
     receives the progress, in case the process is killed. A ``shard`` runs only its part. ``enough`` is asked before
     each example, and ends the campaign by returning true. Pass ``variants`` to keep their boots for later work.
+    With ``shared``, single faults on independent workloads share runs (sharing.py).
     """
     budget = budget or BudgetOption()
     until = time.monotonic() + budget.seconds if budget.seconds is not None else None
@@ -270,7 +272,7 @@ def campaign(
         triggers = (ran[CaseKind.TRIGGERED], planner.triggers)
         return CampaignRun(tuple(found), level1, pairs, interrupted, terminated, planner.coverage.summary(), triggers)
 
-    runs = Runner(pool, variants or Variants(system, booted, seed))
+    runs = Runner(pool, variants or Variants(system, booted, seed), shared and not plan.triggers)
     kept, wait_s = time.monotonic(), KEEP_S
     try:
         for one in () if enough() else _run(planner, runs, pool):

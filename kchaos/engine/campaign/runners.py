@@ -4,23 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from kchaos.engine.campaign.examples import Case, Example, Variants, example
+from kchaos.engine.campaign.examples import Case, Example, Variants
+from kchaos.engine.campaign.shared_runs import Job, examples
+from kchaos.engine.campaign.sharing import jobs
 from kchaos.engine.support.local_pool import AUTO
 from kchaos.engine.support.pool import Pending, Pool
 
-Work = tuple[int, Case]
-Job = tuple[Work, ...]
-"""The examples that a worker gets at once."""
-
-
-def _examples(variants: Variants, job: Job) -> tuple[Example, ...]:
-    return tuple(example(variants, number, case)[0] for number, case in job)
-
 
 class Runner:
-    """Submits each case once, whether ahead of its turn or at it."""
+    """Submits each case once, whether ahead of its turn or at it. With ``shared``, cases may share a run."""
 
-    def __init__(self, pool: Pool, variants: Variants) -> None:
+    def __init__(self, pool: Pool, variants: Variants, shared: bool = False) -> None:
+        self._shared = shared
         self._pool = pool
         self._variants = variants
         self._begun: dict[int, tuple[Case, Pending[tuple[Example, ...]], int]] = {}
@@ -29,9 +24,9 @@ class Runner:
     def begin(self, first: int, cases: Sequence[Case]) -> None:
         """Submit cases. ``first`` is the number that the first of them will probably have."""
         work = [one for one in enumerate(cases, first) if id(one[1]) not in self._begun]
-        for job in [(one,) for one in work]:
-            pending = self._pool.submit(_examples, self._variants, job)
-            self._begun.update((id(case), (case, pending, place)) for place, (_, case) in enumerate(job))
+        for job in jobs(self._variants, work) if self._shared else [Job((one,)) for one in work]:
+            pending = self._pool.submit(examples, self._variants, job)
+            self._begun.update((id(case), (case, pending, place)) for place, (_, case) in enumerate(job.work))
 
     def answers(self, first: int, cases: Sequence[Case]) -> Iterator[Example]:
         """Yield the examples of cases that have begun, numbered from ``first``."""

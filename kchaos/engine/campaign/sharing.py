@@ -1,0 +1,89 @@
+"""Decides which examples of a campaign share a run. That depends on the plan alone."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+
+from kchaos.engine.campaign.examples import CaseKind, Variants, example
+from kchaos.engine.campaign.independence import Groups, groups_of, key_of_id
+from kchaos.engine.campaign.shared_runs import Job, Work
+from kchaos.engine.simulation.boot import Boot
+from kchaos.history.record import Write
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
+from kchaos.scenario import Scenario, Step
+
+SHARED_FAULTS = (
+    "pod-kill",
+    "container-kill",
+    "oom-kill",
+    "slow-start",
+    "probe-flap",
+    "image-pull-failure",
+    "rollout",
+    "rollback",
+    "scale-up",
+    "scale-down",
+)
+"""The faults that touch nothing but their workload."""
+FEWEST_GROUPS = 6
+"""With fewer, planning and confirming cost as much as sharing saves."""
+FEWEST_IN_A_RUN = 3
+MOST_PODS = 140
+"""Of the workloads in one run. All their new pods may go to one node, which has 253 addresses for them and 110 more."""
+
+
+def jobs(variants: Variants, work: Sequence[Work]) -> list[Job]:
+    """Put each example into one job. Jobs are in the order of their first examples."""
+    singles = [one for one in work if _is_single(one)]
+    shared = _shared(variants, singles) if len(singles) >= FEWEST_GROUPS else []
+    taken = {number: None for job in shared for number, _ in job.work}
+    return sorted([*shared, *(Job((one,)) for one in work if one[0] not in taken)], key=lambda job: job.work[0][0])
+
+
+def _is_single(work: Work) -> bool:
+    """Return whether this is one of the shared faults, as level 1 has it."""
+    sort, scenario, _ = work[1]
+    if sort is not CaseKind.LEVEL1 or len(scenario.steps) != 1 or scenario.steps[0].do not in SHARED_FAULTS:
+        return False
+    plain = Step(do=scenario.steps[0].do, args={"target": scenario.steps[0].args.get("target")})
+    return scenario == Scenario(seed=scenario.seed, steps=(plain,))
+
+
+def _shared(variants: Variants, singles: Sequence[Work]) -> list[Job]:
+    system, booted = variants.of(singles[0][1])
+    groups = groups_of(system, booted) if len(booted.workloads) >= FEWEST_GROUPS else Groups({}, {})
+    if len(dict.fromkeys(groups.can_share.values())) < FEWEST_GROUPS:
+        return []
+    runs: dict[Hashable, list[dict[str, Work]]] = {}
+    pods: dict[tuple[Hashable, int], int] = {}
+    for one in singles:
+        step = one[1].scenario.steps[0]
+        target = step.args["target"]
+        if (group := groups.can_share.get(target)) is None:
+            continue
+        alike, size = (step.do, _patience(booted, step)), booted.workloads[target].replicas
+        planned = runs.setdefault(alike, [])
+        fits = (i for i, run in enumerate(planned) if group not in run and pods[alike, i] + size <= MOST_PODS)
+        if (index := next(fits, len(planned))) == len(planned):
+            planned.append({})
+        planned[index][group] = one
+        pods[alike, index] = pods.get((alike, index), 0) + size
+    found = [Job(tuple(run.values()), groups) for some in runs.values() for run in some if len(run) >= FEWEST_IN_A_RUN]
+    return found if found and _is_calm(variants, singles[0]) else []
+
+
+def _patience(booted: Boot, step: Step) -> Hashable:
+    """Return what decides how long a fault lasts under which a rollout makes no progress."""
+    if step.do not in faults_with(Trait.BLOCKS_NEW_PODS):
+        return None
+    resource, name = key_of_id(step.args["target"])
+    return resource, booted.image.store.tables[resource][name]["spec"].get("progressDeadlineSeconds")
+
+
+def _is_calm(variants: Variants, like: Work) -> bool:
+    """Return whether nothing happens without a fault. What does would belong to every example."""
+    number, case = like
+    found, outcome = example(variants, number, case._replace(scenario=Scenario(seed=case.scenario.seed)))
+    writes = {(one.actor, one.resource) for one in outcome.run.entries if isinstance(one, Write)}
+    return not found.violations and not found.figures.lost and writes <= {("kubelet", "nodes")}

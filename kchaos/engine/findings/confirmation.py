@@ -1,0 +1,48 @@
+"""Runs alone the examples that findings show, if they come from a shared run. So what users read can be replayed."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import closing
+
+from kchaos.engine.campaign.examples import Example, Variants
+from kchaos.engine.campaign.rounds import CampaignRun
+from kchaos.engine.campaign.shared_runs import Job, examples
+from kchaos.engine.findings.grouping import findings_from_examples
+from kchaos.engine.support.pool import Pool, in_order
+from kchaos.engine.support.signals import Terminated
+
+
+def confirmed(done: CampaignRun, variants: Variants, pool: Pool) -> CampaignRun:
+    """Return the campaign with single runs in place of the shared examples that findings show.
+
+    If one of them violates something else alone, no shared example is trusted, and all run again.
+    """
+    try:
+        while not done.interrupted and (doubted := _shown(done)):
+            alone = _alone(doubted, variants, pool)
+            if any(_violated(one) != _violated(alone[one.number]) for one in doubted):
+                alone |= _alone(
+                    [one for one in done.examples if one.shared and one.number not in alone], variants, pool
+                )
+            done = done._replace(examples=tuple(alone.get(one.number, one) for one in done.examples))
+    except KeyboardInterrupt as stop:
+        return done._replace(interrupted=True, terminated=isinstance(stop, Terminated))
+    return done
+
+
+def _shown(done: CampaignRun) -> list[Example]:
+    if not any(one.shared for one in done.examples):
+        return []
+    # Users' properties turn sharing off, so the catalog has all that can be violated.
+    shown = (one for _, one in findings_from_examples(done, {}, ()) if one is not None and one.shared)
+    return list({one.number: one for one in shown}.values())
+
+
+def _alone(some: Sequence[Example], variants: Variants, pool: Pool) -> dict[int, Example]:
+    with closing(in_order(pool, examples, variants, [Job(((one.number, one.case),)) for one in some])) as answers:
+        return {one.number: one for (one,) in answers}
+
+
+def _violated(one: Example) -> list[tuple[str, str, str, str]]:
+    return sorted((rule, found.root, found.object, found.severity) for rule, found in one.violations)
