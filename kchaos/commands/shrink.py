@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from pathlib import Path
 
 import click
 
 from kchaos.commands.file_types import SCENARIO_FILE, STEPS_ON_ETCD, require_type
-from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
+from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.story.sentences import story
+from kchaos.engine.support.local_pool import LocalPool
 from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, Location
@@ -33,10 +36,9 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
             location=Location(str(file)),
             hint=f"run again with fewer --faults, or remove steps by hand and try `{replay_command(str(file))}`",
         )
-    systems = SystemCache()
     scenario = StandIns().scenario(load(file))
     try:
-        system, booted = systems.of(scenario)
+        system, booted = booted_system(scenario)
     except InvalidScenario as error:
         raise InvalidScenario(error.message, location=Location(str(file)), hint=error.hint) from error
     where = target or file.with_name(file.name.removesuffix(SUFFIX) + ".small" + SUFFIX)
@@ -44,8 +46,9 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
         what = "a folder" if where.is_dir() else "in a folder that does not exist"
         raise InvalidScenario(f"{where} is {what}", hint="give the name of a file to write")
     wanted = _wanted(file, run(system, booted, scenario), rule)
-    found = shrink_scenario(scenario, wanted, systems, tries=tries)
-    again = run(*systems.of(found.scenario), found.scenario)
+    with closing(LocalPool(fork=True)) as pool:
+        found = shrink_scenario(scenario, wanted, Variants(system, booted, scenario.seed), tries=tries, pool=pool)
+    again = run(*booted_system(found.scenario), found.scenario)
     try:
         write_atomically(where, found.scenario.save)
     except OSError as error:

@@ -14,7 +14,7 @@ from kchaos.check.property import Severity, Violation
 from kchaos.engine.campaign.examples import Example, Variants, label_of
 from kchaos.engine.campaign.rounds import BudgetOption, campaign
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
-from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
+from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build, inputs_of
@@ -132,11 +132,9 @@ def _shrunk(mutant: Mutant, system: System, booted: Boot, found: _Found, enough:
     one = found.example
     variants = Variants(system, booted, 0)
     scenario = variants.whole(one.case)
-    systems = SystemCache()
-    systems.add(scenario, *variants.of(one.case))
     wanted = ShrinkGoal.of(CATALOG[mutant.caught_by], found.violation)
     tries = TRIES if len(one.steps) > enough else 0
-    small = shrink_scenario(scenario, wanted, systems, tries=tries, whole=False).scenario
+    small = shrink_scenario(scenario, wanted, variants, tries=tries, whole=False).scenario
     return Killed(one.number + 1, label_of(one.steps), len(small.steps), found.violation, small)
 
 
@@ -148,7 +146,7 @@ def without(application: Application, search: Search) -> list[Example]:
 
 def silent(mutant: Mutant, scenario: Scenario) -> bool:
     """Return whether a scenario satisfies the property without any mutant."""
-    system, booted = SystemCache().of(scenario)
+    system, booted = booted_system(scenario)
     return not any(
         prop.id == mutant.caught_by and violation.severity is not Severity.INFO
         for prop, violation in run(system, booted, scenario).violations

@@ -62,7 +62,9 @@ def find(race: Race, patch: pytest.MonkeyPatch, faults: Iterable[str] | None) ->
 def test_a_triggered_fault_shows_it(race: Race, monkeypatch: pytest.MonkeyPatch) -> None:
     """The scenario shrinks to at most eight steps and two faults, and its story names the fault."""
     system, booted, scenario = find(race, monkeypatch, race.faults)
-    small = shrink(scenario, lambda one: TrialResult(caught(race, run(system, booted, one))), tries=TRIES).scenario
+    small = shrink(
+        scenario, lambda some: (TrialResult(caught(race, run(system, booted, one))) for one in some), tries=TRIES
+    ).scenario
     kinds = catalog()
     assert len(small.steps) <= 8
     faults = [one.do for one in small.steps if not kinds.get(one.do).operation]

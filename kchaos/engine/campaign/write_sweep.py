@@ -8,14 +8,19 @@ the other one.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.campaign.end_state import destroyed, destructions, different, end_state
+import msgspec
+
+from kchaos.engine.campaign import examples
+from kchaos.engine.campaign.end_state import State, destroyed, destructions, different, end_state
+from kchaos.engine.campaign.examples import CaseKind, Variants
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.campaign.trigger_sweep import commit, commits
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
 from kchaos.history.record import Run
 from kchaos.models.controlplane import MANAGER, SCHEDULER
 from kchaos.properties.common import begins_deletion
@@ -132,20 +137,43 @@ def operations(system: System, booted: Boot, names: list[str] | None = None) -> 
     return [*(step for step in steps if step.do == "rollout"), *scaled, *drains]
 
 
+class _Ending(NamedTuple):
+    """What a disturbed run is compared with."""
+
+    state: State
+    destructions: dict[str, int]
+    violations: frozenset[tuple[str, str, str]]
+
+
 def sweep_writes(
-    system: System, booted: Boot, operation: Step, disturb: Disturb = crash, seed: int = 0
-) -> Iterator[CaseResult]:
-    """Yield the result of each disturbance of one operation."""
-    undisturbed = run(system, booted, Scenario(seed=seed, steps=(operation,)))
-    wanted, before, known = end_state(undisturbed.run), destructions(undisturbed.run), _safety_violations(undisturbed)
+    system: System,
+    booted: Boot,
+    operation: Step,
+    disturb: Disturb = crash,
+    seed: int = 0,
+    *,
+    pool: Pool = IN_PROCESS,
+    variants: Variants | None = None,
+) -> Generator[CaseResult]:
+    """Yield the result of each disturbance of one operation. With the same ``variants``, workers boot only once."""
+    plain = examples.Case(CaseKind.TRIGGERED, Scenario(seed=seed, steps=(operation,)), system.topology.masters)
+    undisturbed = run(system, booted, plain.scenario)
+    wanted = _Ending(
+        end_state(undisturbed.run), destructions(undisturbed.run), frozenset(_safety_violations(undisturbed))
+    )
     writes = write_points(undisturbed.run)
-    for index in range(len(writes)):
-        for case in disturb(booted, writes, index):
-            found = run(system, booted, Scenario(seed=seed, steps=(operation, *case.steps)))
-            fired = all(line["status"] == "bit" for line in found.steps[1:])
-            gone = destroyed(before, destructions(found.run))
-            bad = tuple(text for what, text in _safety_violations(found).items() if what not in known)
-            yield CaseResult(case, fired, different(wanted, end_state(found.run)), gone, bad)
+    jobs = ((plain, case, wanted) for index in range(len(writes)) for case in disturb(booted, writes, index))
+    return in_order(pool, _disturbed, variants or Variants(system, booted, seed), jobs)
+
+
+def _disturbed(variants: Variants, job: tuple[examples.Case, Case, _Ending]) -> CaseResult:
+    plain, case, wanted = job
+    scenario = msgspec.structs.replace(plain.scenario, steps=(*plain.scenario.steps, *case.steps))
+    found = variants.run(plain._replace(scenario=scenario))
+    fired = all(line["status"] == "bit" for line in found.steps[1:])
+    gone = destroyed(wanted.destructions, destructions(found.run))
+    bad = tuple(text for what, text in _safety_violations(found).items() if what not in wanted.violations)
+    return CaseResult(case, fired, different(wanted.state, end_state(found.run)), gone, bad)
 
 
 def _safety_violations(outcome: Outcome) -> dict[tuple[str, str, str], str]:

@@ -6,44 +6,30 @@ from collections.abc import Sequence
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.campaign.examples import Example, Variants
-from kchaos.engine.findings.grouping import FindingWithExample
+from kchaos.engine.campaign.examples import Case, Example
 from kchaos.engine.findings.replays import Stories
 from kchaos.engine.findings.sensitivity import DecidingScenario
 
 
-def deciding(
-    shown: Sequence[FindingWithExample],
-    stories: Stories,
-    variants: Variants,
-    examples: Sequence[Example],
-    fail_on: Severity,
-) -> list[DecidingScenario]:
+def deciding(stories: Stories, examples: Sequence[Example], fail_on: Severity) -> list[DecidingScenario]:
     """Return the deciding scenarios, the worst first. Accepted and known findings are ignored."""
-    by_fingerprint = {one.finding.fingerprint: one.example for one in shown}
     open_ = [
         one for one in stories.findings if one.fingerprint in stories.replays and not one.accepted and not one.known
     ]
     chosen = [one for one in open_ if one.severity.rank <= fail_on.rank] or [
         one for one in open_ if one.severity is not Severity.INFO
     ]
-    found = [
-        _from_finding(one, example, stories, variants)
-        for one in chosen
-        if (example := by_fingerprint[one.fingerprint]) is not None
-    ]
+    found = [_from_finding(one, stories) for one in chosen]
     closest = max((one for one in examples if one.steps), key=_closeness_to_failure, default=None)
     if not found and closest is not None:
-        found = [DecidingScenario(closest.label, variants.whole(closest.case), *variants.of(closest.case))]
+        found = [DecidingScenario(closest.label, closest.case)]
     return found
 
 
-def _from_finding(finding: Finding, example: Example, stories: Stories, variants: Variants) -> DecidingScenario:
+def _from_finding(finding: Finding, stories: Stories) -> DecidingScenario:
     label = f"{finding.id} {finding.object}: {finding.fault}"
     replay = stories.replays[finding.fingerprint]
-    return DecidingScenario(
-        label, replay.scenario, *variants.of(example.case), (finding.id, finding.object), replay.violations
-    )
+    return DecidingScenario(label, Case.of(replay.scenario), (finding.id, finding.object), replay.violations)
 
 
 def _closeness_to_failure(one: Example) -> tuple[bool, float, float, int]:

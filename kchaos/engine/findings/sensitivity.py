@@ -8,19 +8,22 @@ total is limited to a tenth of the campaign. The changes that flip most often ar
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 import msgspec
 
 from kchaos.check.property import Property, Severity, Violation
+from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.inputs.settings import Accept
-from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build
+from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.load.curves import DAY_S
-from kchaos.scenario import Scenario
 
 TRIES = 24
 """Most reruns, however large the campaign was."""
@@ -91,12 +94,10 @@ class Flips(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DecidingScenario(NamedTuple):
-    """A deciding scenario and its booted system. ``finding`` is the (property, object) that it violates, if any."""
+    """A deciding scenario. ``finding`` is the (property, object) that it violates, if any."""
 
     label: str
-    scenario: Scenario
-    system: System
-    booted: Boot
+    case: Case
     finding: tuple[str, str] | None = None
     violations: Sequence[tuple[Property, Violation]] | None = None
     """What it violates with nothing changed, if that is known already."""
@@ -119,6 +120,7 @@ def tries_of(examples: int, budget: int | None) -> int:
 
 
 def flips(
+    variants: Variants,
     deciding: Sequence[DecidingScenario],
     *,
     verdict: str,
@@ -126,39 +128,44 @@ def flips(
     accepts: Sequence[Accept] = (),
     tries: int = TRIES,
     until: Callable[[], bool] = lambda: False,
+    pool: Pool = IN_PROCESS,
 ) -> Flips:
     """Change one assumption at a time, until the tries are spent or ``until`` returns true."""
     chosen = deciding[: max(1, min(SCENARIOS, tries // PER_SCENARIO))]
     if not chosen or tries < 2 * len(chosen) or until():
         return Flips()
-    before = [_violations(one, None) for one in chosen]
-    left = tries - len(chosen)
+    planned = list(_changes(variants.system(chosen[0].case.masters)))
+    allowed = planned[: tries // len(chosen) - 1]
+    jobs: list[tuple[Case, Change | None]] = [(one.case, None) for one in chosen if one.violations is None]
+    jobs += [(one.case, change) for change in allowed for one in chosen]
     tried: list[AssumptionTrial] = []
-    planned = list(_changes(chosen[0].system))
-    for change in planned:
-        if left < len(chosen) or until():
-            break
-        left -= len(chosen)
-        after = [_violations(one, change) for one in chosen]
-        tried.append(_compared(change, chosen, before, after, verdict, fail_on, accepts))
+    with closing(in_order(pool, _violations, variants, jobs)) as answers:
+        before = [next(answers) if one.violations is None else _worst(one.violations) for one in chosen]
+        for change in takewhile(lambda _: not until(), allowed):
+            after = [next(answers) for _ in chosen]
+            tried.append(_compared(change, chosen, before, after, verdict, fail_on, accepts))
     return Flips(scenarios=tuple(one.label for one in chosen), tried=tuple(tried), left_out=len(planned) - len(tried))
 
 
 _Found = Mapping[tuple[str, str], Violation]
 
 
-def _violations(one: DecidingScenario, change: Change | None) -> _Found:
+def _violations(variants: Variants, job: tuple[Case, Change | None]) -> _Found:
+    """Run a case, with a change if there is one."""
+    case, change = job
+    if change is None:
+        return _worst(variants.run(case).violations)
+    system = variants.system(case.masters)
+    changed = {"assumptions": change.assumptions, **({"load": change.load} if change.load else {})}
+    system = build(msgspec.to_builtins(system.topology), {**system.inputs, **changed})
+    # Under another load, the autoscalers would have come to another size.
+    booted = boot(system, case.scenario.seed) if change.load else variants.of(case)[1]
+    return _worst(run(system, booted, case.scenario).violations)
+
+
+def _worst(pairs: Sequence[tuple[Property, Violation]]) -> _Found:
     """Return the worst violation of each property by each root cause."""
-    system, booted = one.system, one.booted
-    if change is not None:
-        changed = {"assumptions": change.assumptions, **({"load": change.load} if change.load else {})}
-        system = build(msgspec.to_builtins(system.topology), {**system.inputs, **changed})
-        if change.load:  # the autoscalers would have come to another size
-            booted = boot(system, one.scenario.seed)
     found: dict[tuple[str, str], Violation] = {}
-    pairs = one.violations
-    if pairs is None or change is not None:
-        pairs = run(system, booted, one.scenario).violations
     for prop, violation in pairs:
         key = (prop.id, violation.root or violation.object)
         if key not in found or violation.severity.rank < found[key].severity.rank:

@@ -9,6 +9,7 @@ Shrinking ends when no pass makes progress or the tries are spent. The result al
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import islice, tee
 from typing import Any, NamedTuple, TypeVar
 
 import msgspec
@@ -31,7 +32,8 @@ class TrialResult(NamedTuple):
     deviations: Deviations = Deviations()
 
 
-Try = Callable[[Scenario], TrialResult]
+Attempts = Callable[[Iterable[Scenario]], Iterator[TrialResult]]
+"""Runs candidates and yields their results in order. It may read ahead, and is dropped at the first that fails."""
 
 
 class Shrunk(NamedTuple):
@@ -49,56 +51,63 @@ class _OutOfTries(Exception):
 
 
 class _Search:
-    def __init__(self, scenario: Scenario, attempt: Try, tries: int, stop: Callable[[], bool]) -> None:
+    def __init__(self, scenario: Scenario, attempts: Attempts, tries: int, stop: Callable[[], bool]) -> None:
         self.best = scenario
         self.tried = 0
-        self._attempt = attempt
+        self._attempts = attempts
         self._tries = tries
         self._stop = stop
         self._known: dict[str, None] = {scenario.digest(): None}
 
-    def better(self, candidate: Scenario) -> bool:
-        """Try a candidate, each only once; keep it if it fails."""
-        key = candidate.digest()
-        if key in self._known:
-            return False
-        if self.tried >= self._tries or self._stop():
-            raise _OutOfTries
-        self._known[key] = None
-        self.tried += 1
-        if not self._attempt(candidate).fails:
-            return False
-        self.best = candidate
-        return True
+    def better(self, candidates: Iterable[Scenario]) -> bool:
+        """Try candidates, each only once, and keep the first that fails."""
+        in_turn, ahead = tee(self._new(candidates))
+        results = self._attempts(one for _, one in islice(ahead, max(0, self._tries - self.tried)))
+        for key, candidate in in_turn:
+            if self.tried >= self._tries or self._stop():
+                raise _OutOfTries
+            self._known[key] = None
+            self.tried += 1
+            if next(results).fails:
+                self.best = candidate
+                return True
+        return False
+
+    def _new(self, candidates: Iterable[Scenario]) -> Iterator[tuple[str, Scenario]]:
+        seen = set(self._known)
+        for candidate in candidates:
+            if (key := candidate.digest()) not in seen:
+                seen.add(key)
+                yield key, candidate
 
     def make_noise_explicit(self) -> None:
         """Remove random schedule noise, or else replace it with its deviations, which can be removed one by one."""
         noise: Noise = msgspec.convert(self.best.noise, Noise)
-        if isinstance(noise, Seeded) and not self.better(_with_noise(self.best, Quiet())):
+        if isinstance(noise, Seeded) and not self.better([_with_noise(self.best, Quiet())]):
             self.tried += 1
-            self.better(_with_noise(self.best, self._attempt(self.best).deviations))
+            self.better([_with_noise(self.best, next(self._attempts([self.best])).deviations)])
 
     def exhaust(self, one: Pass) -> bool:
         """Repeat a pass until it finds nothing smaller. Return whether it made progress."""
         found = False
-        while any(self.better(candidate) for candidate in one(self.best)):
+        while self.better(one(self.best)):
             found = True
         return found
 
 
 def shrink(
     scenario: Scenario,
-    attempt: Try,
+    attempts: Attempts,
     *,
     passes: Sequence[Pass] | None = None,
     tries: int = TRIES,
     stop: Callable[[], bool] = lambda: False,
 ) -> Shrunk:
-    """Return the smallest scenario that still fails. ``scenario`` must fail; ``attempt`` runs a candidate.
+    """Return the smallest scenario that still fails. ``scenario`` must fail.
 
     ``passes`` defaults to :data:`STEPS`. ``stop`` is called before each try, and ends the search by returning true.
     """
-    search = _Search(scenario, attempt, tries, stop)
+    search = _Search(scenario, attempts, tries, stop)
     try:
         search.make_noise_explicit()
         again = True

@@ -7,59 +7,37 @@ from __future__ import annotations
 
 import math
 import re
-from collections import OrderedDict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import tee
 from typing import Any, NamedTuple
 
 import msgspec
 
-from kchaos.canonical import digest
 from kchaos.check.property import Property, Severity, Violation
+from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings.shrink import STEPS, TRIES, Pass, Shrunk, TrialResult, shrink, without_chunks
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import validated_system
 from kchaos.engine.simulation.session import ClusterCheck, run
+from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import SCALED
 from kchaos.scenario import Scenario
 
-CACHE_SIZE = 4
-"""Booted systems to cache: enough for a few seeds and shapes of one application."""
+GUESSES = 6
+"""The most candidates that run at a time. Those after the first that fails are wasted, and about every third does."""
 _NUMBER = re.compile(r"\d+")
 _GENERATED = re.compile(r"((-[a-z0-9]{8,10})?-[a-z0-9]{5}|-\d+)$")
 """The suffix that controllers add to a pod's name: a hash and random letters, random letters, or a number."""
 
 
-class SystemCache:
-    """An LRU cache of booted systems, by topology, inputs and seed."""
-
-    def __init__(self, kept: int = CACHE_SIZE) -> None:
-        self._kept = kept
-        self._cache: OrderedDict[tuple[str, int], tuple[System, Boot]] = OrderedDict()
-
-    def add(self, scenario: Scenario, system: System, booted: Boot) -> None:
-        """Cache a system that is already booted."""
-        self._cache[self._key(scenario)] = (system, booted)
-        while len(self._cache) > self._kept:
-            self._cache.popitem(last=False)
-
-    def of(self, scenario: Scenario) -> tuple[System, Boot]:
-        """Return the booted system of a scenario. Raises InvalidScenario."""
-        key = self._key(scenario)
-        found = self._cache.get(key)
-        if found is None:
-            system = validated_system(scenario)
-            self.add(scenario, system, boot(system, scenario.seed))
-            return self._cache[key]
-        self._cache.move_to_end(key)
-        return found
-
-    @staticmethod
-    def _key(scenario: Scenario) -> tuple[str, int]:
-        return digest([scenario.topology, scenario.inputs]), scenario.seed
+def booted_system(scenario: Scenario) -> tuple[System, Boot]:
+    """Validate and boot the system of a scenario. Raises InvalidScenario."""
+    system = validated_system(scenario)
+    return system, boot(system, scenario.seed)
 
 
 class ShrinkGoal(NamedTuple):
@@ -111,25 +89,46 @@ def _same(one: str, other: str) -> bool:
     )
 
 
-class _Trials:
-    """Runs candidates, and adds up the virtual time that they take."""
+class _Trial(NamedTuple):
+    """A candidate: a case on the original system, or a whole scenario with a smaller one."""
 
-    def __init__(self, systems: SystemCache, look: ClusterCheck | None) -> None:
-        self._systems = systems
+    candidate: Case | Scenario
+    wanted: ShrinkGoal
+    look: ClusterCheck | None
+
+
+def _try(variants: Variants, trial: _Trial) -> tuple[TrialResult, float]:
+    """Run a candidate, and return its virtual time too. An invalid one counts as not failing."""
+    candidate, wanted, look = trial
+    try:
+        if isinstance(candidate, Case):
+            outcome = variants.run(candidate, look)
+        else:
+            outcome = run(*booted_system(candidate), candidate, look=look)
+    except InvalidScenario:
+        return TrialResult(False), 0.0
+    return TrialResult(wanted.best(outcome.violations) is not None, outcome.deviations), outcome.virtual_s
+
+
+class _Trials:
+    """Runs candidates, and adds up the virtual time of those that a search in one process would have run."""
+
+    def __init__(self, pool: Pool, variants: Variants, needed: set[str], look: ClusterCheck | None) -> None:
+        self._pool = pool
+        self._variants = variants
+        self._needed = needed
         self._look = look
         self.virtual_s = 0.0
 
-    def attempt(self, wanted: ShrinkGoal, needed: set[str], candidate: Scenario) -> TrialResult:
-        """Run a candidate. It counts as not failing if it lacks a ``needed`` object or is invalid."""
-        if not needed <= _object_ids(candidate):
-            return TrialResult(False)
-        try:
-            system, booted = self._systems.of(candidate)
-            outcome = run(system, booted, candidate, look=self._look)
-        except InvalidScenario:
-            return TrialResult(False)
-        self.virtual_s += outcome.virtual_s
-        return TrialResult(wanted.best(outcome.violations) is not None, outcome.deviations)
+    def attempts(self, wanted: ShrinkGoal, whole: bool, candidates: Iterable[Scenario]) -> Iterator[TrialResult]:
+        """Run candidates. One that lacks a needed object counts as not failing."""
+        in_turn, ahead = tee((one, not whole or self._needed <= _object_ids(one)) for one in candidates)
+        trials = (_Trial(one if whole else Case.of(one), wanted, self._look) for one, complete in ahead if complete)
+        results = in_order(self._pool, _try, self._variants, trials, min(GUESSES, self._pool.size))
+        for _, complete in in_turn:
+            result, virtual_s = next(results) if complete else (TrialResult(False), 0.0)
+            self.virtual_s += virtual_s
+            yield result
 
 
 def _object_ids(scenario: Scenario) -> set[str]:
@@ -139,7 +138,7 @@ def _object_ids(scenario: Scenario) -> set[str]:
 def shrink_scenario(
     scenario: Scenario,
     wanted: ShrinkGoal,
-    systems: SystemCache | None = None,
+    variants: Variants | None = None,
     *,
     tries: int = TRIES,
     virtual_s: float = math.inf,
@@ -147,25 +146,26 @@ def shrink_scenario(
     whole: bool = True,
     stop: Callable[[], bool] = lambda: False,
     look: ClusterCheck | None = None,
+    pool: Pool = IN_PROCESS,
 ) -> Shrunk:
     """Return the smallest scenario that reproduces ``wanted``: shrink the ``steps``, then the ``whole`` system.
 
     The resulting steps also fail on the original system. A smaller system must fail for the same reason: with fewer
     replicas, a PDB may block a drain for a different one. Pass ``look`` if that check found the violation.
-    No candidate starts once the earlier ones have taken ``virtual_s`` together.
+    No candidate starts once the earlier ones have taken ``virtual_s`` together. ``variants`` has the scenario's system,
+    if that is booted already. The result does not depend on the ``pool``.
     """
-    known = systems or SystemCache()
-    trials = _Trials(known, look)
-    needed = {wanted.object} & _object_ids(scenario)
+    known = variants or Variants(validated_system(scenario), None, scenario.seed)
+    trials = _Trials(pool, known, {wanted.object} & _object_ids(scenario), look)
     found = Shrunk(scenario, 0, True)
     for passes in ((STEPS,) if steps else ()) + ((SYSTEM,) if whole else ()):
         if found.stopped is not None:
             break
         if passes is SYSTEM and wanted.reason is None:
-            wanted = wanted.with_reason(run(*known.of(found.scenario), found.scenario, look=look).violations)
+            wanted = wanted.with_reason(known.run(Case.of(found.scenario), look).violations)
         more = shrink(
             found.scenario,
-            partial(trials.attempt, wanted, needed),
+            partial(trials.attempts, wanted, passes is SYSTEM),
             passes=passes,
             tries=tries - found.tried,
             stop=lambda: trials.virtual_s >= virtual_s or stop(),

@@ -154,17 +154,17 @@ class LocalPool:
         return self._fork and can_fork()
 
     def _start_if_useful(self) -> None:
-        """Start workers. :data:`AUTO` first runs jobs here, which shows their time and memory and fills caches."""
-        if self._members or self._next() is None:
+        """Start workers. Some jobs may run here first, which shows their time and memory and fills caches."""
+        if self._members or self._next() is None or len(self._queue) < 2:
             return
-        count, fork = self.size, self._forks()
-        if self._auto:
-            # The first job fills caches, so it says little. That is a cheap mistake only if workers are.
-            if len(self._queue) < 2 or self._ran < (1 if fork else 2):
+        fork = self._forks()
+        if self._auto or fork:
+            # The first job is the slowest. To judge by it alone is a cheap mistake only if workers are cheap.
+            if self._ran < (1 if fork else 2):
                 return
             if self._took_s * (1 + len(self._queue) / self._ran) < (WORTH_FORKING_S if fork else WORTH_SPAWNING_S):
                 return
-            count = copies_that_fit(count)
+        count = copies_that_fit(self.size) if self._auto else self.size
         try:
             while count > 1 and len(self._members) < count:
                 self._members.append(_Member(self._shared, fork))

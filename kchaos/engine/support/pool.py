@@ -85,13 +85,16 @@ class InProcess:
 IN_PROCESS: Pool = InProcess()
 
 
-def in_order(pool: Pool, work: Callable[[S, J], A], shared: S, jobs: Iterable[J], ahead: int = AHEAD) -> Generator[A]:
-    """Yield the answers in the order of the jobs, with ``ahead`` jobs per worker submitted. Closing cancels those."""
+def in_order(pool: Pool, work: Callable[[S, J], A], shared: S, jobs: Iterable[J], ahead: int = 0) -> Generator[A]:
+    """Yield the answers in the order of the jobs. Closing cancels the rest.
+
+    Up to ``ahead`` jobs are submitted at a time, by default enough to keep all workers busy.
+    """
     left = iter(jobs)
     waiting: deque[Pending[A]] = deque()
     try:
         while True:
-            room = max(0, ahead * pool.size - len(waiting))
+            room = max(0, (ahead or AHEAD * pool.size) - len(waiting))
             waiting.extend(pool.submit(work, shared, job) for job in islice(left, room))
             if not waiting:
                 return

@@ -24,7 +24,7 @@ from tests.support import SITUATIONS, system_of
 def ran(examples: int = 12, **options: Any) -> CampaignRun:
     system = system_of((SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8"))
     booted = boot(system)
-    plan = sweep(system, booted, ["drain", "rollout"])
+    plan = sweep(system, booted, ["drain", "rollout", "pod-kill"])
     space = search_space(system, booted, ["drain"], 0)
     return campaign(system, booted, plan, budget=BudgetOption(examples), space=space, **options)
 
@@ -50,7 +50,7 @@ class Recording(InProcess):
 def test_later_pairs_are_submitted_before_a_round_is_drawn_and_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(rounds, "ROUND", 1)
     pool = Recording()
-    done = ran(8, pool=pool)
+    done = ran(10, pool=pool)
     assert done.pairs[0] > 1
     assert pool.at_pauses[0] == done.level1[0] + done.pairs[0]
     assert [one.number for one in done.examples] == list(range(pool.submitted))

@@ -8,9 +8,10 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
+from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings import sensitivity, shrink_system
 from kchaos.engine.findings.sensitivity import DecidingScenario, flips
-from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
+from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.scenario import Scenario, Step
@@ -72,7 +73,10 @@ def test_shrinking_ends_when_its_virtual_time_is_spent(failure: Outcome, runs: l
 
 
 def test_known_violations_save_a_run(failure: Outcome, runs: list[Outcome]) -> None:
-    one = DecidingScenario("drain", failure.scenario, *SystemCache().of(failure.scenario), (goal(failure).id, WEB))
-    reused = flips([one._replace(violations=failure.violations)], verdict="fail", fail_on=Severity.ERROR, tries=2)
+    one = DecidingScenario("drain", Case.of(failure.scenario), (goal(failure).id, WEB))
+    variants = Variants(*booted_system(failure.scenario), 0)
+    reused = flips(
+        variants, [one._replace(violations=failure.violations)], verdict="fail", fail_on=Severity.ERROR, tries=2
+    )
     assert len(runs) == 1
-    assert reused == flips([one], verdict="fail", fail_on=Severity.ERROR, tries=2)
+    assert reused == flips(variants, [one], verdict="fail", fail_on=Severity.ERROR, tries=2)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 import msgspec
 import pytest
@@ -10,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kchaos.engine.findings.shrink import TrialResult, shrink
-from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
+from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
@@ -41,7 +42,7 @@ def test_only_what_is_needed_is_left(names: list[str], data: st.DataObject) -> N
     """Of up to a dozen steps exactly those that are needed stay, each as simple as it can be."""
     chosen = sorted(data.draw(st.sets(st.integers(0, len(names) - 1), max_size=3)))
     needed = [names[index] for index in chosen]
-    found = shrink(Scenario(steps=steps(*names)), planted(*needed), tries=2000)
+    found = shrink(Scenario(steps=steps(*names)), partial(map, planted(*needed)), tries=2000)
     assert [step.do for step in found.scenario.steps] == needed
     assert all(step == Step(do=step.do, args={"target": "x"}) for step in found.scenario.steps)
     assert found.finished
@@ -54,7 +55,7 @@ def test_an_event_that_matters_keeps_its_number() -> None:
     def attempt(one: Scenario) -> TrialResult:
         return TrialResult(any(isinstance(step.when, Nth) and step.when.n >= 3 for step in one.steps))
 
-    assert shrink(scenario, attempt).scenario.steps[0].when == Nth({"verb": "create"}, 3)
+    assert shrink(scenario, partial(map, attempt)).scenario.steps[0].when == Nth({"verb": "create"}, 3)
 
 
 def test_schedule_noise_becomes_the_few_deviations_that_matter() -> None:
@@ -67,7 +68,7 @@ def test_schedule_noise_becomes_the_few_deviations_that_matter() -> None:
         nths = [each.nth for each in noise.of] if isinstance(noise, Deviations) else []
         return TrialResult({5, 23} <= set(nths))
 
-    found = shrink(Scenario(noise={"type": "seeded", "seed": 1, "p": 0.1}), attempt)
+    found = shrink(Scenario(noise={"type": "seeded", "seed": 1, "p": 0.1}), partial(map, attempt))
     assert msgspec.convert(found.scenario.noise, Deviations) == Deviations(
         (Deviation("node-1", 5, 2), Deviation("node-1", 23, 2))
     )
@@ -76,7 +77,7 @@ def test_schedule_noise_becomes_the_few_deviations_that_matter() -> None:
 def test_a_spent_budget_returns_what_fails() -> None:
     """With few tries the result is larger, but it fails."""
     attempt = planted("a", "b")
-    found = shrink(Scenario(steps=steps(*"xaxxbxxxxxxx")), attempt, tries=5)
+    found = shrink(Scenario(steps=steps(*"xaxxbxxxxxxx")), partial(map, attempt), tries=5)
     assert found.tried == 5 and not found.finished
     assert attempt(found.scenario).fails
 
@@ -84,7 +85,7 @@ def test_a_spent_budget_returns_what_fails() -> None:
 def test_steps_can_be_left_alone() -> None:
     """Only the passes that are asked for run."""
     scenario = Scenario(steps=steps("a", "b"))
-    assert shrink(scenario, planted(), passes=()).scenario == scenario
+    assert shrink(scenario, partial(map, planted()), passes=()).scenario == scenario
 
 
 @pytest.mark.slow
@@ -112,8 +113,8 @@ def test_a_real_failure_shrinks_to_its_cause(seed: int) -> None:
     outcome = run(system, booted, scenario)
     prop, violation = next((p, v) for p, v in outcome.violations if p.id == "KC203")
     wanted = ShrinkGoal.of(prop, violation)
-    found = shrink_scenario(scenario, wanted, SystemCache())
-    again = run(*SystemCache().of(found.scenario), found.scenario)
+    found = shrink_scenario(scenario, wanted)
+    again = run(*booted_system(found.scenario), found.scenario)
     assert wanted.best(again.violations)
     assert [step.do for step in found.scenario.steps] == ["drain"]
     assert found.scenario.noise == {"type": "quiet"}
@@ -155,6 +156,6 @@ def test_the_smaller_system_fails_for_the_same_reason() -> None:
     prop, violation = next((p, v) for p, v in run(system, boot(system), scenario).violations if p.id == "KC203")
     assert "at its limit of 1 of 3 pods unavailable" in violation.advice
     found = shrink_scenario(scenario, ShrinkGoal.of(prop, violation)).scenario
-    again = ShrinkGoal.of(prop, violation).best(run(*SystemCache().of(found), found).violations)
+    again = ShrinkGoal.of(prop, violation).best(run(*booted_system(found), found).violations)
     assert again is not None and "at its limit of 1 of 3 pods unavailable" in again.advice
     assert [obj["spec"].get("replicas") for obj in found.inputs["objects"] if obj["kind"] == "StatefulSet"] == [3]

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.findings.shrink_system import SystemCache
+from kchaos.engine.findings.shrink_system import booted_system
 from kchaos.engine.simulation.session import run
 from kchaos.properties.catalog import CATALOG
 from kchaos.scenario import load
@@ -21,7 +21,7 @@ FILES = sorted((ROOT / "fixtures" / "corpus").glob("*.scenario.json"))
 def test_stays_fixed(path: Path) -> None:
     """The faults have an effect, and the rule is no longer violated."""
     scenario = load(path)
-    system, booted = SystemCache().of(scenario)
+    system, booted = booted_system(scenario)
     found = run(system, booted, scenario)
     assert "bit" in [step["status"] for step in found.steps], msgspec.to_builtins(scenario.steps)
     rule = path.name.partition("-")[0]

@@ -38,7 +38,7 @@ def test_answers_come_in_order_from_the_same_workers(two: LocalPool) -> None:
 def test_a_job_raises_its_own_error(two: LocalPool) -> None:
     with pytest.raises(ZeroDivisionError):
         list(in_order(two, divide, 10, [5, 2, 0, 1]))
-    assert two.submit(where, None, 0).result() != os.getpid()
+    assert os.getpid() not in in_order(two, where, None, range(2))
 
 
 def test_large_jobs_and_answers_do_not_block_each_other(two: LocalPool) -> None:
@@ -92,15 +92,17 @@ def test_workers_start_if_work_processors_and_memory_suffice(
 
 FORKED = """
 import multiprocessing, os, sys, threading
+from kchaos.engine.support import local_pool
 from kchaos.engine.support.local_pool import LocalPool
 from kchaos.engine.support.pool import in_order
 from kchaos.engine.support.workers import can_fork
 from tests.engine.support.jobs import call
 
+local_pool.WORTH_FORKING_S = 0
 pool = LocalPool(2, fork=True)
 for factor in (2, 3) if sys.platform == "linux" else ():
     found = dict(in_order(pool, call, lambda job: job * factor, range(9)))  # a lambda cannot be pickled
-    assert list(found) == list(range(0, 9 * factor, factor)) and os.getpid() not in found.values()
+    assert list(found) == list(range(0, 9 * factor, factor)) and len(set(found.values())) == 3
 pool.close()
 assert not multiprocessing.active_children()
 threading.Thread(target=threading.Event().wait, daemon=True).start()
