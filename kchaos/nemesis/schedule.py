@@ -10,7 +10,7 @@ recorded.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import Any, Generic, TypeVar
 
@@ -78,6 +78,13 @@ class Nemesis(Generic[C]):
     def listens(self) -> bool:
         """Return whether any trigger still waits for an event."""
         return bool(self._waiting)
+
+    def awaits(self, fields: Mapping[str, str]) -> bool:
+        """Return whether a waiting trigger could match an event that has these fields among others."""
+        return any(
+            all(fnmatchcase(value, trigger.event.get(key, "*")) for key, value in fields.items())
+            for trigger, _ in self._waiting.values()
+        )
 
     def observe(self, event: dict[str, str]) -> None:
         """Count an event for the triggers that match it, and fire those that have reached their n-th event."""
