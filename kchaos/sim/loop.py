@@ -244,6 +244,14 @@ class SimLoop(asyncio.AbstractEventLoop):
                 return taken, heap[0][0]
         return taken, before
 
+    def run_ahead(self, when: float, callback: Callable[[], object]) -> None:
+        """Call at once with the clock at a later time, for work that nothing until then can notice or disturb."""
+        now, self._now = self._now, when
+        try:
+            callback()
+        finally:
+            self._now = now
+
     def put_back(self, timer: Due) -> None:
         """Return a timer that was taken to its old place."""
         heapq.heappush(self._heap, timer)

@@ -123,6 +123,11 @@ class SimNetwork:
                     return None
         return LATENCY_S
 
+    def holds_back(self, source: str, target: str) -> bool:
+        """Return whether this direction is cut."""
+        link = self._links.get((source, target))
+        return link is not None and link.cuts > 0
+
     def counts_messages(self) -> bool:
         """Return whether it matters how many messages are sent: noise numbers them, and slow links count them."""
         return self._picker is not None or any(link.delay_s or link.jitter_s for link in self._links.values())

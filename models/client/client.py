@@ -8,7 +8,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 import msgspec
@@ -94,6 +94,11 @@ class Client:
         """Return whether no request waits, for its response or for its turn."""
         return not self._waiting and not self._queue
 
+    def waits_only_for(self, callbacks: Sequence[ResponseCallback], until_s: float) -> bool:
+        """Return whether the requests that wait have just these callbacks and this deadline."""
+        waiting = [(one.callback, one.deadline) for one in self._waiting.values()]
+        return not self._queue and waiting == [(callback, until_s) for callback in callbacks]
+
     def is_watching(self, key: int) -> bool:
         """Return whether the events of a watch are still wanted."""
         return key in self._watches
@@ -170,6 +175,15 @@ class Client:
 
     def expire_requests(self) -> None:
         """Fail the requests whose time is up, and come back for the next."""
+        self.fail_overdue()
+        if self._waiting:
+            first = next(iter(self._waiting.values()))
+            self._rt.call_later(max(0.0, first.deadline - self._rt.now()), self.expire_requests, background=True)
+        else:
+            self.sweeping = False
+
+    def fail_overdue(self) -> None:
+        """Fail the requests whose time is up."""
         now = self._rt.now()
         overdue = [key for key, waiting in self._waiting.items() if waiting.deadline <= now + 1e-9]
         for key in overdue:
@@ -177,11 +191,6 @@ class Client:
             self._next_server(waiting.server)
             self._unanswered_s = now
             waiting.callback(None, ApiError("Timeout", "context deadline exceeded"))
-        if self._waiting:
-            first = next(iter(self._waiting.values()))
-            self._rt.call_later(max(0.0, first.deadline - now), self.expire_requests, background=True)
-        else:
-            self.sweeping = False
 
     def _next_server(self, failed: str) -> None:
         if self._servers[self._server_index] == failed:

@@ -8,7 +8,7 @@ that recovers loses its NoSchedule taint immediately and its NoExecute taint in 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 
 from kchaos.models.api.errors import ApiError
@@ -65,7 +65,8 @@ class NodeLifecycleController(Controller):
         self._all_down = False
         self._queue = ctx.queue("node-taints", self._taint_no_schedule)
         self._bound = ctx.queue("node-pods", self._pod_bound)
-        self._keep_alive_timer: Timer | None = None
+        self.keep_alive_timer: Timer | None = None
+        self.keep_alive_s = ctx.constants.node_monitor_period_s + 1
         self._scheduled_zones: dict[str, None] = {}
         self._settled = False
         """Whether the last pass had nothing to do, and no node has changed since."""
@@ -138,7 +139,7 @@ class NodeLifecycleController(Controller):
             if status != "True" or wrong_taints:
                 down.append((node, status))
                 settled &= status == "Unknown" and age >= grace - 1e-6 and not wrong_taints
-        self._settled = settled and not (silent or overdue or self._retry)
+        self._settled = settled and not (silent or self._retry)
         if silent or down or self._retry:
             self.spawn(partial(self._monitor, silent, down, states), "monitor nodes")
         elif states:
@@ -148,38 +149,47 @@ class NodeLifecycleController(Controller):
             self._keep_alive()
 
     def calm_until(self, first_heard: Mapping[str, float], now: str) -> float:
-        """Return a time until which passes do nothing, if no node changes and these renew their leases from then on."""
+        """Return a time until which passes write nothing, if no node changes and these renew their leases."""
         if not self._settled or any(zone.queue for zone in self._zones.values()):
             return 0.0
         constants, until = self.ctx.constants, math.inf
-        patience_s = min(2 * constants.node_lease_renew_s, constants.node_monitor_grace_s - 1.0)
         for key, record in self._health.items():
-            if self._ready[key] == "True":
-                limit, heard = record.probe_s + patience_s - 1e-6, first_heard.get(key, math.inf)
-                # After a clock was ahead, renewals do not count for a while.
-                if heard > limit or max(record.renewed, health.renew_time(self._lease_of(key))) > now:
-                    until = min(until, limit)
+            if self._ready[key] != "True":
+                continue
+            if key not in first_heard:
+                until = min(until, record.probe_s + constants.node_monitor_grace_s - 1e-3)
+                continue
+            limit = record.probe_s + min(2 * constants.node_lease_renew_s, constants.node_monitor_grace_s) - 1e-3
+            # After a clock was ahead, renewals do not count for a while.
+            if first_heard[key] > limit or max(record.renewed, health.renew_time(self._lease_of(key))) > now:
+                until = min(until, limit)
         return until
 
-    def passed_over(self, first_s: float, last_seen: Mapping[str, tuple[Obj, float]]) -> None:
-        """Take the outcome of skipped passes: the time of the first, and which pass saw a node's last new lease."""
-        for node in self._nodes.values():
-            key = name(node)
-            self._health[key] = health.observed(self._health[key], node, self._lease_of(key), first_s)
+    def passed_over(self, passes: Sequence[float], last_seen: Mapping[str, tuple[Obj, float]]) -> list[float]:
+        """Take the outcome of skipped passes, and return those that find a node overdue.
+
+        ``last_seen`` has the last new lease of a node that a pass has seen, and the time of that pass.
+        """
+        oldest = math.inf
+        for key, node in self._nodes.items.items():
+            record = health.observed(self._health[key], node, self._lease_of(key), passes[0])
             if key in last_seen:
-                self._health[key] = health.observed(self._health[key], node, *last_seen[key])
+                record = health.observed(record, node, *last_seen[key])
+            elif self._ready[key] == "True":
+                oldest = min(oldest, record.probe_s)
+            self._health[key] = record
+        return [at for at in passes if at - oldest > 2 * self.ctx.constants.node_lease_renew_s]
 
     def _lease_of(self, node: str) -> Obj | None:
         return self._leases.get(f"{LEASES}/{node}")
 
     def _keep_alive(self) -> None:
-        if self._keep_alive_timer is None:
-            self._keep_alive_timer = self.rt.call_later(
-                self.ctx.constants.node_monitor_period_s + 1, self._keep_alive_expired
-            )
+        if self.keep_alive_timer is None:
+            self.keep_alive_timer = self.rt.call_later(self.keep_alive_s, self.end_keep_alive)
 
-    def _keep_alive_expired(self) -> None:
-        self._keep_alive_timer = None
+    def end_keep_alive(self) -> None:
+        """Let the run end, unless the next pass finds a node overdue again."""
+        self.keep_alive_timer = None
 
     def _register(self) -> None:
         """Record the nodes that were added or removed since the last pass (classifyNodes)."""

@@ -163,6 +163,11 @@ class NodeStatus:
         in_time = at_s - self._renewed_s <= 2 * self.period_s
         return lease is not None and lease is self._lease and in_time and not self._differs(node)
 
+    def beats_in_vain(self, at_s: float) -> bool:
+        """Return whether all that waits is the last heartbeat, without a lease, which the next one sees time out."""
+        in_step = self._lease is None and self.client.timeout_s == self.period_s
+        return in_step and self.client.waits_only_for((self._compare, self._lease_read), at_s)
+
     def renewed_until(self, lease: Obj, at_s: float) -> None:
         """Take the outcome of skipped heartbeats: the last one was answered with this lease at this time."""
         self._lease, self._renewed_s = lease, at_s

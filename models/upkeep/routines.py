@@ -131,6 +131,17 @@ class Timeouts(Routine):
             self.next_s = sent + self.client.timeout_s
 
 
+class KeepAlive(Routine):
+    """The timer by which the node controller keeps a run from ending while a node is overdue."""
+
+    def follow(self, overdue: Iterable[float], for_s: float, rank: float) -> None:
+        """Follow the passes that find a node overdue, of a routine with that rank."""
+        for at in overdue:
+            if self.next_s <= at:
+                self.turns.append(at)
+                self.set_s, self.rank, self.next_s = at, rank + 0.5, at + for_s
+
+
 class Writes:
     """The skipped writes in order, and when the watch caches show them: each takes along those of its lag."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import BY_PLURAL
@@ -14,8 +14,9 @@ from kchaos.models.controllers.podgc import PodGarbageCollector
 from kchaos.models.controlplane import ControlPlane
 from kchaos.models.node.node_status import NodeStatus
 from kchaos.models.security.webhooks import MUTATING, VALIDATING, matches_rules
+from kchaos.models.upkeep.routines import TURN_S
 from kchaos.models.upkeep.stretch import Stretch, latency_between
-from kchaos.sim.loop import Handle
+from kchaos.sim.loop import Due, Handle
 
 ROUTINES = frozenset(
     {
@@ -23,12 +24,13 @@ ROUTINES = frozenset(
         LeaderElector.acquire_or_renew,
         Client.expire_requests,
         NodeLifecycleController.monitor_nodes,
+        NodeLifecycleController.end_keep_alive,
         PodGarbageCollector.collect_garbage,
         ApiServer.send_bookmarks,
     }
 )
-SHORTEST_S = 2.5
-"""A shorter stretch is cheaper the long way."""
+SHORTEST_S, FEWEST_TIMERS = 2.5, 8
+"""A stretch that is shorter and has fewer timers is cheaper the long way."""
 LONGEST_S = 600.0
 EVENTS = ({"resource": "leases"}, {"on": "request", "verb": "get", "resource": "nodes"})
 """What triggers would see of the upkeep."""
@@ -62,9 +64,9 @@ class Upkeep:
     def _stretch(self, until_s: float) -> tuple[Stretch | None, float]:
         """Return the stretch that begins now, if it is worth skipping, and its end. It must be skipped or left."""
         timers, end_s = self._loop.take_while(_is_routine, min(until_s, self._loop.next_due() + LONGEST_S))
-        if timers and end_s - timers[0][0] >= SHORTEST_S and self._unobserved() and self._servers_in_step():
+        if _pays(timers, end_s) and self._unobserved() and self._servers_in_step():
             stretch = Stretch(self._control, timers, end_s)
-            if (end_s := stretch.end_s) - timers[0][0] >= SHORTEST_S:
+            if _pays(timers, end_s := stretch.end_s):
                 return stretch, end_s
         for timer in timers:
             self._loop.put_back(timer)
@@ -100,6 +102,11 @@ class Upkeep:
             if any(latency_between(control, address, one.address) is None for one in api.cache.watchers_of("leases")):
                 return False
         return True
+
+
+def _pays(timers: Sequence[Due], end_s: float) -> bool:
+    many = len(timers) >= FEWEST_TIMERS and timers[FEWEST_TIMERS - 1][0] + TURN_S < end_s
+    return many or (bool(timers) and end_s - timers[0][0] >= SHORTEST_S)
 
 
 def _is_routine(handle: Handle) -> bool:

@@ -17,7 +17,17 @@ from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
 from kchaos.models.controllers.podgc import PodGarbageCollector
 from kchaos.models.controlplane import ControlPlane
 from kchaos.models.node.node_status import LEASES, NodeStatus
-from kchaos.models.upkeep.routines import TURN_S, LeaderRenewals, Periodic, Reads, Renewals, Routine, Timeouts, Writes
+from kchaos.models.upkeep.routines import (
+    TURN_S,
+    KeepAlive,
+    LeaderRenewals,
+    Periodic,
+    Reads,
+    Renewals,
+    Routine,
+    Timeouts,
+    Writes,
+)
 from kchaos.sim.loop import Due, Handle
 
 
@@ -38,10 +48,15 @@ class Stretch:
         self._bookmarks: list[tuple[Periodic, ApiServer]] = []
         self._passes: list[Periodic] = []
         self._monitor: tuple[Periodic, NodeLifecycleController, float] | None = None
+        self._keep_alive: tuple[KeepAlive, NodeLifecycleController] | None = None
+        self._cut_off: dict[Client, tuple[Periodic, NodeStatus]] = {}
         for timer in timers:
-            if timer[0] >= self.end_s or not self._add(timer):
-                self.end_s = min(self.end_s, timer[0])
+            if not self._add(timer):
+                self.end_s = timer[0]
                 break
+        for client, (beats, _) in self._cut_off.items():
+            if client not in self._timeouts or self._timeouts[client].next_s != beats.next_s:
+                self.end_s = min(self.end_s, beats.next_s)
         self._end_before_silence()
 
     # -- how far it reaches --------------------------------------------------------------------------------------------
@@ -51,13 +66,16 @@ class Stretch:
         part = timer[2].callback.__self__  # type: ignore[union-attr]  # only methods are taken
         if isinstance(part, Client):
             self._timeouts[part] = Timeouts(timer, part)
-            return part.idle
+            return part.idle or part in self._cut_off
         if isinstance(part, NodeStatus):
             return self._add_heartbeats(timer, part)
         if isinstance(part, LeaderElector):
             return self._add_elector(timer, part)
         if not self._world.hosts[_address(timer).partition("/")[0]].on_time:
             return False
+        if isinstance(part, NodeLifecycleController) and timer[2] is part.keep_alive_timer:
+            first, self._keep_alive = self._keep_alive is None, self._keep_alive or (KeepAlive(timer), part)
+            return first and (self._monitor is None or self._monitor[1] is part)
         if isinstance(part, NodeLifecycleController):
             return self._add_monitor(timer, part)
         if isinstance(part, PodGarbageCollector) and part.calm():
@@ -71,6 +89,10 @@ class Stretch:
         return False
 
     def _add_heartbeats(self, timer: Due, status: NodeStatus) -> bool:
+        if status.beats_in_vain(timer[0]):
+            self._cut_off[status.client] = Periodic(timer, status.period_s), status
+            cut = all(self._world.network.holds_back(status.node, host) for host in self._control.hosts)
+            return cut and self._world.hosts[status.node].on_time
         key = f"{LEASES}/{status.node}"
         node, lease = self._store.get("nodes", status.node), self._store.get("leases", key)
         latency_s = self._way_to_server(timer, status.client)
@@ -104,7 +126,8 @@ class Stretch:
             for watcher in api.cache.watchers_of("leases")
             if watcher.address == address and controller.ctx.client.is_watching(watcher.key)
         ]
-        if self._monitor is not None or len(latencies) != 1 or latencies[0] is None:
+        other = self._monitor is not None or (self._keep_alive is not None and self._keep_alive[1] is not controller)
+        if other or len(latencies) != 1 or latencies[0] is None:
             return False
         self._monitor = Periodic(timer, controller.ctx.constants.node_monitor_period_s), controller, latencies[0]
         return True
@@ -149,7 +172,7 @@ class Stretch:
         Only the last version of each Lease is written, and now. It reaches the caches and informers the usual way,
         while nothing else happens.
         """
-        sending = [*self._renewals.values(), *(routine for routine, _ in self._bookmarks)]
+        sending = [*self._renewals.values(), *(one for one, _ in (*self._bookmarks, *self._cut_off.values()))]
         cut_s = _plan_whole_turns(sending, self.end_s)
         writes = Writes(self._renewals.values())
         if len(writes) > self._store.retain:  # the log would no longer reach back to the caches
@@ -160,11 +183,13 @@ class Stretch:
             routine.plan(cut_s)
         self._send_bookmarks(writes)
         self._observe_nodes(writes)
+        self._beat_in_vain()
         self._write_leases(len(writes))
         for reads in self._reads:
             last = self._store.table("leases")[reads.holder.lease_key]["metadata"]["resourceVersion"]
             reads.take_turns(cut_s, self._renewals.get(reads.holder.lease_key), last)
-        self._put_off([*sending, *periodic, *self._reads, *self._charge_clients()], cut_s)
+        self._charge_clients()
+        self._put_off([*sending, *periodic, *self._reads], cut_s)
 
     def _send_bookmarks(self, writes: Writes) -> None:
         """Hand over the last bookmark of each watch. It makes the earlier ones void."""
@@ -188,7 +213,21 @@ class Stretch:
                 if index < len(passes):
                     last_seen[one.lease["metadata"]["name"]] = one.written(at, self._world.epoch_s), passes[index]
                     break
-        controller.passed_over(passes[0], last_seen)
+        overdue = controller.passed_over(passes, last_seen)
+        if overdue and controller.keep_alive_timer is None:
+            handle = Handle(controller.end_keep_alive, (), routine.timer[2].owner, None, 0.0, False)
+            controller.keep_alive_timer, self._keep_alive = handle, (KeepAlive((-math.inf, 0, handle)), controller)
+        if self._keep_alive is not None:
+            self._keep_alive[0].follow(overdue, controller.keep_alive_s, routine.rank)
+
+    def _beat_in_vain(self) -> None:
+        """Let the kubelets that are cut off take their turns. What they send is held back, so nobody notices."""
+        for client, (beats, status) in self._cut_off.items():
+            for at in beats.turns:
+                self._world.loop.run_ahead(at, status.heartbeat)
+                self._world.loop.run_ahead(at, client.fail_overdue)
+            if beats.turns:
+                self._timeouts[client].follow(beats.turns, lambda sent: sent, beats.rank)
 
     def _write_leases(self, count: int) -> None:
         renewed = [one for one in self._renewals.values() if one.turns]
@@ -198,8 +237,8 @@ class Stretch:
             stored = self._store.put("leases", key_of(lease), lease, one.holder.identity.actor)
             one.holder.renewed_until(stored, one.answered(one.turns[-1]))
 
-    def _charge_clients(self) -> list[Timeouts]:
-        """Account for the skipped requests in their clients, and return the timers of all clients."""
+    def _charge_clients(self) -> None:
+        """Account for the skipped requests in their clients' rate limits and timers."""
         senders: list[Renewals | Reads] = [*self._renewals.values(), *self._reads]
         for one in senders:
             if one.turns:
@@ -211,22 +250,29 @@ class Stretch:
                     self._timeouts[client] = Timeouts((-math.inf, 0, handle), client)
                 if client in self._timeouts:
                     self._timeouts[client].follow(one.turns, one.answered, one.rank)
-        return list(self._timeouts.values())
 
     def _put_off(self, routines: Sequence[Routine], cut_s: float) -> None:
         """Set the timers in the order in which the skipped turns would have, which decides ties."""
         loop = self._world.loop
-        moved: set[int] = set()
-        for routine in sorted(routines, key=lambda one: (one.set_s, one.rank)):
-            if isinstance(routine, Timeouts) and routine.next_s < cut_s - TURN_S:
-                routine.client.sweeping = False
-            elif routine.turns:
+        ended: list[Routine] = []
+        for client, timeouts in self._timeouts.items():
+            if timeouts.next_s < cut_s - TURN_S:  # a candidate's read just before the cut is not skipped
+                client.sweeping = False
+                ended.append(timeouts)
+        others: list[Routine] = [*self._timeouts.values()]
+        if self._keep_alive is not None:
+            keep_alive, controller = self._keep_alive
+            others.append(keep_alive)
+            if keep_alive.next_s < cut_s:
+                controller.end_keep_alive()
+                ended.append(keep_alive)
+        moved = {one.timer[2] for one in ended}
+        for routine in sorted((*routines, *others), key=lambda one: (one.set_s, one.rank)):
+            if routine.turns and routine.timer[2] not in moved:
                 loop.put_off(routine.timer[2], routine.next_s)
-            else:
-                continue
-            moved.add(routine.timer[1])
+                moved.add(routine.timer[2])
         for timer in self._timers:
-            if timer[1] not in moved:
+            if timer[2] not in moved:
                 loop.put_back(timer)
 
 

@@ -59,6 +59,7 @@ def hidden_state(cluster):
             for one in manager.controllers
             if isinstance(one, NodeLifecycleController)
         ],
+        "held": {pair: (link.held_total, len(link.held)) for pair, link in world.network._links.items()},
         "timers": [
             (when, handle.owner and handle.owner.name, getattr(handle.callback, "__qualname__", ""))
             for when, _, handle in sorted(world.loop._heap)
@@ -93,8 +94,9 @@ def later(at_s, do, target, for_s=None):
     return Step(do=do, args={"target": target}, when=At(at_s), for_s=for_s)
 
 
-def test_most_events_of_a_lost_node_are_skipped(cluster):
-    assert saved(cluster, step("node-power-loss", "node-1")) > 0.6
+@pytest.mark.parametrize("fault", ["node-power-loss", "network-partition"])
+def test_most_events_of_a_lost_node_are_skipped(cluster, fault):
+    assert saved(cluster, step(fault, "node-1")) > 0.6
 
 
 @pytest.mark.parametrize(
