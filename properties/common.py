@@ -43,7 +43,7 @@ def _namespace_and_labels(obj: Obj) -> list[tuple[str, ...]]:
 
 def candidates(context: Context, space: str, match_labels: Mapping[str, str] | None) -> list[Obj]:
     """Return some pods of a namespace, among them all that have these labels."""
-    pairs = [(space, key, value) for key, value in (match_labels or {}).items()]
+    pairs: list[tuple[str, ...]] = [(space, key, value) for key, value in (match_labels or {}).items()]
     return context.view.having("pods", _namespace_and_labels, *pairs or [(space,)])
 
 

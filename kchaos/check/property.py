@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from enum import StrEnum
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import msgspec
 
@@ -125,11 +125,11 @@ class Property(msgspec.Struct, frozen=True, kw_only=True):
     line: int = 0
 
 
-E = TypeVar("E", Write, Mark)
-_Handlers = dict[str, tuple[tuple[Property, Callable[[E], Iterable[Violation]]], ...]]
+_Handler = Callable[[Any], Iterable[Violation]]
+_Handlers = dict[str, tuple[tuple[Property, _Handler], ...]]
 
 
-def _subscribe(table: _Handlers[E], prop: Property, handlers: Mapping[str, Callable[[E], Iterable[Violation]]]) -> None:
+def _subscribe(table: _Handlers, prop: Property, handlers: Mapping[str, _Handler]) -> None:
     """Add a monitor's handlers. Many listen to every resource, and one pair for all is less to copy for each run."""
     pairs = {handler: (prop, handler) for handler in handlers.values()}
     for name, handler in handlers.items():
@@ -142,8 +142,8 @@ class Monitors:
     def __init__(self, properties: Iterable[Property], context: Context) -> None:
         self.violations: list[tuple[Property, Violation]] = []
         self._views = [context.view]
-        self._writes: _Handlers[Write] = {}
-        self._marks: _Handlers[Mark] = {}
+        self._writes: _Handlers = {}
+        self._marks: _Handlers = {}
         self._all: list[tuple[Property, Monitor]] = []
         for one in properties:
             monitor = one.monitor(context)

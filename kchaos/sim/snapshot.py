@@ -9,6 +9,7 @@ What is *shared* is referred to and never copied. So is an immutable object that
 
 from __future__ import annotations
 
+import copy
 import gc
 import itertools
 import operator
@@ -16,7 +17,7 @@ import random
 import re
 import types
 from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextvars import Context, ContextVar
 from decimal import Decimal
 from enum import Enum
@@ -71,8 +72,6 @@ class Snapshot(Generic[T]):
         plan.complete()
         self._batches = plan.batches()
         self._root: int = made.index
-        self.calls = sum(map(len, plan.calls.values()))
-        """How many calls make one copy."""
 
     def restore(self) -> T:
         """Return a new copy."""
@@ -191,7 +190,7 @@ class _Plan:
             types.MethodType: lambda one: self._immutable(one, types.MethodType, one.__func__, one.__self__),
             types.BuiltinMethodType: lambda one: self._immutable(one, getattr, one.__self__, one.__name__),
             types.MethodWrapperType: lambda one: self._immutable(one, getattr, one.__self__, one.__name__),
-            partial: lambda one: self._shell(one, self._fill_partial, partial, print),
+            partial: lambda one: self._shell(one, self._fill_partial, partial, object),  # any function will do
             itertools.count: lambda one: self._make(itertools.count, *map(int, repr(one)[6:-1].split(","))),
             random.Random: lambda one: self._make(_stream, one.getstate()),
             Context: lambda one: self._shell(one, self._fill_context, operator.call, Context),
@@ -227,7 +226,7 @@ class _Plan:
         values = msgspec.structs.astuple(one)
         if one.__struct_config__.frozen and _Made not in map(type, map(self.copy_of, values)):
             return one
-        return self._shell(one, self._fill_struct, type(one).__copy__, one.__copy__())
+        return self._shell(one, self._fill_struct, copy.copy, copy.copy(one))
 
     def _function(self, one: types.FunctionType) -> Any:
         defaults, cells = self.copy_of(one.__defaults__), self.copy_of(one.__closure__)
@@ -318,6 +317,6 @@ def _stream(state: tuple[Any, ...]) -> random.Random:
     return stream
 
 
-def _put_all(table: dict[Any, Any], items: Iterator[tuple[Any, Any]]) -> None:
+def _put_all(table: dict[Any, Any], items: Iterable[tuple[Any, Any]]) -> None:
     for key, value in items:
         table[key] = value

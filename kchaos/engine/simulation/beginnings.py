@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable
+from itertools import islice
 from typing import Any, TypeVar
 
 from kchaos.sim.snapshot import NotCopyable, Objects, Snapshot, reachable
@@ -13,6 +14,8 @@ REMEMBERED = 64
 """How many beginnings that came only once are known again."""
 KEPT = 3
 """How many of the others are kept; each is about as large as a running cluster."""
+LARGEST = 20_000
+"""With more stored objects nothing is kept: few examples run, and a snapshot needs 14 kB for each pod to be made."""
 
 
 class Same:
@@ -52,15 +55,17 @@ class Beginnings:
     ) -> T:
         """Return what ``begin`` returns, which must be the same for equal keys.
 
-        ``old`` are shared objects that are not worth looking into, and ``new`` returns those that ``begin`` has made
-        and that never change.
+        ``old`` are the stored objects, which are shared and not worth looking into. ``new`` returns the objects that
+        ``begin`` has made and that never change.
         """
         if key not in self._kept:
             if key not in self._once:
                 self._once.append(key)
                 return begin()
-            begun = begin()
-            self._keep(key, reachable([begun], {id(one): one for one in old}))
+            begun, known = begin(), {id(one): one for one in islice(old, LARGEST + 1)}
+            if len(known) > LARGEST:
+                self.refused = f"more than {LARGEST} stored objects"
+            self._keep(key, reachable([begun], known) if len(known) <= LARGEST else None)
             return begun
         kept = self._kept[key]
         self._keep(key, kept)

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from kchaos.engine.pipeline import prepare
-from kchaos.engine.simulation.beginnings import KEPT, Beginnings
+from kchaos.engine.simulation.beginnings import KEPT, LARGEST, Beginnings
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import Outcome, Session, run
 from kchaos.engine.simulation.system import build
@@ -122,6 +122,13 @@ def test_what_cannot_be_copied_begins_anew_each_time() -> None:
     begun = [beginnings.get(1, lambda: iter([7]), (), lambda _: ()) for _ in range(5)]
     assert [next(one) for one in begun] == [7] * 5
     assert (beginnings.restored, beginnings.refused) == (0, "a builtins.list_iterator")
+
+
+def test_nothing_is_kept_of_a_very_large_cluster() -> None:
+    beginnings, stored = Beginnings(), [{} for _ in range(LARGEST + 1)]
+    for _ in range(4):
+        beginnings.get(1, list, stored, lambda _: ())
+    assert (beginnings.restored, beginnings.refused) == (0, f"more than {LARGEST} stored objects")
 
 
 def test_only_the_latest_beginnings_are_kept_and_single_runs_push_none_out() -> None:
