@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import gc
 import io
 import sys
 
@@ -80,6 +81,7 @@ def main() -> None:
         # If Ctrl-C came inside an exec(), as dataclasses use at import, CPython counts it as unhandled and ends by
         # SIGINT instead of with our exit code. Another exec() clears that flag.
         exec("")
+        gc.freeze()  # else Python takes every module and cluster apart, which costs a quarter of a second
 
 
 if __name__ == "__main__":

@@ -12,8 +12,8 @@ import msgspec
 from kchaos.check.verdict import Finding, Verdict
 from kchaos.engine.campaign.examples import Example, Variants
 from kchaos.engine.campaign.jobs import jobs_hit_by_faults
-from kchaos.engine.campaign.random_scenarios import SearchSpace
 from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
+from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
 from kchaos.engine.campaign.trigger_plan import plan_triggers
 from kchaos.engine.findings.confirmation import confirmed

@@ -34,7 +34,6 @@ class RunRequest(NamedTuple):
     budget: BudgetOption = BudgetOption()
     seed: int = 0
     fail_on: Severity = Severity.ERROR
-    jobs: int = 1
     pool: Pool = IN_PROCESS
     """Where examples run. The caller closes it."""
     kubernetes: str = "1.34"
@@ -56,6 +55,8 @@ class RunRequest(NamedTuple):
     """User-defined properties, in addition to those in the settings."""
     baseline: tuple[str, Result] | None = None
     """The file name and content of an earlier result, whose findings do not affect the verdict."""
+    shared_runs: bool = True
+    """Let single faults on workloads that do not touch each other share a run."""
     fail_fast: bool = False
     """Stop at the first finding that fails the run."""
 

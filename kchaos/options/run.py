@@ -97,6 +97,9 @@ def run(paths: tuple[str, ...], **options: Any) -> int:
     \b
     Exit codes: 0 pass, 1 an error was found, 2 nothing to run or wrong usage, 3 unknown, 4 kchaos could not run.
     """
-    from kchaos.commands.run import run as do
+    from kchaos.engine.support.workers import here_to_stay
+
+    with here_to_stay():
+        from kchaos.commands.run import run as do
 
     return do(paths, options)

@@ -9,12 +9,14 @@ more often, and scenarios that added coverage are mutated.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import cache
 from typing import Any, NamedTuple
 
 import msgspec
 from hypothesis import strategies as st
 
-from kchaos.engine.campaign.examples import RandomScenario, Variant
+from kchaos.engine.campaign.examples import RandomScenario
+from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.campaign.trigger_sweep import EventPattern, faults_at
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.strategies import draw
@@ -29,18 +31,6 @@ DURATIONS_S = (2.0, 10.0, 45.0, 120.0, 400.0)
 NOISE = (0.01, 0.05)
 RARE, NEVER = 2, 5
 """Weights of kinds that had an effect fewer than three times, or never."""
-
-
-class SearchSpace(NamedTuple):
-    """The choices for random scenarios: each fault's ``targets``, and the events that it causes alone."""
-
-    targets: Mapping[str, Sequence[str]]
-    words: Mapping[str, Sequence[EventPattern]]
-    variants: Sequence[Variant]
-    operations: Sequence[str]
-    """The faults that are user operations."""
-    arguments: Mapping[str, Sequence[Argument]] = {}
-    """Each fault's arguments other than its target."""
 
 
 class _TargetedFault(NamedTuple):
@@ -95,6 +85,7 @@ def _steps(space: SearchSpace, kinds: Sequence[str]) -> st.SearchStrategy[Step]:
         else times
     )
 
+    @cache  # to build and validate a strategy costs more than to draw from it
     def of(name: str) -> st.SearchStrategy[Step]:
         args = st.builds(
             lambda target, more: {"target": target, **more},

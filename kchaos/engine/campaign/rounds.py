@@ -14,8 +14,8 @@ from typing import NamedTuple
 from kchaos.canonical import digest
 from kchaos.engine.campaign.coverage import Coverage, Summary
 from kchaos.engine.campaign.examples import Case, CaseKind, Example, RandomScenario, Variants
-from kchaos.engine.campaign.random_scenarios import SearchSpace, draw_scenarios
 from kchaos.engine.campaign.runners import Runner
+from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.campaign.sweep import Sweep
 from kchaos.engine.campaign.trigger_sweep import EventPattern
@@ -178,6 +178,9 @@ class _Planner:
         return Case(sort, Scenario(seed=self._seed, steps=steps), self._masters)
 
     def _draw(self, count: int, number: int) -> list[RandomScenario]:
+        # Hypothesis is slow to load. By now the first findings are shown, and the workers have pairs to run.
+        from kchaos.engine.campaign.random_scenarios import draw_scenarios
+
         assert self._space is not None
         words = {
             name: [EventPattern(dict(event), times) for event, times in known.items()]

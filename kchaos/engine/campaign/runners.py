@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from kchaos.engine.campaign.examples import Case, Example, Variants
+from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants
 from kchaos.engine.campaign.shared_runs import Job, examples
 from kchaos.engine.campaign.sharing import jobs
-from kchaos.engine.support.local_pool import AUTO
 from kchaos.engine.support.pool import Pending, Pool
+
+
+def _random_steps(job: Job) -> int:
+    """Guess how long a random scenario takes. One that is long and starts last keeps all other workers waiting."""
+    return sum(len(case.scenario.steps) for _, case in job.work if case.sort is CaseKind.DRAWN)
 
 
 class Runner:
@@ -24,7 +28,8 @@ class Runner:
     def begin(self, first: int, cases: Sequence[Case]) -> None:
         """Submit cases. ``first`` is the number that the first of them will probably have."""
         work = [one for one in enumerate(cases, first) if id(one[1]) not in self._begun]
-        for job in jobs(self._variants, work) if self._shared else [Job((one,)) for one in work]:
+        planned = jobs(self._variants, work) if self._shared else [Job((one,)) for one in work]
+        for job in sorted(planned, key=_random_steps, reverse=True):
             pending = self._pool.submit(examples, self._variants, job)
             self._begun.update((id(case), (case, pending, place)) for place, (_, case) in enumerate(job.work))
 
@@ -39,6 +44,3 @@ class Runner:
         """Cancel what has begun and was not asked for."""
         for _, pending, _ in self._begun.values():
             pending.cancel()
-
-
-__all__ = ["AUTO", "Runner"]

@@ -13,7 +13,7 @@ import msgspec
 from kchaos.engine.campaign.examples import Variant
 from kchaos.engine.campaign.jobs import job_scenarios
 from kchaos.engine.campaign.pairs import Pairs
-from kchaos.engine.campaign.random_scenarios import SearchSpace
+from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.targets import targets_of
 from kchaos.errors import InvalidScenario

@@ -22,6 +22,8 @@ from multiprocessing.process import BaseProcess
 from types import ModuleType
 from typing import Any
 
+YOUNG = 20_000
+"""New objects between two collections, in a process that kchaos owns."""
 OLDER_EVERY = 20
 """After this many collections of one generation, the next older one is collected too."""
 PIPE_BYTES = 7000
@@ -45,7 +47,7 @@ def seldom_collect() -> None:
 
     Only for processes that kchaos owns. Measured: it saves a seventh of the time of an example.
     """
-    gc.set_threshold(20_000, OLDER_EVERY, OLDER_EVERY)
+    gc.set_threshold(YOUNG, OLDER_EVERY, OLDER_EVERY)
 
 
 @contextmanager
@@ -61,6 +63,15 @@ def gc_paused() -> Generator[None]:
     finally:
         if was:
             gc.enable()
+
+
+@contextmanager
+def here_to_stay() -> Generator[None]:
+    """Keep the collector away from all that exists by the end of this code, such as imports, if kchaos owns it."""
+    with gc_paused():
+        yield
+        if gc.get_threshold()[0] == YOUNG:
+            gc.freeze()
 
 
 @contextmanager

@@ -12,8 +12,9 @@ from hypothesis import strategies as st
 
 from kchaos.engine.campaign.coverage import Coverage, transitions
 from kchaos.engine.campaign.examples import CaseKind
-from kchaos.engine.campaign.random_scenarios import MOST_KINDS, MOST_STEPS, SearchSpace, draw_scenarios
+from kchaos.engine.campaign.random_scenarios import MOST_KINDS, MOST_STEPS, draw_scenarios
 from kchaos.engine.campaign.rounds import BudgetOption, campaign
+from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.campaign.sweep import search_space, sweep
 from kchaos.engine.campaign.trigger_sweep import event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot

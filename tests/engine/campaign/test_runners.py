@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.campaign import rounds, runners
+from kchaos.engine.campaign import rounds
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign
 from kchaos.engine.campaign.sweep import search_space, sweep
@@ -65,9 +65,9 @@ def test_a_campaign_stops_when_the_caller_has_seen_enough(count: int, early: boo
 
 
 @pytest.mark.slow
-def test_workers_do_not_load_hypothesis() -> None:
-    """It would add a third to the time that they need to start."""
-    code = f"import sys, {runners.__name__}; assert 'hypothesis' not in sys.modules"
+def test_hypothesis_is_not_loaded_before_it_draws() -> None:
+    """It would delay the first finding, and the start of each new worker."""
+    code = "import sys, kchaos.commands.run; assert 'hypothesis' not in sys.modules"
     subprocess.run([sys.executable, "-c", code], check=True)
 
 
