@@ -120,7 +120,8 @@ class Cluster:
         self.traffic = Traffic(
             self.world.loop.time,
             self._rules,
-            self.why_fails,
+            self._why_unreachable,
+            self._why_refused,
             self._record_interval,
             self._record_backends,
             self.names,
@@ -295,13 +296,15 @@ class Cluster:
 
     def why_fails(self, backend: Backend, source: str) -> str:
         """Return why a request from a node to a backend fails, or an empty string if it works."""
-        host = self.world.hosts.get(backend.node)
-        if host is None or not host.up or host.paused:
+        return self._why_unreachable(source, backend.node) or self._why_refused(backend)
+
+    def _why_unreachable(self, source: str, node: str) -> str:
+        host = self.world.hosts.get(node)
+        if host is None or not host.up or host.paused or (source != node and self.world.network.is_cut(source, node)):
             return "timeout"
-        if source != backend.node and self.world.network.is_cut(source, backend.node):
-            return "timeout"
-        if source != backend.node and self.network.path(source, backend.node):
-            return "overlay"
+        return "overlay" if source != node and self.network.path(source, node) else ""
+
+    def _why_refused(self, backend: Backend) -> str:
         if self._policies and self.gate.closed(backend.pod, backend.ports):
             return "policy"
         kubelet = self.kubelets.get(backend.node)

@@ -14,7 +14,7 @@ from kchaos.models.assumption_table import AssumptionTable
 from kchaos.models.controlplane import ControlPlane, node_object
 from kchaos.models.image import Image, copy_states
 from kchaos.models.network.overlay import leased, new_lease, subnet_of
-from kchaos.models.network.proxy import Proxy
+from kchaos.models.network.proxy import CommonRules, Proxy
 from kchaos.models.node.api_callers import PodCalls, token_of
 from kchaos.models.node.assumptions import Assumptions
 from kchaos.models.node.kubelet import Kubelet
@@ -49,6 +49,7 @@ class Machines:
         self._with_proxies = len(topology.nodes) <= MAX_WITH_PROXIES
         self.kubelets: dict[str, Kubelet] = {}
         self.proxies: dict[str, Proxy] = {}
+        self._common_rules: CommonRules = {}
         self.numbers = {spec.name: index for index, spec in enumerate(topology.nodes)}
         self.in_transit: dict[str, None] = {}
         """Nodes that are joining, leaving or gone. No requests start there."""
@@ -160,6 +161,7 @@ class Machines:
                 self._rules_changed,
                 spec.name,
                 spec.zone,
+                self._common_rules,
             )
             self.proxies[spec.name] = proxy
             self._world.loop.soon(proxy.start, (), self._world.processes[proxy_rt.address].owner)

@@ -7,6 +7,7 @@ cluster. In iptables mode a backend is chosen at random, with no retry.
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from typing import NamedTuple
@@ -89,6 +90,23 @@ def _serving(port: ServicePort, slices: Iterable[Obj]) -> tuple[str, ...]:
     return tuple(one.address for one in endpoints_of(slices, port.port_name, port.protocol) if one.serving)
 
 
+def _entry_of(use: tuple[tuple[ServicePort, Categories], ...], slices: Iterable[Obj]) -> Entry:
+    found, why = destinations(*use[0], ANY)
+    by_address = {one.address: _backend(one, use) for one in use[0][1].reachable}
+    serving = _serving(use[0][0], slices) if use[0][0].protocol == "udp" else ()
+    return Entry(use, tuple((weight, by_address[address]) for weight, address in found), why, serving)
+
+
+def _alike_for_all_nodes(slices: Iterable[Obj]) -> bool:
+    """Return whether no endpoint has hints, and no address is listed twice: a node would prefer its own."""
+    endpoints = [endpoint for one in slices for endpoint in one.get("endpoints") or ()]
+    return len({one["addresses"][0] for one in endpoints if not one.get("hints")}) == len(endpoints)
+
+
+CommonRules = dict[str, tuple[tuple[Obj, ...], Entry | None]]
+"""Shared by the proxies of a cluster. By Service: its latest rules that hold on any node, after their objects."""
+
+
 class Proxy:
     """One node's rules by Service (namespace/name), as of the last sync. While ``stopped``, it writes no rules."""
 
@@ -100,12 +118,14 @@ class Proxy:
         constants: Constants,
         changed: Callable[[], None],
         node: str,
-        zone: str = "",
+        zone: str,
+        common: CommonRules,
     ) -> None:
         self._rt = rt
         self._constants = constants
         self._changed = changed
         self._options = Options(node, zone=zone)
+        self._common = common
         self.rules: dict[str, Entry] = {}
         self.stopped = False
         self.missed: dict[str, None] = {}
@@ -180,18 +200,27 @@ class Proxy:
             self.missed.update(dirty)
             return
         for key in dirty:
-            service = self._services.get(key)
-            slices = self._slices.by("service", key)
-            use = tuple(in_use(service, slices, self._options)) if service is not None else ()
-            if not use:
-                self.rules.pop(key, None)
-                continue
+            entry = self._entry(key)
             known = self.rules.get(key)
-            serving = _serving(use[0][0], slices) if use[0][0].protocol == "udp" else ()
-            if known is None or known.use != use or known.serving != serving:
-                found, why = destinations(*use[0], ANY)
-                by_address = {one.address: _backend(one, use) for one in use[0][1].reachable}
-                self.rules[key] = Entry(
-                    use, tuple((weight, by_address[address]) for weight, address in found), why, serving
-                )
+            if entry is None:
+                self.rules.pop(key, None)
+            elif known is None or known.use != entry.use or known.serving != entry.serving:
+                self.rules[key] = entry
         self._changed()
+
+    def _entry(self, key: str) -> Entry | None:
+        """Return a Service's rules. Where they are the same on all nodes, only the first proxy works them out."""
+        service = self._services.get(key)
+        if service is None:
+            self._common.pop(key, None)
+            return None
+        slices = self._slices.by("service", key)
+        objects = (service, *slices)
+        known, entry = self._common.get(key, ((), None))
+        if len(known) == len(objects) and all(map(operator.is_, known, objects)):
+            return entry
+        use = tuple(in_use(service, slices, self._options))
+        entry = _entry_of(use, slices) if use else None
+        if not any(port.uses_local for port, _ in use) and _alike_for_all_nodes(slices):
+            self._common[key] = (objects, entry)
+        return entry

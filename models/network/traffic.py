@@ -19,6 +19,7 @@ Each request opens a new connection, except with UDP or if kchaos.yaml specifies
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
@@ -60,18 +61,30 @@ class Interval(NamedTuple):
     rate: float
 
 
+class _Written(NamedTuple):
+    """A Service's entry on each running node, and the distinct backends and pods that they name."""
+
+    entries: list[Entry | None]
+    backends: tuple[Backend, ...]
+    pods: tuple[str, ...]
+    plain: bool
+    """Whether every node has backends, and opens a connection for each request."""
+
+
 class Traffic:
     """Tracks the requests to a set of Services.
 
-    ``check(backend, from_node)`` returns why a request would fail, or an empty string. ``asked(service, pods)`` is
-    called whenever the set of pods that receive a Service's requests changes.
+    ``unreachable(from_node, node)`` and ``refused(backend)`` return why a request would fail on its way and at its end,
+    or an empty string. ``asked(service, pods)`` is called whenever the set of pods that receive a Service's requests
+    changes.
     """
 
     def __init__(
         self,
         now: Callable[[], float],
         rules: Callable[[], Mapping[str, Rules]],
-        check: Callable[[Backend, str], str],
+        unreachable: Callable[[str, str], str],
+        refused: Callable[[Backend], str],
         closed: Callable[[str, Interval], None],
         asked: Callable[[str, tuple[str, ...]], None],
         names: Names,
@@ -79,14 +92,18 @@ class Traffic:
     ) -> None:
         self._now = now
         self._rules = rules
-        self._check = check
+        self._unreachable = unreachable
+        self._refused = refused
+        self._ways: dict[str, dict[str, str]] = {}
+        """During one :meth:`recompute`: for a backend's node, the nodes that cannot reach it, and why."""
+        self._ends: dict[Backend, str] = {}
+        """Likewise why a backend refuses."""
         self._closed = closed
         self._backends_changed = asked
         self._names = names
         self._later = later
         self._due: dict[float, None] = {}
         """The connection timeouts for which a recheck is already scheduled."""
-        self._pods: dict[str, tuple[str, ...]] = {}
         self._flows: dict[tuple[str, str], dict[Backend, FlowShare]] = {}
         """Long-lived connections, by Service and node."""
         self._long_lived: dict[str, None] = {}
@@ -95,10 +112,12 @@ class Traffic:
         """Requests per second, by Service."""
         self.rules_changed = True
         """A node's rules or the set of running nodes has changed."""
-        self._entries: dict[str, list[Entry | None]] = {}
-        """Each Service's entries in the nodes' rules at the last check."""
-        self._sources: tuple[str, ...] = ()
-        """The nodes of those rules."""
+        self._compared: dict[str, Rules] = {}
+        """The rules of each running node at the last check."""
+        self._written: dict[str, _Written] = {}
+        """The same by Service."""
+        self._served: dict[str, tuple[str, ...]] = {}
+        """The Services whose rules name a pod."""
         self._all = True
         self._pods_changed: dict[str, None] = {}
         """The pods that changed since the last check. ``_all`` means that anything may have changed."""
@@ -144,13 +163,14 @@ class Traffic:
                     self._closed(service, Interval(found[0], now, found[1], rate))
             self._open[service] = (now, fate)
         self._all = False
+        self._ways, self._ends = {}, {}
 
     def _touched(self) -> dict[str, None]:
         """Return the Services that send requests to pods that have changed."""
         pods, self._pods_changed = self._pods_changed, {}
         if not pods or self._all:
             return {}
-        found = {service: None for service, behind in self._pods.items() if any(pod in pods for pod in behind)}
+        found = {service: None for pod in pods for service in self._served.get(pod, ())}
         for (service, _), flows in self._flows.items():
             if any(backend.pod in pods for backend in flows):
                 found[service] = None
@@ -158,26 +178,38 @@ class Traffic:
 
     def _compare(self, tables: Mapping[str, Rules]) -> dict[str, None]:
         """Return the Services whose rules changed on any node, and report their backend pods."""
-        sources = tuple(tables)
-        nodes_changed = sources != self._sources
-        self._sources = sources
-        found: dict[str, None] = {}
-        for service in self.services:
-            entries = [table.get(service) for table in tables.values()]
-            before = self._entries.get(service)
-            if (
-                not nodes_changed
-                and before is not None
-                and all(one is other for one, other in zip(entries, before, strict=True))
-            ):
-                continue
-            self._entries[service] = entries
-            found[service] = None
-            pods = tuple(sorted({backend.pod for entry in entries if entry is not None for _, backend in entry.spread}))
-            if self._pods.get(service, ()) != pods:
-                self._pods[service] = pods
-                self._backends_changed(service, pods)
+        before, self._compared = self._compared, {node: dict(table) for node, table in tables.items()}
+        changed = self.services.keys() - self._written.keys()
+        if list(before) != list(tables):
+            changed = set(self.services)
+        else:
+            for node, table in tables.items():
+                old = before[node]
+                if len(old) != len(table) or not all(map(operator.is_, old.values(), table.values())):
+                    changed.update(
+                        service for service in {**old, **table} if old.get(service) is not table.get(service)
+                    )
+        found = {service: None for service in self.services if service in changed}
+        for service in found:
+            self._read(service, [table.get(service) for table in tables.values()])
         return found
+
+    def _read(self, service: str, entries: list[Entry | None]) -> None:
+        distinct = {id(entry): entry for entry in entries}.values()  # most nodes have the same one
+        backends = tuple({backend: None for entry in distinct if entry is not None for _, backend in entry.spread})
+        pods = tuple(sorted({backend.pod for backend in backends}))
+        plain = service not in self._long_lived and all(
+            entry is not None and entry.spread and entry.use[0][0].protocol != "udp" for entry in distinct
+        )
+        before = self._written[service].pods if service in self._written else ()
+        self._written[service] = _Written(entries, backends, pods, plain)
+        if pods != before:
+            for pod in before:
+                if others := tuple(one for one in self._served.pop(pod) if one != service):
+                    self._served[pod] = others
+            for pod in pods:
+                self._served[pod] = (*self._served.get(pod, ()), service)
+            self._backends_changed(service, pods)
 
     def finish(self) -> None:
         """Close all intervals."""
@@ -196,6 +228,8 @@ class Traffic:
         if not tables:
             return TrafficOutcome(lost, 0)
         unresolved = 0.0 if service in self._long_lived else self.unresolved()  # long-lived connections need no lookup
+        if not unresolved and (answering_all := self._without_loss(service, tables)):
+            return TrafficOutcome(lost, answering_all)
         if unresolved:
             lost["dns"] = unresolved
         share = (1.0 - unresolved) / len(tables)
@@ -210,13 +244,13 @@ class Traffic:
             sent = entry.spread if entry is not None else ()
             left = 0.0 if sent else 1.0
             if entry is not None and (service in self._long_lived or entry.use[0][0].protocol == "udp"):
-                sent = self._update_flows(service, node, entry)
+                sent = self._update_flows(service, node, entry, tables)
                 left = max(0.0, 1.0 - sum(weight for weight, _ in sent))
             if left > 1e-9:
                 why = entry.reason if entry is not None else "no endpoints"
                 lost[why] = lost.get(why, 0.0) + share * left
             for weight, backend in sent:
-                why = STALE if named is not None and self._names.stale(backend) else self._check(backend, node)
+                why = STALE if named is not None and self._names.stale(backend) else self._check(backend, node, tables)
                 if why:
                     lost[why] = lost.get(why, 0.0) + share * weight
                     if why in PATH_REASONS:
@@ -234,16 +268,45 @@ class Traffic:
             {reason: round(value, 6) for reason, value in sorted(lost.items())}, len(answering), worst_paths
         )
 
+    def _without_loss(self, service: str, tables: Mapping[str, Rules]) -> int:
+        """Return how many backends answer if plainly all do, from every node; otherwise 0."""
+        written = self._written.get(service)
+        if written is None or not written.plain or service in self.reached or service in self._names.entries:
+            return 0
+        if written.entries != [table.get(service) for table in tables.values()]:
+            return 0  # a machine can crash or boot unannounced
+        for backend in written.backends:
+            if self._cut_off(backend.node, tables) or self._end(backend):
+                return 0
+        return len({backend.pod or backend.address for backend in written.backends})
+
+    def _check(self, backend: Backend, source: str, tables: Mapping[str, Rules]) -> str:
+        return self._cut_off(backend.node, tables).get(source) or self._end(backend)
+
+    def _cut_off(self, node: str, sources: Mapping[str, Rules]) -> dict[str, str]:
+        found = self._ways.get(node)
+        if found is None:
+            found = self._ways[node] = {one: why for one in sources if (why := self._unreachable(one, node))}
+        return found
+
+    def _end(self, backend: Backend) -> str:
+        found = self._ends.get(backend)
+        if found is None:
+            found = self._ends[backend] = self._refused(backend)
+        return found
+
     # -- long-lived connections ----------------------------------------------------------------------------------------
 
-    def _update_flows(self, service: str, node: str, entry: Entry) -> tuple[tuple[float, Backend], ...]:
+    def _update_flows(
+        self, service: str, node: str, entry: Entry, tables: Mapping[str, Rules]
+    ) -> tuple[tuple[float, Backend], ...]:
         """Return the current backends of a node's long-lived connections."""
         before = self._flows.get((service, node), {})
         if entry.use[0][0].protocol == "udp":
             flows = udp(before, entry)
         else:
             now = self._now()
-            flows = tcp(before, entry, lambda backend: self._check(backend, node), now)
+            flows = tcp(before, entry, lambda backend: self._check(backend, node, tables), now)
             end_s = next_timeout_s(flows)
             self._due = {due: None for due in self._due if due > now + SOON_S}
             # Schedule each timeout only once, or every recheck would add more timers.

@@ -137,7 +137,8 @@ def test_rounding_does_not_stop_time() -> None:
     traffic = Traffic(
         lambda: clock[0],
         lambda: {"node-1": {"shop/a": entry}},
-        lambda backend, node: silent[0],
+        lambda source, node: silent[0],
+        lambda backend: "",
         lambda *_: None,
         lambda *_: None,
         names,
