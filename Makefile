@@ -16,13 +16,14 @@ SERVERS := $(filter-out schemathesis operators,$(ALSO))
 WHICH := import sys; print(sys.version, sys.base_prefix)
 NEEDED := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"])
 
-.PHONY: help screenshots venv demo test lint unit bench soak mutants docs tools wheel released reference clean
+.PHONY: help screenshots venv demo test lint unit bench bench-ci soak mutants docs tools wheel released reference clean
 
 help:
 	@echo "make demo        install what a run needs, and run a sample application"
 	@echo "make test        lint and the fast tests; with KCHAOS_REQUIRE=all the slow ones too"
 	@echo "make lint        ruff, mypy --strict, import-linter"
 	@echo "make bench       measure against the targets; with BASE=REV against that commit"
+	@echo "make bench-ci    a few figures with ratios to the last release, in artifacts/"
 	@echo "make soak        the long tests, and a free search by all property tests"
 	@echo "make wheel       build dist/kchaos-*.whl"
 	@echo "make docs        build the manual as site/index.html"
@@ -73,7 +74,11 @@ unit: venv
 test: lint unit
 
 bench: venv
-	$(BIN)/python -m tests.bench $(if $(BASE),--base "$(BASE)") $(if $(ROUNDS),--rounds $(ROUNDS)) $(ONLY)
+	$(BIN)/python -m tests.bench $(if $(BASE),--base "$(BASE)") $(if $(ROUNDS),--rounds $(ROUNDS)) \
+		$(if $(APPLICATIONS),--applications "$(APPLICATIONS)") $(ONLY)
+
+bench-ci: venv
+	$(BIN)/python -m tests.bench.ci
 
 soak: venv
 	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "soak or drawn" --hypothesis-profile=free

@@ -114,6 +114,6 @@ class ProgressListener(Listener):
             return
         about = f"{finding.id} {object_label(finding) or finding.file}".rstrip()
         line = Text(replace_controls(f"{self._name}: ") if self._name else "")
-        line.append(label, style).append(replace_controls(f" {about}: {' '.join(words.split())}"))
+        line.append(label, style).append(" " + replace_controls(" ".join(f"{about}: {words}".split())))
         line.truncate(self._console.width if self._console.is_terminal else LINE, overflow="ellipsis")
         self._console.print(line, soft_wrap=True)

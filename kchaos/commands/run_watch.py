@@ -106,7 +106,7 @@ class _Watch:
             with self._process() as process:
                 if not first:
                     names = first_few([os.path.relpath(one) for one in self._files.next_change()])
-                    self._errors.print(replace_controls(f"\nChanged: {names}. Running again."), style="bold")
+                    self._errors.print(f"\nChanged: {replace_controls(names)}. Running again.", style="bold")
                 first = False
                 ended = self._follow(process)
             if ended:

@@ -7,9 +7,11 @@ import gc
 import json
 import platform
 import sys
+from pathlib import Path
 
 from kchaos.engine.support.workers import seldom_collect
 from kchaos.hints import did_you_mean
+from tests.bench.command import APPLICATIONS, command
 from tests.bench.compare import COMMAND, compare
 from tests.bench.etcd import etcd_checkers, etcd_load, etcd_reporting, etcd_starts, on_etcd
 from tests.bench.figure import Figure
@@ -67,32 +69,47 @@ MEASURES = {
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("names", nargs="*", help=f"any of {', '.join(MEASURES)}; with --base also {COMMAND}")
+    parser.add_argument("names", nargs="*", help=f"any of {COMMAND}, {', '.join(MEASURES)}")
     parser.add_argument("--base", metavar="REV", help="run this commit and the working tree in turn, and print ratios")
     parser.add_argument("--rounds", type=int, default=3, help="pairs of runs with --base (default: 3)")
+    parser.add_argument(
+        "--applications",
+        type=Path,
+        default=ROOT / "fixtures" / "applications",
+        metavar="DIR",
+        help=f"where {COMMAND} finds {', '.join(APPLICATIONS)} (default: the samples, which lack the last)",
+    )
     options = parser.parse_args()
-    known = [COMMAND, *MEASURES] if options.base else list(MEASURES)
+    known = [COMMAND, *MEASURES]
     for name in options.names:
         if name not in known:
             parser.error(f"no such benchmark: {name} ({did_you_mean(name, known)})")
     if options.rounds < 1:
         parser.error("--rounds must be 1 or more")
+    names = options.names or known
+    applications = [options.applications.resolve() / one for one in APPLICATIONS]
+    missing = [one for one in applications if not one.is_dir()]
+    if missing == applications:
+        parser.error(f"{options.applications} has none of the folders {', '.join(APPLICATIONS)}")
+    for one in missing if COMMAND in names else ():
+        sys.stdout.write(f"{one.name} is not measured: give APPLICATIONS=DIR, a folder that has it\n")
+    applications = [one for one in applications if one not in missing]
     if options.base:
-        return compare(ROOT, options.base, options.names or known, options.rounds)
-    return against_targets(options.names or known)
+        return compare(ROOT, options.base, names, options.rounds, applications)
+    return against_targets(names, applications)
 
 
-def against_targets(names: list[str]) -> int:
+def against_targets(names: list[str], applications: list[Path]) -> int:
     figures: list[Figure] = []
     seldom_collect()  # as the command line does
     for name in names:
         gc.collect()
-        for figure in MEASURES[name]():
+        for figure in command(ROOT, applications).figures if name == COMMAND else MEASURES[name]():
             figures.append(figure)
             sign = "≥" if figure.at_least else "≤"
             verdict = "ok" if figure.met else "FALLS SHORT"
             sys.stdout.write(
-                f"{figure.name:58} {figure.value:14,.2f} {figure.unit:4} {sign} {figure.target:<8g} {verdict}\n"
+                f"{figure.name:60} {figure.value:14,.2f} {figure.unit:4} {sign} {figure.target:<8g} {verdict}\n"
             )
             sys.stdout.flush()
     SAVED.write_text(

@@ -1,9 +1,11 @@
 """`make bench BASE=REV` measures each tree's own code, and a ratio above 1 always means better."""
 
+import json
 import subprocess
 
 import pytest
 
+from tests.bench.ci import choose_base, record
 from tests.bench.compare import compare
 
 BENCH = """
@@ -11,7 +13,23 @@ from kchaos import SECONDS
 def seldom_collect(): pass
 def work(): return [("time", SECONDS, 0, "s", False), ("rate", 8 / SECONDS, 0, "1/s", True)]
 def broken(): raise RuntimeError("on purpose")
+def endless(): __import__("time").sleep(600)
 """
+COMMAND = """
+import json, pathlib, sys, time
+from kchaos import SECONDS
+while time.process_time() < 0.05: pass
+finding = {"severity": "error", "id": "KC202", "object": f"Deployment/a/{SECONDS}", "fingerprint": "0123456789"}
+result = {"examples": {"level1_done": 11}, "findings": [finding]}
+pathlib.Path(sys.argv[-1].removeprefix("--out="), "result.json").write_text(json.dumps(result))
+sys.exit(1)
+"""
+
+
+def git(folder, *commands):
+    for command in commands:
+        words = f"git -c user.name=test -c user.email=test@example.com {command}".split()
+        subprocess.run(words, cwd=folder, check=True, capture_output=True)
 
 
 @pytest.fixture
@@ -21,8 +39,8 @@ def tree(tmp_path):
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text, encoding="utf-8")
-    for command in ("init", "add .", "-c user.name=test -c user.email=test@example.com commit -m base"):
-        subprocess.run(["git", *command.split()], cwd=tmp_path, check=True, capture_output=True)
+    (tmp_path / "kchaos/__main__.py").write_text(COMMAND, encoding="utf-8")
+    git(tmp_path, "init", "add .", "commit -m base")
     (tmp_path / "kchaos/__init__.py").write_text("SECONDS = 2", encoding="utf-8")
     (tmp_path / "tests/bench/__main__.py").write_text(BENCH + "added = work", encoding="utf-8")
     return tmp_path
@@ -33,7 +51,8 @@ def test_ratios(tree, capsys):
     assert [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()[2:]] == [
         "time 4.00 2.00 s 2.00 (2.00 to 2.00)",
         "rate 2.00 4.00 1/s 2.00 (2.00 to 2.00)",
-        "added not compared: the base does not have these figures",
+        "time - 2.00 s not compared",
+        "rate - 4.00 1/s not compared",
     ]
 
 
@@ -46,3 +65,37 @@ def test_a_failure_is_shown_and_the_rest_still_runs(tree, capsys):
 def test_an_unknown_revision_is_refused(tree, capsys):
     assert compare(tree, "nowhere", ["work"], 1) == 2
     assert "BASE=nowhere is no commit" in capsys.readouterr().err
+
+
+def test_the_command_is_measured_and_its_findings_are_compared(tree, capsys):
+    assert compare(tree, "HEAD", ["command"], 1, [tree / "guestbook"]) == 0
+    *_, rate, wall, first, differ, old, new = capsys.readouterr().out.splitlines()
+    assert "per CPU second" in rate and "wall time" in wall and "first finding" in first
+    assert (differ, old, new) == (
+        "guestbook: THE FINDINGS DIFFER",
+        "  only in the base: error KC202 Deployment/a/4 (01234567)",
+        "  only in this tree: error KC202 Deployment/a/2 (01234567)",
+    )
+
+
+def test_ci_compares_with_the_last_release_or_says_why_not(tree):
+    assert choose_base(tree)[0] == "" and "no ratios" in choose_base(tree)[1]
+    git(tree, "commit -am second")
+    assert "so ratios are to the parent commit" in choose_base(tree)[1]
+    git(tree, "tag v1.0.0 HEAD^", "tag v1.1.0rc1", "tag other", "commit --allow-empty -m third", "tag v1.1.0")
+    assert choose_base(tree)[0] == "v1.0.0"
+    git(tree, f"clone --depth 1 {tree.as_uri()} shallow")
+    assert choose_base(tree / "shallow")[1].startswith("This shallow clone has no release tag")
+
+
+def test_ci_writes_its_figures_although_a_benchmark_fails(tree):
+    git(tree, "tag v1.0.0", "commit -am second")
+    text = record(tree, tree / "artifacts", ["broken", "work"], [], 600)
+    document = json.loads((tree / "artifacts/bench.json").read_bytes())
+    assert document["base"] == "v1.0.0"
+    assert [(one["base"], one["value"], one["ratio"]) for one in document["figures"]] == [(4, 2, 2), (2, 4, 2)]
+    assert "on purpose" in text and text == (tree / "artifacts/bench.txt").read_text(encoding="utf-8")
+
+
+def test_ci_stops_at_its_time_limit(tree):
+    assert "The time ran out" in record(tree, tree / "artifacts", ["endless"], [], 1)

@@ -187,7 +187,7 @@ class _Finder:
         running = [files for files in groups if any(one.workloads for one in files)]
         if folder is self._top:
             return len(running) == 1 and (own in running or _has_parts_only(groups))
-        return own in running or (folder.settings and len(running) < 2) or (bool(running) and _has_parts_only(groups))
+        return own in running or folder.settings or (bool(running) and _has_parts_only(groups))
 
     def _each_for_itself(self, folder: _Folder, files: Sequence[_File]) -> bool:
         """Return whether each file is an application: whole ones at the top, or releases of charts anywhere."""
