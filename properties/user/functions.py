@@ -5,7 +5,9 @@ from __future__ import annotations
 import importlib.util
 import sys
 import traceback
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -99,6 +101,27 @@ class Cluster:
         return self._state.phase
 
 
+Located = tuple[Callable[[Cluster], object], Path]
+"""A function, and the full path of its file."""
+Sent = Mapping[Function, Located]
+_SENT: ContextVar[Sent] = ContextVar("sent")
+
+
+@contextmanager
+def instead_of_files(sent: Sent) -> Iterator[None]:
+    """Use functions that have come from another computer."""
+    token = _SENT.set(sent)
+    try:
+        yield
+    finally:
+        _SENT.reset(token)
+
+
+def located(function: Function) -> Located:
+    """Return a function that was sent, or else load it. Raises InvalidScenario."""
+    return _SENT.get({}).get(function) or (load(function), Path(function.file).resolve())
+
+
 def load(function: Function) -> Callable[[Cluster], object]:
     """Return the function.
 
@@ -154,7 +177,8 @@ def _line(error: BaseException, path: Path) -> int:
     """Return the innermost line of ``path`` in an error's traceback, or 0."""
     if isinstance(error, SyntaxError) and error.filename == str(path):
         return error.lineno or 0
-    lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(path)]
+    frames = traceback.walk_tb(error.__traceback__)  # code that was sent to a worker has no file name, its globals do
+    lines = [line for frame, line in frames if frame.f_globals.get("__file__") == str(path)]
     return (lines[-1] or 0) if lines else 0
 
 
@@ -162,7 +186,7 @@ class FunctionPredicate:
     """A function over the state of one run, called again only when a table that it read has changed."""
 
     def __init__(self, function: Function, state: State) -> None:
-        self._called = load(function)
+        self._called, self._path = located(function)
         self._file = function.file
         self._state = state
         state.need(ROWS)
@@ -189,7 +213,7 @@ class FunctionPredicate:
         except KeyboardInterrupt:
             raise
         except BaseException as error:  # any error of the user's code, sys.exit too, makes it undecided
-            line = _line(error, Path(self._file).resolve())
+            line = _line(error, self._path)
             return Undecided(f"{_error_text(error)} ({self._file}{f':{line}' if line else ''})")
         return found if isinstance(found, bool) else Undecided(f"it returned {found!r}, not True or False")
 

@@ -1,0 +1,150 @@
+"""The pool on a Dask cluster, as its caller's thread sees it. A thread of its own keeps the workers busy."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import pickle
+import threading
+import warnings
+from collections import deque
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from functools import partial
+from typing import Any, Generic
+
+import dask
+from distributed.versions import VersionMismatchWarning
+
+from kchaos.engine.remote.backlog import Job, Shared
+from kchaos.engine.remote.dispatcher import SEATS, Dispatcher
+from kchaos.engine.remote.parcel import Parcel
+from kchaos.engine.support.durations import seconds_of
+from kchaos.engine.support.pool import A, J, Pending, S
+from kchaos.errors import HarnessError
+
+WAIT = "20s"
+"""For the scheduler's answer and for a worker, unless Dask's configuration has ``kchaos.wait``."""
+_LOOK_S = 0.1
+_NOISY = ("distributed", "tornado")
+
+
+class ClusterLost(KeyboardInterrupt):
+    """The cluster cannot go on. As an interrupt, it makes callers stop and keep what they have found."""
+
+
+class _Pending(Generic[A]):
+    def __init__(self, job: Job, finish: Callable[[], A]) -> None:
+        self._job, self._finish = job, finish
+        self._answer: list[A] = []
+
+    def result(self) -> A:
+        if not self._answer:
+            self._answer.append(self._finish())
+        return self._answer[0]
+
+    def cancel(self) -> None:
+        self._job.wanted = False
+
+
+class DaskPool:
+    """Runs jobs on the workers of a scheduler. ``lost`` says why it has ended; jobs then run in this process."""
+
+    def __init__(self, address: str, say: Callable[[str], None]) -> None:
+        self._say = say
+        self._sentences: deque[str] = deque()
+        wait_s = seconds_of(str(dask.config.get("kchaos.wait", WAIT)), "DASK_KCHAOS__WAIT")
+        self._dispatcher = Dispatcher(address, wait_s, self._sentences.append)
+        self._shared: deque[tuple[Any, Shared]] = deque(maxlen=SEATS)
+        self._stack = ExitStack()
+        self._loop: asyncio.AbstractEventLoop
+        self._error: BaseException | None = None
+        """What has ended the dispatcher."""
+        self._differed = False
+        self.lost = ""
+
+    @property
+    def size(self) -> int:
+        """Return the number of workers."""
+        return 1 if self.lost else max(1, self._dispatcher.size)
+
+    def connect(self) -> None:
+        """Wait for the first usable worker. Raises HarnessError."""
+        for name in _NOISY:
+            self._silence(logging.getLogger(name))
+        self._start()
+        with warnings.catch_warnings():  # of any library, with a table; a difference that matters gets a sentence
+            warnings.simplefilter("ignore", VersionMismatchWarning)
+            while not self._dispatcher.usable:
+                self._thread.join(_LOOK_S / 10)
+                self.hand_out()
+                if self._error is not None:
+                    raise self._error
+
+    def _silence(self, logger: logging.Logger) -> None:
+        for name, quiet in (("handlers", [logging.NullHandler()]), ("propagate", False)):
+            self._stack.callback(setattr, logger, name, getattr(logger, name))
+            setattr(logger, name, quiet)
+
+    def _start(self) -> None:
+        runner = asyncio.Runner(loop_factory=asyncio.new_event_loop)
+        self._loop = runner.get_loop()
+        # Dask leaves tasks behind that fail once a connection is gone. Errors of ours all end Dispatcher.run.
+        self._loop.set_exception_handler(lambda loop, context: None)
+        running = self._loop.create_task(self._dispatcher.run())
+
+        def serve() -> None:
+            with runner:
+                try:
+                    self._loop.run_until_complete(running)
+                except BaseException as error:
+                    self._error = error
+
+        self._thread = threading.Thread(target=serve, name="kchaos-dask", daemon=True)
+        self._thread.start()
+        self._stack.callback(self._thread.join)
+        self._stack.callback(self._soon, running.cancel)
+
+    def _soon(self, call: Callable[..., object], *args: Any) -> None:
+        with suppress(RuntimeError):  # the loop has ended; waiting for an answer tells why
+            self._loop.call_soon_threadsafe(call, *args)
+
+    def submit(self, work: Callable[[S, J], A], shared: S, job: J) -> Pending[A]:
+        """Add a job without waiting for it. Raises InvalidScenario if the user's code cannot be sent."""
+        packed = next((packed for known, packed in self._shared if known is shared), None)
+        if packed is None:
+            self._shared.append((shared, packed := Shared(Parcel(shared))))
+        sent = Job(packed, work.__qualname__, pickle.dumps((work, job), pickle.HIGHEST_PROTOCOL))
+        if not self.lost:
+            self._soon(self._dispatcher.add, sent)
+        return _Pending(sent, partial(self._finish, sent, partial(work, shared, job)))
+
+    def _finish(self, job: Job, here: Callable[[], A]) -> A:
+        """Wait for an answer. A job that fails on a worker runs again here, to raise its error with its traceback."""
+        while job.wanted and not self.lost and self._error is None and not job.done.wait(_LOOK_S):
+            self.hand_out()
+        self.hand_out()
+        if job.answer is not None and not job.answer.error:
+            answer: A = pickle.loads(job.answer.data)
+            return answer
+        if job.answer is None and not self.lost and (job.problem or self._error):
+            if self._error is not None and not isinstance(self._error, HarnessError):
+                raise self._error
+            self.lost = job.problem or str(self._error)
+            self._stack.close()
+            raise ClusterLost(self.lost)
+        answer = here()
+        if job.answer is not None and not self._differed:
+            self._differed = True
+            self._say(f"a job failed on worker {job.worker} ({job.answer.error}), but not here; such jobs run here")
+        return answer
+
+    def hand_out(self) -> None:
+        """Say what has happened to workers. They are supplied all the time."""
+        while self._sentences:
+            self._say(self._sentences.popleft())
+
+    def close(self) -> None:
+        """Cancel all tasks and leave the cluster. A worker ends the task that it is in."""
+        self._stack.close()
+        self._shared.clear()
