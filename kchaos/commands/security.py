@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from contextlib import nullcontext
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
 import msgspec
+from rich.console import Console
 
 from kchaos.commands.extras import require_extra
+from kchaos.commands.printing import warn
 from kchaos.engine.on_etcd.options import EtcdOptions, chosen_options
+from kchaos.engine.remote.connection import check_address, connected
 from kchaos.engine.security.machine import SecurityMachine
 from kchaos.engine.security.result import describe
 from kchaos.engine.security.search import explore
@@ -24,12 +29,17 @@ FORMAT = "kchaos-security/1"
 STEPS_ON_ETCD = 1000
 
 
-def security(steps: int | None, seed: int, as_json: bool, store: Mapping[str, Any]) -> int:
+def security(steps: int | None, seed: int, as_json: bool, store: Mapping[str, Any], workers: str | None = None) -> int:
     """Run `kchaos security` and return the exit code."""
+    if workers is not None:
+        check_address(workers, "--workers")
+        if store["store"] == "etcd":
+            raise InvalidScenario("--workers is for runs in memory", hint="a real etcd runs on this computer")
     etcd = _etcd(store)
     steps = steps or (STEPS_ON_ETCD if etcd else SecurityMachine.steps)
     seldom_collect()
-    result = explore(SecurityMachine, steps, seed, etcd)
+    with connected(workers, partial(warn, Console(stderr=True))) if workers is not None else nullcontext() as pool:
+        result = explore(SecurityMachine, steps, seed, etcd, pool=pool)
     if not as_json:
         click.echo("\n".join(describe(result)))
     own = _check_etcd(steps, seed, etcd, as_json) if etcd else None

@@ -13,8 +13,11 @@ from kchaos.options.shared import store_options
 @click.option("--steps", type=click.IntRange(1), help="Random requests. Default: 5000, with --store etcd 1000.")
 @click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for all random choices.")
 @store_options("etcd: three API servers on a real etcd, and as many steps for etcd's own users and roles.")
+@click.option(
+    "--workers", metavar="tcp://HOST:PORT", help="Run the steps on this Dask cluster; does not affect the result."
+)
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/security.md).")
-def security(steps: int | None, seed: int, as_json: bool, **store: Any) -> int:
+def security(steps: int | None, seed: int, workers: str | None, as_json: bool, **store: Any) -> int:
     """Test the served API's authentication, authorisation and admission with random requests.
 
     Each answer is compared with an evaluator written from Kubernetes' documentation. No cluster of yours is touched.
@@ -24,4 +27,4 @@ def security(steps: int | None, seed: int, as_json: bool, **store: Any) -> int:
     """
     from kchaos.commands.security import security as do
 
-    return do(steps, seed, as_json, store)
+    return do(steps, seed, as_json, store, workers)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 
@@ -27,6 +28,7 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.saved_failure import FailureToSave, test_name_of, write
 from kchaos.engine.simulation.session import run
 from kchaos.engine.statemachine.stores import store_of
+from kchaos.engine.support.pool import IN_PROCESS
 from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Run
@@ -54,17 +56,31 @@ def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
     question, config = _question(args, options, place, files, kept)
     manifests = () if args.values or args.sets else _paths(files, args)
     case = partial(_case, place=place, manifests=manifests, config=config, args=args)
-    began = time.monotonic()
     try:
         if store.real:
             from kchaos.testing.etcd_campaigns import EtcdCampaign
 
             return EtcdCampaign(question, store, args, options, problems).run(folder, case)
-        with handling_signals():
-            answer = execute(question)
+        with options.workers() if options.workers is not None else nullcontext(IN_PROCESS) as pool:
+            began = time.monotonic()
+            with handling_signals():
+                answer = execute(question._replace(pool=pool))
+            return _concluded(question, answer, began, options, folder, case, problems)
     except NothingToRun as error:
         details = [f"{note.file}:{note.line}: {note.message}" for note in error.notes]
         raise InvalidScenario("; ".join([error.message, *details]), hint=error.hint) from error
+
+
+def _concluded(
+    question: RunRequest,
+    answer: RunOutput,
+    began: float,
+    options: Options,
+    folder: Path,
+    case: partial[FailureToSave],
+    problems: list[str],
+) -> ChaosRun:
+    """Save a campaign's failures, and return what the test sees."""
     interrupts: list[KeyboardInterrupt] = []
     with handling_signals(interrupts):  # an interrupt must not keep the findings from being saved
         result = msgspec.structs.replace(answer.result, duration_s=round(time.monotonic() - began, 3))

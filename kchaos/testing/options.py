@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     import pytest
 
+    from kchaos.testing.workers import Workers
+
 BACKENDS = ("simulated",)
 REPORTS = (".html", ".json")
 CORPUS = "kchaos-corpus"
@@ -41,6 +43,7 @@ class Options(NamedTuple):
     store: tuple[tuple[str, object], ...] = ()
     """What the options choose instead of the tests' ``store``, ``etcd_backend`` and so on."""
     out: Path = Path(OUT)
+    workers: Workers | None = None
 
 
 def add_options(parser: pytest.Parser) -> None:
@@ -55,6 +58,11 @@ def add_options(parser: pytest.Parser) -> None:
         help="examples of each @chaos test (level 1 runs in full) and faults of each @chaos_operator, or a time limit",
     )
     group.addoption("--kchaos-replay", metavar="FILE", help="run only this scenario or case, in the test that found it")
+    group.addoption(
+        "--kchaos-workers",
+        metavar="tcp://HOST:PORT",
+        help="run the examples of @chaos tests and state machines on this Dask cluster; does not affect the results",
+    )
     group.addoption(
         "--kchaos-backend",
         metavar="NAME",
@@ -132,7 +140,25 @@ def read_options(config: pytest.Config) -> Options:
         etcd=etcd,
         store=_store(config, etcd),
         out=root / OUT,
+        workers=_workers(config),
     )
+
+
+def _workers(config: pytest.Config) -> Workers | None:
+    address = config.getoption("--kchaos-workers")
+    if address is None:
+        return None
+    from kchaos.engine.remote.connection import check_address
+    from kchaos.errors import InvalidScenario
+    from kchaos.testing.workers import Workers
+
+    try:
+        check_address(address, "--kchaos-workers", instead_of_number="write -n N, with pytest-xdist")
+    except InvalidScenario as error:
+        raise _usage_error(error.message, error.hint) from None
+    if config.getoption("--kchaos-store") == "etcd":
+        raise _usage_error("--kchaos-workers is for tests in memory", "a real etcd runs on this computer")
+    return Workers(address)
 
 
 def _etcd(config: pytest.Config) -> EtcdOptions:

@@ -24,6 +24,7 @@ def machine_options(options: Options) -> Overrides:
         options.replay,
         dict(options.store),
         Path(display_path(options.out)),
+        options.workers,
     )
 
 

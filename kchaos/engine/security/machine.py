@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import unittest
 from collections.abc import Callable
+from contextlib import nullcontext
 from functools import lru_cache
 from random import Random
 from typing import Any, ClassVar
@@ -43,9 +44,9 @@ def _test_case(machine: type[SecurityMachine]) -> type[unittest.TestCase]:
         try:
             store = store_of({name: getattr(machine, name, None) for name in CHOICES}, wish.store)
             seed = next(one for one in (wish.seed, machine.seed, Random().randrange(10**9)) if one is not None)
-            result = explore(
-                machine, wish.examples or machine.steps, seed, getattr(store, "options", None), wish.seconds
-            )
+            etcd = getattr(store, "options", None)
+            with wish.workers() if wish.workers is not None and etcd is None else nullcontext() as pool:
+                result = explore(machine, wish.examples or machine.steps, seed, etcd, wish.seconds, pool=pool)
         except (InvalidScenario, HarnessError) as error:
             raise error.with_traceback(None) from None  # the class or the computer is at fault
         if result.failure is not None:

@@ -11,25 +11,29 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from random import Random
+from typing import NamedTuple
 
 from hypothesis import Verbosity
 from hypothesis.errors import UnsatisfiedAssumption
 from hypothesis.stateful import RuleBasedStateMachine, run_state_machine_as_test
 
 from kchaos.engine.on_etcd.options import EtcdOptions
+from kchaos.engine.remote.seat import first_line
 from kchaos.engine.security.evaluator.actions import Action
 from kchaos.engine.security.evaluator.state import PROPERTIES
 from kchaos.engine.security.moves.objects import first_actions
 from kchaos.engine.security.result import Count, Failure, SecurityResult
 from kchaos.engine.security.target import Target
 from kchaos.engine.security.walk import Broken, Tally, Walk
+from kchaos.engine.statemachine.searching import only_on_worker
+from kchaos.engine.support.pool import Pool, in_order
 from kchaos.errors import InvalidScenario
 from kchaos.nemesis.strategies import seeded
 
 EXAMPLE_RULES = 20
 """Hypothesis leaves out some rules in each example. With many short ones, all get their turn."""
-CLUSTER_RULES, ETCD_CLUSTER_RULES = 100, 400
-"""After so many, a new cluster is made."""
+CLUSTER_EXAMPLES, ETCD_CLUSTER_EXAMPLES = 5, 20
+"""After so many, a new cluster is made. What happens on it depends only on its number, so a worker may do it."""
 SHRINKS, ETCD_SHRINKS = 400, 10
 """Tries. Each needs a new cluster."""
 
@@ -45,21 +49,19 @@ class Stage:
         self._seed, self._etcd, self._most_steps = seed, etcd, most_steps
         self.tally: Tally = Counter()
         self.walk: Walk | None = None
-        self._rules = self._began_at = 0
+        self._rules = 0
         self._first_try = False
 
     @property
     def steps(self) -> int:
         """Return the number of requests that rules were about. Those that set the scene are judged, but not counted."""
-        return sum(count for (name, _), count in self.tally.items() if name and name not in PROPERTIES)
+        return _steps(self.tally)
 
-    def begin(self) -> None:
-        """Get ready for the next example."""
+    def begin(self, example: int = 0) -> None:
+        """Get ready for an example, on a new cluster if there is none."""
         self._first_try = True
-        if self._rules - self._began_at >= (ETCD_CLUSTER_RULES if self._etcd else CLUSTER_RULES):
-            self.close()
         if self.walk is None:
-            self.walk, self._began_at = Walk(Target(self._etcd), self.tally), self._rules
+            self.walk, self._rules = Walk(Target(self._etcd), self.tally), example * EXAMPLE_RULES
             for action in first_actions():
                 self.walk.do(action)
 
@@ -82,6 +84,10 @@ class Stage:
             walk.target.close()
 
 
+def _steps(tally: Tally) -> int:
+    return sum(count for (name, _), count in tally.items() if name and name not in PROPERTIES)
+
+
 def _run_example(machine: Callable[[Stage], RuleBasedStateMachine], stage: Stage, seed: str) -> None:
     """Run one random example. Raises what its rules raise."""
     errors: list[BaseException | None] = []
@@ -99,13 +105,55 @@ def _run_example(machine: Callable[[Stage], RuleBasedStateMachine], stage: Stage
         made.teardown = teardown  # type: ignore[method-assign]  # the only call that follows every example
         return made
 
-    stage.begin()
     most = EXAMPLE_RULES + 1  # one initialises
     with suppress(_Over), seeded(seed, stateful_step_count=most, max_examples=2, verbosity=Verbosity.quiet) as settings:
         run_state_machine_as_test(make, settings=settings, _min_steps=most)  # type: ignore[arg-type]  # a factory
         return
     if errors[0] is not None and not isinstance(errors[0], _Over):
         raise errors[0]
+
+
+class _Search(NamedTuple):
+    """What decides the requests on each cluster."""
+
+    machine: Callable[[Stage], RuleBasedStateMachine]
+    seed: int
+    examples: int
+
+    def play(self, stage: Stage, cluster: int, is_over: Callable[[], bool]) -> None:
+        """Run the examples of one cluster. Raises what their rules raise."""
+        stage.close()
+        for example in range(cluster * self.examples, (cluster + 1) * self.examples):
+            stage.begin(example)
+            _run_example(self.machine, stage, f"{self.seed}/{example}")
+            if is_over():
+                return
+
+
+def _try_cluster(search: _Search, cluster: int) -> tuple[Tally, str]:
+    """Return what was tried on a cluster in memory, and the error that ended it, if any (a job of a pool)."""
+    with closing(Stage(search.seed, None)) as stage:
+        try:
+            search.play(stage, cluster, lambda: False)
+        except KeyboardInterrupt:
+            raise
+        except BaseException as error:  # also what pytest.fail raises in a rule
+            return stage.tally, first_line(error)
+        return stage.tally, ""
+
+
+def _on_workers(pool: Pool, search: _Search, stage: Stage, most_steps: float, is_over: Callable[[], bool]) -> None:
+    """Add up the clusters of workers. The one that fails or has the last step is played here, as without workers."""
+    with closing(in_order(pool, _try_cluster, search, itertools.count(), 3 * pool.size)) as answers:
+        for cluster, (tally, error) in enumerate(answers):  # noqa: B007  # needed after the loop
+            if error or stage.steps + _steps(tally) >= most_steps:
+                break
+            stage.tally.update(tally)
+            if is_over():
+                return
+    search.play(stage, cluster, is_over)
+    if not is_over():
+        raise only_on_worker(f"cluster {cluster + 1}", error)
 
 
 def explore(
@@ -115,18 +163,30 @@ def explore(
     etcd: EtcdOptions | None = None,
     seconds: float | None = None,
     shrinks: int = SHRINKS,
+    pool: Pool | None = None,
 ) -> SecurityResult:
-    """Run so many steps, or with ``seconds`` for so long. Raises HarnessError or InvalidScenario."""
+    """Run so many steps, or with ``seconds`` for so long. Raises HarnessError or InvalidScenario.
+
+    A ``pool`` is only for runs in memory, and does not affect their result.
+    """
     if type(steps) is not int or steps < 1:
         raise InvalidScenario(f"steps is {steps!r}", hint="write a whole number, 1 or more")
     most_steps, until_s = (steps, math.inf) if seconds is None else (math.inf, time.monotonic() + seconds)
+    search = _Search(machine, seed, ETCD_CLUSTER_EXAMPLES if etcd else CLUSTER_EXAMPLES)
     failure = None
     with closing(Stage(seed, etcd, most_steps)) as stage:
+
+        def is_over() -> bool:
+            return stage.steps >= most_steps or time.monotonic() > until_s
+
         try:
-            for example in itertools.count():
-                _run_example(machine, stage, f"{seed}/{example}")
-                if stage.steps >= most_steps or time.monotonic() > until_s:
-                    break
+            if pool is not None:
+                _on_workers(pool, search, stage, most_steps, is_over)
+            else:
+                for cluster in itertools.count():
+                    search.play(stage, cluster, is_over)
+                    if is_over():
+                        break
         except Broken as broken:
             assert stage.walk is not None
             actions = stage.walk.actions

@@ -20,7 +20,7 @@ from kchaos.engine.inputs.files import read_paths
 from kchaos.engine.inputs.settings import Accept, Settings, load_settings
 from kchaos.engine.pipeline import prepare
 from kchaos.engine.request import RunRequest
-from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.session import ClusterCheck
 from kchaos.engine.statemachine.memory_store import Store
@@ -101,6 +101,10 @@ class Definition(NamedTuple):
     stand_ins: StandIns
     """Of the values of Secrets in the manifests, and in the steps of all examples."""
 
+    def __reduce__(self) -> tuple[Callable[..., Definition], tuple[dict[str, Any]]]:
+        """Leave the image behind: a worker boots its own."""
+        return _booted_again, ({**self._asdict(), "booted": None},)
+
     def look(self, machine: Any, whole: bool = True) -> ClusterCheck | None:
         """Return a callback that checks the user's properties on ``machine``, or None if there are none.
 
@@ -132,6 +136,11 @@ class Definition(NamedTuple):
         if violation.severity.rank > self.fail_on.rank and not undecided(violation):
             return False
         return not accepted_by(self.accepts, prop.id, violation)
+
+
+def _booted_again(fields: dict[str, Any]) -> Definition:
+    found = Definition(**fields)
+    return found._replace(booted=boot(found.system, found.scenario.seed))
 
 
 def accepted_by(accepts: Sequence[Accept], ident: str, violation: Violation) -> bool:

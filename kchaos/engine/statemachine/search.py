@@ -1,5 +1,6 @@
 """Runs a ClusterMachine: replays saved failures, searches for new ones, then shrinks and saves them.
 
+Examples do not depend on each other, so workers may run them; the first one that fails there is run again here.
 Hypothesis shrinks the rules for a limited number of tries. The engine then confirms the smallest failure as a scenario
 and shrinks it further. The result is saved as a scenario and as a pytest file.
 """
@@ -10,22 +11,27 @@ import os
 import re
 import time
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
 from functools import partial
 from pathlib import Path
+from random import Random
 from typing import TYPE_CHECKING
 
 import hypothesis
+import hypothesis.core
 import msgspec
 from hypothesis.errors import FlakyStrategyDefinition
 
 from kchaos.check.property import Property, Violation
-from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
+from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
 from kchaos.engine.results.replay_command import replay_command, replay_options
 from kchaos.engine.results.saved_failure import write
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.statemachine.definition import Definition, NotCheckable, definition_of
+from kchaos.engine.statemachine.examples import Examples, Tried, run_example, try_example
 from kchaos.engine.statemachine.failure import Broken
 from kchaos.engine.statemachine.report import SUFFIX, current_test, file_of, key_of, step_lines, title, to_save
 from kchaos.engine.statemachine.searching import (
@@ -34,11 +40,12 @@ from kchaos.engine.statemachine.searching import (
     Failed,
     Overrides,
     Stopped,
+    only_on_worker,
     profile,
-    search_with,
     size_of,
 )
 from kchaos.engine.story.sentences import story
+from kchaos.engine.support.pool import Pool, in_order
 from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.scenario import load
@@ -64,16 +71,23 @@ class _Search:
         self.stopped = False
         """Whether the search was interrupted. The failure is then saved without further shrinking."""
 
-    def begin(self) -> None:
-        """Count a new example, or end the search if its budget is spent."""
-        over = self._until is not None and self.examples > 0 and time.monotonic() >= self._until
-        if self.best is None and not over:
+    def _over(self) -> bool:
+        return self._until is not None and time.monotonic() >= self._until
+
+    def numbers(self, count: int) -> Iterator[int]:
+        """Count and yield the examples, until the time is spent."""
+        while self.examples < count and not (self.examples and self._over()):
             self.examples += 1
-        elif over or self._left <= 0:
+            yield self.examples - 1
+
+    def begin(self) -> None:
+        """Count a try to shrink the failure, or end the search if its budget is spent."""
+        if self.best is None:
+            return
+        if self._left <= 0 or self._over():
             self.spent = True
             raise BudgetSpent
-        else:
-            self._left -= 1
+        self._left -= 1
 
     def finished(self, outcome: Outcome) -> None:
         """Record whether a finished example had any steps."""
@@ -120,13 +134,24 @@ def explore(
         instance._on_finished = search.finished
         return instance
 
-    seed = machine.seed if wish.seed is None else wish.seed
-    if seed is not None:
-        hypothesis.seed(seed)(make)
+    seeds = (wish.seed, machine.seed, hypothesis.core.global_force_seed, Random().randrange(2**64))
+    seed = next(one for one in seeds if one is not None)
     ours = profile(machine, settings)
+    count = wish.examples or ours.max_examples
+    run_here: Callable[[int], None] = partial(run_example, make, ours, seed)
     try:
         with handling_signals():
-            search_with(make, ours if wish.examples is None else hypothesis.settings(ours, max_examples=wish.examples))
+            if wish.workers is None:
+                for number in search.numbers(count):
+                    run_here(number)
+            else:
+                with wish.workers() as pool:
+                    failed = _on_workers(
+                        pool, Examples(machine, subject, ours.stateful_step_count, seed), search, count
+                    )
+                if failed is not None:
+                    run_here(search.examples - 1)
+                    raise only_on_worker(f"{subject.name}: example {search.examples}", failed.error)
     except (Broken, BudgetSpent):
         pass  # the failure is in search.best
     except FlakyStrategyDefinition:
@@ -147,6 +172,16 @@ def explore(
         )
         hint = f"the first steps of an example only set it up: write steps = {DEFAULT_STEPS}"
         warnings.warn(f"{subject.name}: {machine._kchaos_idle} ({hint})", stacklevel=2)
+
+
+def _on_workers(pool: Pool, examples: Examples, search: _Search, count: int) -> Tried | None:
+    """Run examples up to the first one that fails, and return that."""
+    with closing(in_order(pool, try_example, examples, range(count))) as answers:
+        for _, tried in zip(search.numbers(count), answers, strict=False):
+            if tried.error:
+                return tried
+            search.injected = search.injected or tried.injected
+    return None
 
 
 def _replay_saved(machine: type[ClusterMachine], subject: Definition, paths: Sequence[Path]) -> None:
@@ -211,10 +246,9 @@ def _report_failure(
         raise HarnessError(
             f"{title(best.property, best.violation)}, but the scenario of that run does not show it: please report this"
         )
-    systems = SystemCache()
-    systems.add(scenario, subject.system, subject.booted)
+    variants = Variants(subject.system, subject.booted, scenario.seed)
     found = shrink_scenario(
-        scenario, wanted, systems, tries=0 if search.stopped else machine.shrinks, whole=False, look=look
+        scenario, wanted, variants, tries=0 if search.stopped else machine.shrinks, whole=False, look=look
     )
     smallest, search.stopped = found.scenario, search.stopped or found.stopped is not None
     outcome = confirm(smallest)

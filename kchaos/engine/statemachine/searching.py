@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -10,6 +11,8 @@ import hypothesis
 from hypothesis.stateful import run_state_machine_as_test
 
 from kchaos.engine.statemachine.stores import Choice
+from kchaos.engine.support.pool import Pool
+from kchaos.errors import HarnessError
 from kchaos.scenario import Scenario
 
 if TYPE_CHECKING:
@@ -32,6 +35,8 @@ class Overrides(NamedTuple):
     store: Choice | None = None
     out: Path = Path(".kchaos")
     """Where the histories of failures on etcd are kept."""
+    workers: Callable[[], AbstractContextManager[Pool]] | None = None
+    """Connects to the workers that search in memory."""
 
 
 class Failed(AssertionError):
@@ -44,6 +49,14 @@ class Stopped(KeyboardInterrupt):
 
 class BudgetSpent(BaseException):
     """The time or the shrinking tries are spent. Not an Exception, which Hypothesis would count as a failure."""
+
+
+def only_on_worker(what: str, error: str) -> HarnessError:
+    """Return the error for a failure that this process cannot repeat."""
+    return HarnessError(
+        f"{what} failed on a worker ({error}), but not here: "
+        "rules must not depend on this computer, on chance or on earlier examples"
+    )
 
 
 def size_of(scenario: Scenario) -> tuple[int, float]:
