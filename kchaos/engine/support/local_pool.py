@@ -21,8 +21,8 @@ from kchaos.engine.support.workers import Worker, WorkerDied, can_fork
 
 AUTO = 0
 """A number of workers: one for each processor, as far as memory allows, once there is enough work."""
-WORTH_FORKING_S = 0.15
-"""Seconds of work that justify forked workers, which have all that this process has."""
+WORTH_FORKING_S = 0.4
+"""Seconds of work that justify forked workers, which have all that this process has but must copy its pages."""
 WORTH_SPAWNING_S = 4.0
 """The same for new processes. Each needs one or two seconds to load kchaos and boot the cluster."""
 SHORT_S = 0.1

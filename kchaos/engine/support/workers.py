@@ -67,10 +67,11 @@ def gc_paused() -> Generator[None]:
 
 @contextmanager
 def here_to_stay() -> Generator[None]:
-    """Keep the collector away from all that exists by the end of this code, such as imports, if kchaos owns it."""
+    """Keep the collector away from the modules that this code imports, in a process that kchaos owns."""
+    loaded = len(sys.modules)
     with gc_paused():
         yield
-        if gc.get_threshold()[0] == YOUNG:
+        if len(sys.modules) > loaded and gc.get_threshold()[0] == YOUNG:  # each freeze also keeps the garbage so far
             gc.freeze()
 
 
