@@ -124,7 +124,7 @@ def is_renewal(new: Obj, old: Obj) -> bool:
     Most writes are. They leave nothing to default, to prepare or to validate.
     """
     spec, meta = new.get("spec"), old["metadata"]
-    if new.get("metadata") is not meta or not spec or "deletionTimestamp" in meta:
+    if "deletionTimestamp" in meta or new.get("metadata") is not meta or not spec:
         return False
     before, renewed = old.get("spec") or {}, spec.get("renewTime")
     if not renewed or renewed == before.get("renewTime"):

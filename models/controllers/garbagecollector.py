@@ -99,7 +99,7 @@ class GarbageCollector(Controller):
     @staticmethod
     def _affects_graph(old: Obj, new: Obj) -> bool:
         one, other = old["metadata"], new["metadata"]
-        return (
+        return bool(
             one.get("uid") != other.get("uid")
             or one.get("ownerReferences") != other.get("ownerReferences")
             or one.get("deletionTimestamp") != other.get("deletionTimestamp")
