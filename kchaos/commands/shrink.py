@@ -9,6 +9,7 @@ import click
 
 from kchaos.commands.file_types import SCENARIO_FILE, STEPS_ON_ETCD, require_type
 from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.results.replay_command import replay_command
@@ -47,7 +48,7 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
         raise InvalidScenario(f"{where} is {what}", hint="give the name of a file to write")
     wanted = _wanted(file, run(system, booted, scenario), rule)
     with closing(LocalPool(fork=True)) as pool:
-        found = shrink_scenario(scenario, wanted, Variants(system, booted, scenario.seed), tries=tries, pool=pool)
+        found = shrink_scenario(scenario, wanted, Reruns(Variants(system, booted, scenario.seed), pool), tries=tries)
     again = run(*booted_system(found.scenario), found.scenario)
     try:
         write_atomically(where, found.scenario.save)

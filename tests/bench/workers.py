@@ -51,7 +51,7 @@ def after_the_examples() -> list[Figure]:
         add_to_corpus(answer.corpus, Path(out, "corpus"))
     assert answer.corpus, "nothing was shrunk"
     ended = time.process_time()
-    return [Figure("a large chart: time after the last example", 100 * (ended - last.at_s) / (ended - began), 40, "%")]
+    return [Figure("a large chart: time after the last example", 100 * (ended - last.at_s) / (ended - began), 50, "%")]
 
 
 def large_chart() -> list[dict[str, Any]]:

@@ -14,6 +14,7 @@ from kchaos.check.property import Severity, Violation
 from kchaos.engine.campaign.examples import Example, Variants, label_of
 from kchaos.engine.campaign.rounds import BudgetOption, campaign
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
+from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import run
@@ -134,7 +135,7 @@ def _shrunk(mutant: Mutant, system: System, booted: Boot, found: _Found, enough:
     scenario = variants.whole(one.case)
     wanted = ShrinkGoal.of(CATALOG[mutant.caught_by], found.violation)
     tries = TRIES if len(one.steps) > enough else 0
-    small = shrink_scenario(scenario, wanted, variants, tries=tries, whole=False).scenario
+    small = shrink_scenario(scenario, wanted, Reruns(variants), tries=tries, whole=False).scenario
     return Killed(one.number + 1, label_of(one.steps), len(small.steps), found.violation, small)
 
 

@@ -16,13 +16,13 @@ from kchaos.check.property import Property, Severity, Violation
 from kchaos.check.verdict import Finding, fingerprint
 from kchaos.engine.campaign.examples import Case, Example, Variants, label_of
 from kchaos.engine.findings.grouping import FindingWithExample
+from kchaos.engine.findings.reruns import Rerun, Reruns
 from kchaos.engine.findings.shrink import TRIES
 from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
 from kchaos.engine.simulation.session import Outcome
 from kchaos.engine.story.sentences import Sentence, numbered, sentences
-from kchaos.engine.support.pool import IN_PROCESS, Pending, Pool
+from kchaos.engine.support.pool import IN_PROCESS, Pool
 from kchaos.history.record import Run
-from kchaos.properties.catalog import CATALOG
 from kchaos.scenario import Scenario
 
 MAX_STORIES = 25
@@ -74,59 +74,37 @@ def named(scenario: Scenario, finding: Finding) -> Scenario:
     return msgspec.structs.replace(scenario, name=f"{finding.id} {finding.property}: {finding.summary}"[:200])
 
 
-def _rerun(variants: Variants, case: Case) -> tuple[Outcome, list[tuple[str, Violation]]]:
-    """Run a case. Its violations come apart, by id, because properties cannot be pickled."""
-    outcome = variants.run(case)
-    return outcome._replace(violations=[]), [(prop.id, one) for prop, one in outcome.violations]
-
-
 class _Explainer:
-    def __init__(self, pool: Pool, variants: Variants, tries: int, until: Callable[[], bool]) -> None:
-        self._pool = pool
-        self._variants = variants
+    def __init__(self, reruns: Reruns, tries: int, until: Callable[[], bool]) -> None:
+        self._reruns = reruns
         self._left = tries
         self._until = until
-        self._runs: dict[int, Pending[tuple[Outcome, list[tuple[str, Violation]]]]] = {}
         self._shown: dict[str, ShrinkGoal] = {}
         self.stopped: KeyboardInterrupt | None = None
         """The interruption that ended shrinking, if any."""
 
-    def replay(self, finding: Finding, one: Example) -> tuple[Finding, Replay]:
+    def replay(self, finding: Finding, one: Example, rerun: Rerun) -> tuple[Finding, Replay]:
         """Shrink a finding's scenario. Return the finding with its story, and the replay."""
-        finding, scenario, outcome = self._smallest(finding, one)
+        finding, scenario, outcome = self._smallest(finding, one, rerun)
         story = sentences(outcome.run, finding.object)
         found = Replay(name_of(finding), named(scenario, finding), outcome.run, story, outcome.violations)
         return msgspec.structs.replace(finding, story=tuple(numbered(found.sentences))), found
 
-    def expect(self, one: Example) -> None:
-        """Submit an example to run again, once."""
-        if one.number not in self._runs:
-            self._runs[one.number] = self._pool.submit(_rerun, self._variants, one.case)
-
-    def outcome(self, one: Example) -> Outcome:
-        """Return the outcome of an example, with its history."""
-        self.expect(one)
-        outcome, violations = self._runs[one.number].result()
-        known = {**CATALOG, **{prop.id: prop for prop in self._variants.system(one.case.masters).properties}}
-        return outcome._replace(violations=[(known[ident], violation) for ident, violation in violations])
-
-    def _smallest(self, finding: Finding, one: Example) -> tuple[Finding, Scenario, Outcome]:
+    def _smallest(self, finding: Finding, one: Example, rerun: Rerun) -> tuple[Finding, Scenario, Outcome]:
         """Return the finding, scenario and outcome after shrinking; unchanged if nothing smaller reproduces it."""
-        scenario, outcome = self._variants.whole(one.case), self.outcome(one)
+        scenario, outcome = self._reruns.variants.whole(one.case), rerun.whole()
         wanted = self._wanted(finding, outcome)
         if wanted is not None:
             self._shown[finding.fingerprint] = wanted.with_reason(outcome.violations)
         if wanted is None or len(one.steps) <= 1 or self._left <= 0 or self._until():
             return finding, scenario, outcome
         tries = min(TRIES, self._left)
-        found = shrink_scenario(
-            scenario, wanted, self._variants, tries=tries, whole=False, stop=self._until, pool=self._pool
-        )
+        found = shrink_scenario(scenario, wanted, self._reruns, tries=tries, whole=False, stop=self._until)
         self._left -= found.tried
         self.stopped = found.stopped
         if found.scenario == scenario:
             return finding, scenario, outcome
-        again = self._variants.run(Case.of(found.scenario))
+        again = self._reruns.of(Case.of(found.scenario)).whole()
         violation = wanted.best(again.violations)
         assert violation is not None, "the shrinker returned a scenario that does not fail"
         self._shown[finding.fingerprint] = wanted.with_reason(again.violations)
@@ -171,12 +149,11 @@ class _Explainer:
             found = shrink_scenario(
                 scenario,
                 wanted,
-                self._variants,
+                self._reruns,
                 tries=min(SYSTEM_TRIES, self._left),
                 virtual_s=SYSTEM_VIRTUAL_S,
                 steps=False,
                 stop=self._until,
-                pool=self._pool,
             )
         except KeyboardInterrupt as stop:
             self.stopped = stop
@@ -205,9 +182,10 @@ def build_stories(
     only for :data:`PATIENCE_S`. A new interruption stops at once; each finding keeps its original scenario.
     """
     begun = time.monotonic()
-    explainer = _Explainer(IN_PROCESS if interrupted else pool, variants, 0 if interrupted else tries, until)
-    for example in [one for _, one in shown if one is not None][:MAX_STORIES]:
-        explainer.expect(example)
+    reruns = Reruns(variants, IN_PROCESS if interrupted else pool)
+    explainer = _Explainer(reruns, 0 if interrupted else tries, until)
+    told = [one for _, one in shown if one is not None][:MAX_STORIES]
+    submitted = {one.number: reruns.of(one.case) for one in told}
     stories = Stories([], {}, {}, {})
     for finding, one in shown:
         if one is None or len(stories.replays) + len(stories.scenarios) >= MAX_STORIES:
@@ -217,7 +195,7 @@ def build_stories(
         replay = None
         if explainer.stopped is None and not (interrupted and time.monotonic() - begun > PATIENCE_S):
             try:
-                finding, replay = explainer.replay(finding, one)
+                finding, replay = explainer.replay(finding, one, submitted[one.number])
             except KeyboardInterrupt as stop:
                 explainer.stopped = stop
         stories.findings.append(msgspec.structs.replace(finding, replay=f"{name}{SUFFIX}"))

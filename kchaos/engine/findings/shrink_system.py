@@ -7,20 +7,22 @@ from __future__ import annotations
 
 import math
 import re
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from itertools import tee
+from itertools import islice, tee
 from typing import Any, NamedTuple
 
 import msgspec
 
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.campaign.examples import Case, Variants
+from kchaos.engine.findings.reruns import Rerun, Reruns
 from kchaos.engine.findings.shrink import STEPS, TRIES, Pass, Shrunk, TrialResult, shrink, without_chunks
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import validated_system
-from kchaos.engine.simulation.session import ClusterCheck, run
-from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
+from kchaos.engine.simulation.session import ClusterCheck, Outcome, run
+from kchaos.engine.support.pool import in_order
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
@@ -89,46 +91,56 @@ def _same(one: str, other: str) -> bool:
     )
 
 
-class _Trial(NamedTuple):
-    """A candidate: a case on the original system, or a whole scenario with a smaller one."""
-
-    candidate: Case | Scenario
-    wanted: ShrinkGoal
-    look: ClusterCheck | None
-
-
-def _try(variants: Variants, trial: _Trial) -> tuple[TrialResult, float]:
-    """Run a candidate, and return its virtual time too. An invalid one counts as not failing."""
-    candidate, wanted, look = trial
+def _try(_: Variants, job: tuple[Scenario, ShrinkGoal, ClusterCheck | None]) -> tuple[TrialResult, float]:
+    """Run a smaller system, and return its virtual time too. An invalid one counts as not failing."""
+    candidate, wanted, look = job
     try:
-        if isinstance(candidate, Case):
-            outcome = variants.run(candidate, look)
-        else:
-            outcome = run(*booted_system(candidate), candidate, look=look)
+        return _judged(run(*booted_system(candidate), candidate, look=look), wanted)
     except InvalidScenario:
         return TrialResult(False), 0.0
+
+
+def _judged(outcome: Outcome, wanted: ShrinkGoal) -> tuple[TrialResult, float]:
     return TrialResult(wanted.best(outcome.violations) is not None, outcome.deviations), outcome.virtual_s
 
 
 class _Trials:
     """Runs candidates, and adds up the virtual time of those that a search in one process would have run."""
 
-    def __init__(self, pool: Pool, variants: Variants, needed: set[str], look: ClusterCheck | None) -> None:
-        self._pool = pool
-        self._variants = variants
+    def __init__(self, reruns: Reruns, needed: set[str]) -> None:
+        self._reruns = reruns
         self._needed = needed
-        self._look = look
+        self._ahead = min(GUESSES, reruns.pool.size)
         self.virtual_s = 0.0
 
-    def attempts(self, wanted: ShrinkGoal, whole: bool, candidates: Iterable[Scenario]) -> Iterator[TrialResult]:
-        """Run candidates. One that lacks a needed object counts as not failing."""
-        in_turn, ahead = tee((one, not whole or self._needed <= _object_ids(one)) for one in candidates)
-        trials = (_Trial(one if whole else Case.of(one), wanted, self._look) for one, complete in ahead if complete)
-        results = in_order(self._pool, _try, self._variants, trials, min(GUESSES, self._pool.size))
-        for _, complete in in_turn:
-            result, virtual_s = next(results) if complete else (TrialResult(False), 0.0)
+    def of_steps(self, wanted: ShrinkGoal, candidates: Iterable[Scenario]) -> Iterator[TrialResult]:
+        """Run candidates on the original system."""
+        for rerun in _read_ahead((self._reruns.of(Case.of(one)) for one in candidates), self._ahead):
+            try:
+                result, virtual_s = _judged(rerun.result(), wanted)
+            except InvalidScenario:
+                result, virtual_s = TrialResult(False), 0.0
             self.virtual_s += virtual_s
             yield result
+
+    def of_systems(self, wanted: ShrinkGoal, candidates: Iterable[Scenario]) -> Iterator[TrialResult]:
+        """Boot and run candidates. One that lacks a needed object counts as not failing."""
+        in_turn, ahead = tee((one, self._needed <= _object_ids(one)) for one in candidates)
+        jobs = ((one, wanted, self._reruns.look) for one, complete in ahead if complete)
+        # The jobs need nothing shared. With the same object as all others, they keep the same workers.
+        answers = in_order(self._reruns.pool, _try, self._reruns.variants, jobs, self._ahead)
+        for _, complete in in_turn:
+            result, virtual_s = next(answers) if complete else (TrialResult(False), 0.0)
+            self.virtual_s += virtual_s
+            yield result
+
+
+def _read_ahead(reruns: Iterator[Rerun], count: int) -> Iterator[Rerun]:
+    """Yield each rerun once ``count`` of them, itself included, are submitted."""
+    waiting = deque(islice(reruns, count))
+    while waiting:
+        yield waiting.popleft()
+        waiting.extend(islice(reruns, 1))
 
 
 def _object_ids(scenario: Scenario) -> set[str]:
@@ -138,34 +150,32 @@ def _object_ids(scenario: Scenario) -> set[str]:
 def shrink_scenario(
     scenario: Scenario,
     wanted: ShrinkGoal,
-    variants: Variants | None = None,
+    reruns: Reruns | None = None,
     *,
     tries: int = TRIES,
     virtual_s: float = math.inf,
     steps: bool = True,
     whole: bool = True,
     stop: Callable[[], bool] = lambda: False,
-    look: ClusterCheck | None = None,
-    pool: Pool = IN_PROCESS,
 ) -> Shrunk:
     """Return the smallest scenario that reproduces ``wanted``: shrink the ``steps``, then the ``whole`` system.
 
     The resulting steps also fail on the original system. A smaller system must fail for the same reason: with fewer
-    replicas, a PDB may block a drain for a different one. Pass ``look`` if that check found the violation.
-    No candidate starts once the earlier ones have taken ``virtual_s`` together. ``variants`` has the scenario's system,
-    if that is booted already. The result does not depend on the ``pool``.
+    replicas, a PDB may block a drain for a different one.
+    No candidate starts once the earlier ones have taken ``virtual_s`` together. ``reruns`` are of the scenario's
+    system. The result does not depend on their pool.
     """
-    known = variants or Variants(validated_system(scenario), None, scenario.seed)
-    trials = _Trials(pool, known, {wanted.object} & _object_ids(scenario), look)
+    reruns = reruns or Reruns(Variants(validated_system(scenario), None, scenario.seed))
+    trials = _Trials(reruns, {wanted.object} & _object_ids(scenario))
     found = Shrunk(scenario, 0, True)
     for passes in ((STEPS,) if steps else ()) + ((SYSTEM,) if whole else ()):
         if found.stopped is not None:
             break
         if passes is SYSTEM and wanted.reason is None:
-            wanted = wanted.with_reason(known.run(Case.of(found.scenario), look).violations)
+            wanted = wanted.with_reason(reruns.of(Case.of(found.scenario)).result().violations)
         more = shrink(
             found.scenario,
-            partial(trials.attempts, wanted, passes is SYSTEM),
+            partial(trials.of_systems if passes is SYSTEM else trials.of_steps, wanted),
             passes=passes,
             tries=tries - found.tried,
             stop=lambda: trials.virtual_s >= virtual_s or stop(),

@@ -25,6 +25,7 @@ from hypothesis.errors import FlakyStrategyDefinition
 
 from kchaos.check.property import Property, Violation
 from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
 from kchaos.engine.results.replay_command import replay_command, replay_options
 from kchaos.engine.results.saved_failure import write
@@ -246,10 +247,8 @@ def _report_failure(
         raise HarnessError(
             f"{title(best.property, best.violation)}, but the scenario of that run does not show it: please report this"
         )
-    variants = Variants(subject.system, subject.booted, scenario.seed)
-    found = shrink_scenario(
-        scenario, wanted, variants, tries=0 if search.stopped else machine.shrinks, whole=False, look=look
-    )
+    reruns = Reruns(Variants(subject.system, subject.booted, scenario.seed), look=look)
+    found = shrink_scenario(scenario, wanted, reruns, tries=0 if search.stopped else machine.shrinks, whole=False)
     smallest, search.stopped = found.scenario, search.stopped or found.stopped is not None
     outcome = confirm(smallest)
     prop, violation = next((p, v) for p, v in outcome.violations if wanted.best([(p, v)]) is not None)

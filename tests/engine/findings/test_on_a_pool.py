@@ -10,10 +10,11 @@ from typing import Any
 import msgspec
 
 from kchaos.check.property import Severity
-from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.campaign.write_sweep import operations, sweep_writes
 from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
 from kchaos.engine.pipeline import execute, prepare
 from kchaos.engine.request import RunRequest
@@ -65,9 +66,14 @@ def test_candidates_that_ran_in_vain_do_not_count() -> None:
     scenario = Scenario(steps=steps, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs))
     wanted = ShrinkGoal.of(*run(system, booted, scenario).violations[0])
     variants, pool = Variants(system, booted, 0), Eager()
-    alone = shrink_scenario(scenario, wanted, variants, whole=False)
-    assert shrink_scenario(scenario, wanted, variants, whole=False, pool=pool) == alone
-    assert len(alone.scenario.steps) == 1 and len(pool.ran) > alone.tried
+    alone = shrink_scenario(scenario, wanted, Reruns(variants), whole=False)
+    reruns = Reruns(variants, pool)
+    assert shrink_scenario(scenario, wanted, reruns, whole=False) == alone
+    ran = len(pool.ran)
+    assert len(alone.scenario.steps) == 1 and ran > alone.tried
+    assert shrink_scenario(scenario, wanted, reruns, whole=False) == alone and len(pool.ran) == ran
+    far, near = reruns.of(Case.of(alone.scenario)).whole(), run(system, booted, alone.scenario)
+    assert (far.run.header, far.run.entries, far.violations) == (near.run.header, near.run.entries, near.violations)
 
 
 def test_the_write_sweep() -> None:

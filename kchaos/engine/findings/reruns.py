@@ -1,0 +1,78 @@
+"""Runs cases on a pool for stories and shrinking. Findings often share a scenario, so the latest runs are kept."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import Any
+
+import msgspec
+
+from kchaos.canonical import encode
+from kchaos.check.property import Property, Violation
+from kchaos.engine.campaign.examples import Case, Variants
+from kchaos.engine.simulation.session import ClusterCheck, Outcome
+from kchaos.engine.support.pool import IN_PROCESS, Pending, Pool
+from kchaos.history.record import Run
+from kchaos.models.image import initial_objects
+from kchaos.properties.catalog import CATALOG
+
+KEPT = 50
+"""Enough for all stories and the candidates of the latest ones."""
+
+_Packed = tuple[Outcome, list[tuple[Property | str, Violation]]]
+"""An outcome without what the receiver has too: the objects at the start, and the properties that it knows by id."""
+
+
+def _properties(variants: Variants, case: Case) -> dict[str, Property]:
+    return {**CATALOG, **{prop.id: prop for prop in variants.system(case.masters).properties}}
+
+
+def _with_initial(outcome: Outcome, initial: dict[str, dict[str, Any]]) -> Outcome:
+    run = outcome.run
+    return outcome._replace(run=Run(msgspec.structs.replace(run.header, initial=initial), run.entries, run.digest))
+
+
+def _rerun(variants: Variants, job: tuple[Case, ClusterCheck | None]) -> _Packed:
+    outcome, known = variants.run(*job), _properties(variants, job[0])
+    violations = [(prop.id if prop.id in known else prop, one) for prop, one in outcome.violations]
+    return _with_initial(outcome, {})._replace(violations=[]), violations
+
+
+class Rerun:
+    """A submitted case."""
+
+    def __init__(self, variants: Variants, case: Case, pending: Pending[_Packed]) -> None:
+        self._variants = variants
+        self._case = case
+        self._pending = pending
+
+    def result(self) -> Outcome:
+        """Wait for the outcome. Its run lacks the objects at the start."""
+        outcome, violations = self._pending.result()
+        known = _properties(self._variants, self._case)
+        return outcome._replace(violations=[(known[p] if isinstance(p, str) else p, one) for p, one in violations])
+
+    def whole(self) -> Outcome:
+        """Wait for the outcome, with a run that can be told and saved."""
+        return _with_initial(self.result(), initial_objects(self._variants.of(self._case)[1].image))
+
+
+class Reruns:
+    """Runs on the system of ``variants``. ``look`` also checks each cluster, which works only in this process."""
+
+    def __init__(self, variants: Variants, pool: Pool = IN_PROCESS, look: ClusterCheck | None = None) -> None:
+        self.variants = variants
+        self.pool = pool
+        self.look = look
+        self._kept: OrderedDict[tuple[bytes, int], Rerun] = OrderedDict()
+
+    def of(self, case: Case) -> Rerun:
+        """Submit a case, unless it has run lately."""
+        key = encode(case.scenario), case.masters
+        found = self._kept.pop(key, None) or Rerun(
+            self.variants, case, self.pool.submit(_rerun, self.variants, (case, self.look))
+        )
+        self._kept[key] = found
+        if len(self._kept) > KEPT:
+            self._kept.popitem(last=False)
+        return found
