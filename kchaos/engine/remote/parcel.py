@@ -7,6 +7,7 @@ import site
 import sys
 import sysconfig
 import zlib
+from functools import lru_cache
 from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any
@@ -41,14 +42,19 @@ class Parcel:
         """The versions that a worker needs for this object, beyond those that all need."""
 
 
+@lru_cache(maxsize=1)
+def _installed_in(path: tuple[str, ...]) -> list[Path]:
+    """Return the folders of installed packages, also those that only PYTHONPATH names (pip's --target, Nix, Bazel)."""
+    usual = [sysconfig.get_path("stdlib"), *site.getsitepackages(), site.getusersitepackages()]
+    return [Path(one).resolve() for one in (*usual, *(one for one in path if any(Path(one).glob("*.dist-info"))))]
+
+
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle brings no types
     """Pickles the functions and classes of the user's own modules by value, and notes what it comes across."""
 
     def __init__(self) -> None:
         self._out = io.BytesIO()
         super().__init__(self._out)
-        places = [sysconfig.get_path("stdlib"), *site.getsitepackages(), site.getusersitepackages()]
-        self._installed = [Path(one).resolve() for one in places]
         self._seen: set[str] = set()
         self._registered: list[ModuleType] = []
         self.modules: dict[str, str] = {}
@@ -86,7 +92,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle brings
         file = getattr(module, "__file__", None)
         if module is None or not file or not file.endswith(".py"):
             return
-        if not any(Path(file).resolve().is_relative_to(one) for one in self._installed):
+        if not any(Path(file).resolve().is_relative_to(one) for one in _installed_in(tuple(sys.path))):
             self.modules[name] = Path(file).name
             if name not in cloudpickle.list_registry_pickle_by_value():
                 cloudpickle.register_pickle_by_value(module)

@@ -70,8 +70,9 @@ class DaskPool:
 
     def connect(self) -> None:
         """Wait for the first usable worker. Raises HarnessError."""
-        for name in _NOISY:
-            self._silence(logging.getLogger(name))
+        for name in {*_NOISY, *logging.root.manager.loggerDict}:  # Dask gives some of its loggers their own handlers
+            if name.partition(".")[0] in _NOISY:
+                self._silence(logging.getLogger(name))
         self._start()
         with warnings.catch_warnings():  # of any library, with a table; a difference that matters gets a sentence
             warnings.simplefilter("ignore", VersionMismatchWarning)

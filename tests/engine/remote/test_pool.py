@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import logging
 import os
 import signal
 import socket
@@ -50,7 +51,7 @@ def test_an_object_is_sent_once_and_short_jobs_share_tasks(dask_cluster: Cluster
     dask_cluster.add(), dask_cluster.add()
     before = dask_cluster.ask("dask_scheduler.n_tasks")
     with connected(dask_cluster.address, unexpected) as one, connected(dask_cluster.address, unexpected) as other:
-        both = in_order(one, call, Counter("a"), range(600), 300), in_order(other, call, Counter("b"), range(600), 300)
+        both = in_order(one, call, Counter("a"), range(600), 600), in_order(other, call, Counter("b"), range(600), 600)
         answers = dict(zip("ab", zip(*zip(*both, strict=True), strict=True), strict=True))
         assert one.size == 2
     for name, found in answers.items():
@@ -169,7 +170,9 @@ def test_ctrl_c_leaves_nothing_on_the_cluster(dask_cluster: Cluster, tmp_path: P
     assert "kchaos-dask" not in [one.name for one in threading.enumerate()]
 
 
-def test_the_scheduler_is_lost(start: Start, capfd: pytest.CaptureFixture[str]) -> None:
+def test_the_scheduler_is_lost(start: Start, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("distributed", "distributed.client"):
+        monkeypatch.setattr(logging.getLogger(name), "handlers", [caplog.handler])
     own = Cluster(start)
     own.add()
     with (
@@ -177,7 +180,7 @@ def test_the_scheduler_is_lost(start: Start, capfd: pytest.CaptureFixture[str]) 
         connected(own.address, unexpected) as pool,
     ):
         pool.submit(call, lambda pid: os.kill(pid, signal.SIGKILL), own.scheduler.pid).result()
-    assert capfd.readouterr() == ("", "")
+    assert caplog.messages == []
 
 
 @pytest.mark.usefixtures("impatient")

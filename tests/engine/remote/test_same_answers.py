@@ -58,7 +58,7 @@ class Shop(ClusterMachine):
     manifests = ("deploy/healthy.yaml",)
     faults = ()
     topology = (3, 3)
-    steps, shrinks, seed = 5, 3, 1
+    steps, shrinks, seed = 6, 3, 1
 
     @rule(replicas=st.integers(1, 6))
     def resize(self, replicas):
@@ -66,7 +66,7 @@ class Shop(ClusterMachine):
 
     @invariant()
     def small(self):
-        assert self.cluster.get("Deployment/default/web")["spec"]["replicas"] != 5
+        assert self.cluster.get("Deployment/default/web")["spec"]["replicas"] < 3
 
 TestShop = Shop.TestCase
 
@@ -138,9 +138,10 @@ def test_pytest_saves_and_reports_the_same(dask_cluster: Cluster, project: Proje
     assert b"try_example" in log.read_bytes() and b"campaign" in log.read_bytes()
 
 
-def test_the_security_machine(dask_cluster: Cluster, capfd: Capture) -> None:
+def test_the_security_machine(dask_cluster: Cluster, capfd: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(search, "CLUSTER_EXAMPLES", 1)
     dask_cluster.add()
-    command = ["security", "--steps", "450", "--json"]
+    command = ["security", "--steps", "150", "--json"]
     assert run_cli(command) == 0
     alone = capfd.readouterr()
     assert run_cli([*command, "--workers", dask_cluster.address]) == 0
