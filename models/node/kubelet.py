@@ -6,10 +6,10 @@ kubelet restart; both stop when the host loses power. Registration, node status 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.pods import ended, name, namespace, set_condition, terminating, uid
+from kchaos.models.api.pods import ended, name, namespace, terminating, uid
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.times import stamp
@@ -30,6 +30,24 @@ from kchaos.runtime import Runtime
 
 VOLUME_POLL_S = 1.0
 EXPIRED = Termination("DeadlineExceeded", "Pod was active on the node longer than the specified deadline", False)
+
+
+def _with_conditions(stored: Iterable[Obj], ours: list[Obj], now: str) -> list[Obj]:
+    """Set several conditions in one pass, as ``set_condition`` does one. Unchanged ones are shared with ``stored``."""
+    by_type = {one["type"]: one for one in ours}
+    missing = by_type.copy()
+    out: list[Obj] = []
+    for old in stored:
+        if (one := by_type.get(old["type"])) is None:
+            out.append(old)
+            continue
+        missing.pop(old["type"], None)
+        since = old["status"] == one["status"] and old.get("lastTransitionTime")
+        new = {"lastProbeTime": None, **one, "lastTransitionTime": since or now}
+        out.append(old if new == old else new)
+    for one in missing.values():
+        out.append({"lastProbeTime": None, **one, "lastTransitionTime": now})
+    return out
 
 
 class Kubelet:
@@ -53,6 +71,7 @@ class Kubelet:
         self._constants = constants
         self._assume = assumptions_for
         self._subnet = pod_subnet
+        self._host_ip = f"10.0.0.{len(self.node) % 250 + 1}"
         self.identity = Identity(f"system:node:{self.node}", ("system:nodes", "system:authenticated"), "kubelet")
         self.client = Client(rt, servers, first_server)
         self.api = self.client.as_(self.identity)
@@ -117,7 +136,7 @@ class Kubelet:
 
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
         pod = new if new is not None else old
-        if pod is not None and self.static.has(key_of(pod)) and (new is None or terminating(new)):
+        if pod is not None and (new is None or terminating(new)) and self.static.has(key_of(pod)):
             self.static.recreate(key_of(pod))
             return
         if new is None:
@@ -138,20 +157,20 @@ class Kubelet:
             self._changed(state)
 
     def _add_pod(self, pod: Obj) -> None:
-        key = uid(pod)
-        other = self._by_key.get(key_of(pod))
+        key, pod_key = uid(pod), key_of(pod)
+        other = self._by_key.get(pod_key)
         self.static.remember(pod)
         # If a mirror pod was recreated, its containers keep running.
-        if other in self.pod_states and self.static.has(key_of(pod)):
+        if other in self.pod_states and self.static.has(pod_key):
             state = self.pod_states[key] = self.pod_states.pop(other)
             state.pod, state.uid, self._by_key[state.key] = pod, key, key
             self._changed(state)
             return
         if other is not None and other in self.pod_states:
             # a pod of the same name was force-deleted: its containers must end first
-            self.rt.call_later(1.0, self._retry_add, key_of(pod))
+            self.rt.call_later(1.0, self._retry_add, pod_key)
             return
-        state = PodState.of(pod, key_of(pod), self._assume(pod))
+        state = PodState.of(pod, pod_key, self._assume(pod))
         self._by_key[state.key] = key
         self.pod_states[key] = state
         if terminating(pod):
@@ -351,24 +370,16 @@ class Kubelet:
     def _status_request(self, state: PodState, status: Obj | None = None) -> Request:
         pod = self._pods.get(state.key)
         current = pod if pod is not None and uid(pod) == state.uid else state.pod
-        body = {
-            **current,
-            "metadata": {k: v for k, v in current["metadata"].items() if k != "resourceVersion"},
-            "status": status or self._merged(state, current),
-        }
-        body["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"]
+        body = {**current, "status": status or self._merged(state, current)}
         return Request("update", "pods", namespace(current), name(current), "status", body, identity=self.identity)
 
     def _merged(self, state: PodState, current: Obj) -> Obj:
         """Merge the kubelet's status with the parts others own (PodScheduled, DisruptionTarget, readiness gates)."""
         old = current.get("status") or {}
-        ours = state.status(self.runtime.epoch_s, "10.0.0." + str(abs(len(self.node)) % 250 + 1))
+        ours = state.status(self.runtime.epoch_s, self._host_ip)
         if old.get("startTime"):
             ours["startTime"] = old["startTime"]
-        conditions = list(old.get("conditions") or ())
-        now = stamp(self.rt.wall())
-        for one in ours["conditions"]:
-            conditions = set_condition(conditions, {"lastProbeTime": None, **one}, now)
+        conditions = _with_conditions(old.get("conditions") or (), ours["conditions"], stamp(self.rt.wall()))
         status = {**old, **ours, "conditions": conditions}
         return status if self.complete_status is None else self.complete_status(state, current, status)
 

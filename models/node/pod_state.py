@@ -160,7 +160,7 @@ class PodState:
     @property
     def running(self) -> bool:
         """Return whether any process of the pod runs."""
-        return any(c.state == "running" for c in self.containers)
+        return "running" in [c.state for c in self.containers]
 
     @property
     def steady(self) -> bool:
@@ -174,11 +174,10 @@ class PodState:
     def serving(self, now_s: float, ports: Collection[tuple[str, int]] = ()) -> bool:
         """Return whether the pod is not blocked and its containers for ``ports`` are up and accept requests."""
         containers = self.containers_for(ports)
-        able = bool(containers) and not self.held
-        return able and all(
-            c.state == "running" and c.serves_from_s <= now_s + 1e-9 and c.refuses_from_s > now_s + 1e-9
-            for c in containers
-        )
+        for c in containers:
+            if c.state != "running" or not c.serves_from_s <= now_s + 1e-9 < c.refuses_from_s:
+                return False
+        return bool(containers) and not self.held
 
     def containers_for(self, ports: Collection[tuple[str, int]]) -> list[Container]:
         """Return the containers that declare these (protocol, number) ports.
@@ -223,15 +222,14 @@ class PodState:
         if self.ended_by is not None and not self.running:
             return "Failed"
         app = self.app
-        failed_init = [
-            c for c in self.containers if c.init and not c.sidecar and c.state == "terminated" and c.exit_code
-        ]
-        if failed_init and self.policy == "Never":
-            return "Failed"
-        if not self.initialised() and not any(c.state == "running" or c.has_run for c in app):
+        for c in self.containers:
+            if c.init and not c.sidecar and c.state == "terminated" and c.exit_code and self.policy == "Never":
+                return "Failed"
+        for c in app:
+            if c.state == "running":
+                return "Running"
+        if not self.initialised() and not any(c.has_run for c in app):
             return "Pending"
-        if any(c.state == "running" for c in app):
-            return "Running"
         if all(c.state == "terminated" for c in app):
             codes = [c.exit_code for c in app]
             if self.stopping or self.policy == "Never":
@@ -248,23 +246,22 @@ class PodState:
         phase = self.phase()
         app = self.app
         done = phase in ("Succeeded", "Failed")
-        containers_ready = not done and all(c.ready for c in app)
-        gates = [g["conditionType"] for g in self.pod["spec"].get("readinessGates") or ()]
-        ready = containers_ready and all(is_true(self.pod, gate) for gate in gates)
-        reason = {"Succeeded": "PodCompleted", "Failed": "PodFailed"}.get(phase, "ContainersNotReady")
         unready = [c.name for c in app if not c.ready]
-        message = f"containers with unready status: [{' '.join(unready)}]" if unready and not done else ""
-        off: Obj = {"reason": reason, **({"message": message} if message else {})}
-        initialised = self.initialised() or phase != "Pending"
+        off: Obj | None = None
+        if done:
+            off = {"reason": "PodCompleted" if phase == "Succeeded" else "PodFailed"}
+        elif unready:
+            off = {"reason": "ContainersNotReady", "message": f"containers with unready status: [{' '.join(unready)}]"}
+        gates = self.pod["spec"].get("readinessGates")
+        gated = gates and not all(is_true(self.pod, gate["conditionType"]) for gate in gates)
+        initialised = phase != "Pending" or self.initialised()
         status: Obj = {
             "phase": phase,
             "conditions": [
-                self._condition("PodReadyToStartContainers", self.running or not done, {}, epoch_s),
-                self._condition("Initialized", initialised, {"reason": "ContainersNotInitialized"}, epoch_s),
-                self._condition(
-                    "Ready", ready, off if not containers_ready else {"reason": "ReadinessGatesNotReady"}, epoch_s
-                ),
-                self._condition("ContainersReady", containers_ready, off, epoch_s),
+                _condition("PodReadyToStartContainers", {} if done and not self.running else None),
+                _condition("Initialized", None if initialised else {"reason": "ContainersNotInitialized"}),
+                _condition("Ready", off or ({"reason": "ReadinessGatesNotReady"} if gated else None)),
+                _condition("ContainersReady", off),
             ],
             "hostIP": host_ip,
             "startTime": stamp(epoch_s + self.started_s),
@@ -278,16 +275,12 @@ class PodState:
                 return status
             why = {"reason": "TerminationByKubelet", "message": end.message}
             status["conditions"].append({"type": "DisruptionTarget", "status": "True", **why})
-        inits = [self._container_status(c, epoch_s) for c in self.containers if c.init]
-        if inits:
-            status["initContainerStatuses"] = inits
+        if len(app) < len(self.containers):
+            status["initContainerStatuses"] = [self._container_status(c, epoch_s) for c in self.containers if c.init]
         if self.ip and any(c.state != "waiting" for c in self.containers):
             status["podIP"] = self.ip
             status["podIPs"] = [{"ip": self.ip}]
         return status
-
-    def _condition(self, kind: str, true: bool, off: Obj, epoch_s: float) -> Obj:
-        return {"type": kind, "status": "True"} if true else {"type": kind, "status": "False", **off}
 
     @staticmethod
     def _container_status(c: Container, epoch_s: float) -> Obj:
@@ -297,7 +290,7 @@ class PodState:
         elif c.found is not None and (c.state == "terminated" or c.reason in _NORMAL_WAITING):
             state = {"terminated": c.found}
         elif c.state == "terminated":
-            state = {"terminated": _ended(c, epoch_s)}
+            state = {"terminated": ended_state(c, epoch_s)}
         else:
             state = {"waiting": {"reason": c.reason}}
             last = c.found or last
@@ -318,7 +311,12 @@ _CONTAINER_FIELDS = attrgetter(*(one.name for one in fields(Container)))
 _POD_FIELDS = attrgetter(*(one.name for one in fields(PodState)))
 
 
-def _ended(c: Container, epoch_s: float) -> Obj:
+def _condition(kind: str, why_not: Obj | None) -> Obj:
+    return {"type": kind, "status": "True"} if why_not is None else {"type": kind, "status": "False", **why_not}
+
+
+def ended_state(c: Container, epoch_s: float) -> Obj:
+    """Return a terminated container's state."""
     reason = (
         c.reason if c.reason in ("OOMKilled", "Completed", "Error") else ("Completed" if c.exit_code == 0 else "Error")
     )
@@ -328,11 +326,6 @@ def _ended(c: Container, epoch_s: float) -> Obj:
         "startedAt": stamp(epoch_s + c.begun_s),
         "finishedAt": stamp(epoch_s + c.ended_s),
     }
-
-
-def ended_state(c: Container, epoch_s: float) -> Obj:
-    """Return a terminated container's state, to become its last state."""
-    return _ended(c, epoch_s)
 
 
 def owner_kind(pod: Obj) -> str:
