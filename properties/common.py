@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections import deque
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from functools import partial
 from typing import Any, TypeVar
 
+from kchaos.canonical import encode
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Property, Violation
 from kchaos.history.record import Write
+from kchaos.history.view import Tally
 from kchaos.models.api.pods import controller_of, labels, phase, ready, terminating, uid
 from kchaos.models.api.resources import BY_PLURAL
+from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.workloads import workload_id
 
 MAX_LAG_S = 5.0
@@ -19,6 +23,7 @@ Obj = dict[str, Any]
 Check = Callable[[Context, Write], Iterable[Violation]]
 End = Callable[[Context, float], Iterable[Violation]]
 _Handler = TypeVar("_Handler")
+_Item = TypeVar("_Item")
 
 
 def workload_of(context: Context, pod: Obj) -> str:
@@ -45,6 +50,30 @@ def candidates(context: Context, space: str, match_labels: Mapping[str, str] | N
     """Return some pods of a namespace, among them all that have these labels."""
     pairs: list[tuple[str, ...]] = [(space, key, value) for key, value in (match_labels or {}).items()]
     return context.view.having("pods", _namespace_and_labels, *pairs or [(space,)])
+
+
+def tally(
+    context: Context, name: Hashable, space: str, selector: Obj | None, value_of: Callable[[Obj], Hashable | None]
+) -> Mapping[Hashable, int]:
+    """Return how many of the selected pods have each value. Equal names must stand for equal functions.
+
+    Only the first call looks at all pods, so a check for each write stays cheap however many there are.
+    """
+    tallies, key = context.view.tallies("pods"), (name, space, encode(selector))
+    if key not in tallies:
+        fits = compile_selector(selector)
+        tallies[key] = Tally(
+            lambda pod: value_of(pod) if pod["metadata"].get("namespace") == space and fits(labels(pod)) else None,
+            candidates(context, space, (selector or {}).get("matchLabels")),
+        )
+    return tallies[key].counts
+
+
+def add_recent(recent: deque[tuple[float, _Item]], t: float, item: _Item) -> None:
+    """Add what happened at a time, and drop what every component has seen by then."""
+    while recent and t - recent[0][0] > MAX_LAG_S:
+        recent.popleft()
+    recent.append((t, item))
 
 
 def _node(pod: Obj) -> tuple[str | None]:

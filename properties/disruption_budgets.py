@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
@@ -11,14 +12,30 @@ from kchaos.models.api.pods import condition, labels, phase, ready, terminating,
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, candidates, declare, stops_serving
+from kchaos.models.apiserver.store import key_of
+from kchaos.properties.common import (
+    MAX_LAG_S,
+    Obj,
+    add_recent,
+    begins_deletion,
+    candidates,
+    declare,
+    serves,
+    stops_serving,
+    tally,
+)
 from kchaos.properties.stale_views import FreshViewMonitor
 
 CONTROLLER = "disruption-controller"
 
 
-def _candidates(context: Context, budget: Obj) -> list[Obj]:
-    return candidates(context, budget["metadata"]["namespace"], get(budget, "spec", "selector", "matchLabels"))
+def _count(context: Context, budget: Obj, test: Callable[[Obj], bool]) -> int:
+    """Return how many of a PDB's pods pass a test."""
+    return tally(context, test, budget["metadata"]["namespace"], budget["spec"].get("selector"), test).get(True, 0)
+
+
+def _lives(pod: Obj) -> bool:
+    return not terminating(pod)
 
 
 class _Budgets(BaseMonitor):
@@ -43,11 +60,11 @@ class _Budgets(BaseMonitor):
 
     def _living(self, budget: Obj, new: Obj | None = None) -> int:
         """Return how many non-terminating pods a PDB selects once ``new`` is written."""
-        fits = compile_selector(budget["spec"].get("selector"))
-        pods = {pod["metadata"]["name"]: pod for pod in _candidates(self.context, budget)}
-        if new is not None:
-            pods[new["metadata"]["name"]] = new
-        return sum(1 for pod in pods.values() if fits(labels(pod)) and not terminating(pod))
+        count = _count(self.context, budget, _lives)
+        if new is None:
+            return count
+        fits, old = compile_selector(budget["spec"].get("selector")), self.context.view.get("pods", key_of(new))
+        return count + (fits(labels(new)) and _lives(new)) - (old is not None and fits(labels(old)) and _lives(old))
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.type == "ADDED" or (entry.prev is not None and labels(entry.prev) != labels(entry.obj)):
@@ -106,7 +123,7 @@ class _Counted(FreshViewMonitor):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._just_stopped: list[tuple[float, Obj]] = []
+        self._just_stopped: deque[tuple[float, Obj]] = deque()
         """(Time, pod) of pods that just stopped serving. The controller may still count them."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
@@ -114,29 +131,17 @@ class _Counted(FreshViewMonitor):
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.prev is not None and stops_serving(entry):
-            self._just_stopped = [
-                *((t, pod) for t, pod in self._just_stopped if entry.t - t <= MAX_LAG_S),
-                (entry.t, entry.prev),
-            ]
+            add_recent(self._just_stopped, entry.t, entry.prev)
         return ()
 
     def _written(self, entry: Write) -> Iterable[Violation]:
         if entry.type != "MODIFIED" or entry.actor != CONTROLLER or not self.views_fresh:
             return
-        status, space = entry.obj.get("status") or {}, entry.obj["metadata"]["namespace"] + "/"
-        fits = compile_selector(entry.obj["spec"].get("selector"))
+        status = entry.obj.get("status") or {}
         healthy, desired = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)
-        selected = [pod for pod in _candidates(self.context, entry.obj) if fits(labels(pod))]
-        stopped = [
-            pod
-            for t, pod in self._just_stopped
-            if entry.t - t <= MAX_LAG_S and pod["metadata"]["namespace"] + "/" == space and fits(labels(pod))
-        ]
-        most = len(
-            {uid(pod): None for pod in (*stopped, *(pod for pod in selected if self._seems_healthy(pod, entry.t)))}
-        )
+        # A failed sync keeps the old counts, and allows nothing.
         failed = (condition(entry.obj, "DisruptionAllowed") or {}).get("reason") == "SyncFailed"
-        if healthy > most and not failed:  # a failed sync keeps the old counts, and allows nothing
+        if not failed and healthy > (most := self._seeming_healthy(entry.obj, entry.t, healthy)):
             text = f"counts {healthy} healthy pods, but {most} are ready"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="healthy")
         expected = 0 if failed or not status.get("expectedPods", 0) else max(0, healthy - desired)
@@ -146,6 +151,23 @@ class _Counted(FreshViewMonitor):
                 f"and {desired} required"
             )
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="allowed")
+
+    def _seeming_healthy(self, budget: Obj, now: float, enough: int) -> int:
+        """Return how many of a PDB's pods the controller could see as healthy, or ``enough`` if there are as many."""
+        space, selector = budget["metadata"]["namespace"], budget["spec"].get("selector")
+        fits, serving = compile_selector(selector), _count(self.context, budget, serves)
+        stopped: dict[str, None] = {}
+        for t, pod in reversed(self._just_stopped):
+            if serving + len(stopped) >= enough or now - t > MAX_LAG_S:
+                break
+            current = self.context.view.get("pods", key_of(pod))
+            again = current is not None and uid(current) == uid(pod) and serves(current) and fits(labels(current))
+            if not again and pod["metadata"]["namespace"] == space and fits(labels(pod)):
+                stopped[uid(pod)] = None
+        if serving + len(stopped) >= enough:
+            return enough
+        selected = [pod for pod in candidates(self.context, space, get(selector, "matchLabels")) if fits(labels(pod))]
+        return len(stopped | {uid(pod): None for pod in selected if self._seems_healthy(pod, now)})
 
     def _seems_healthy(self, pod: Obj, t: float) -> bool:
         """Return whether a pod is ready and not terminating, or was so a moment ago."""

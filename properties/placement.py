@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections import deque
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from itertools import chain
 
+from kchaos.canonical import encode
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Write
 from kchaos.models.api.ids import short_id
@@ -13,7 +16,7 @@ from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.controllers.daemonset_decide import node_fits
-from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, candidates, declare, pods_on
+from kchaos.properties.common import MAX_LAG_S, Obj, add_recent, begins_deletion, candidates, declare, pods_on, tally
 from kchaos.properties.stale_views import FreshViewMonitor
 
 SCHEDULER = "kube-scheduler"
@@ -109,13 +112,18 @@ class _Rules(FreshViewMonitor):
         self._cordoned = {
             key: 0.0 for key, node in context.view.table("nodes").items() if node["spec"].get("unschedulable")
         }
-        self._just_deleted: list[tuple[float, Obj]] = []
+        self._just_deleted: deque[tuple[float, Obj]] = deque()
         """(Time, pod) of pods that were just deleted. The scheduler may or may not count them."""
+        self._domains: dict[bytes, tuple[str, ...]] = {}
+        """The values of a label on the nodes that a pod may run on, by the label and the pod's rules."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod, "nodes": self._node}
 
     def _node(self, entry: Write) -> Iterable[Violation]:
+        if entry.prev is None or entry.type == "DELETED" or labels(entry.prev) != labels(entry.obj):
+            self._domains.clear()
+            self.context.view.tallies("pods").clear()  # some are by the nodes' labels
         if entry.type != "DELETED" and entry.obj["spec"].get("unschedulable"):
             self._cordoned.setdefault(entry.key, entry.t)
         else:
@@ -124,10 +132,7 @@ class _Rules(FreshViewMonitor):
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if begins_deletion(entry) and entry.obj["spec"].get("nodeName"):
-            self._just_deleted = [
-                *((t, one) for t, one in self._just_deleted if entry.t - t <= MAX_LAG_S),
-                (entry.t, entry.obj),
-            ]
+            add_recent(self._just_deleted, entry.t, entry.obj)
         if not self.views_fresh or not _bound(entry):
             return
         pod = entry.obj
@@ -181,6 +186,28 @@ class _Rules(FreshViewMonitor):
             if node is not None and not ended(pod):
                 yield pod, node
 
+    def _by_domain(self, pod: Obj, term: Obj, with_terminating: bool) -> Mapping[Hashable, int]:
+        """Return how many of the placed pods that a term or constraint selects are in each of its domains."""
+        key, view = term["topologyKey"], self.context.view
+
+        def domain(other: Obj) -> str | None:
+            node = view.get("nodes", other["spec"].get("nodeName") or "")
+            counts = node is not None and not ended(other) and (with_terminating or not terminating(other))
+            return labels(node).get(key) if counts else None
+
+        space = pod["metadata"]["namespace"]
+        return tally(self.context, (key, with_terminating), space, term.get("labelSelector"), domain)
+
+    def _domains_for(self, pod: Obj, key: str) -> tuple[str, ...]:
+        spec = pod["spec"]
+        rules = encode([key, spec.get("nodeSelector"), get(spec, "affinity", "nodeAffinity")])
+        if rules not in self._domains:
+            nodes = self.context.view.table("nodes").values()
+            self._domains[rules] = tuple(
+                {labels(n)[key]: None for n in nodes if key in labels(n) and node_fits(spec, n)}
+            )
+        return self._domains[rules]
+
     def _ports(self, pod: Obj, node: Obj) -> Iterator[tuple[str, str]]:
         """Yield (root, reason) for each host port conflict."""
         wanted = dict.fromkeys(_host_ports(pod))
@@ -195,7 +222,9 @@ class _Rules(FreshViewMonitor):
             if term.keys() & {"namespaces", "namespaceSelector", "matchLabelKeys", "mismatchLabelKeys"}:
                 continue
             here, fits = labels(node).get(term["topologyKey"]), compile_selector(term.get("labelSelector"))
-            for other, where in self._placed(self._near(pod, term)) if here is not None else ():
+            for other, where in (
+                self._placed(self._near(pod, term)) if self._by_domain(pod, term, True).get(here) else ()
+            ):
                 if uid(other) != uid(pod) and labels(where).get(term["topologyKey"]) == here and fits(labels(other)):
                     yield "anti-affinity", f"near {other['metadata']['name']}, which its anti-affinity excludes"
                     break
@@ -207,16 +236,12 @@ class _Rules(FreshViewMonitor):
             if one["whenUnsatisfiable"] != "DoNotSchedule" or not plain:
                 continue
             key, fits = one["topologyKey"], compile_selector(one.get("labelSelector"))
-            nodes = [
-                n for n in self.context.view.table("nodes").values() if key in labels(n) and node_fits(pod["spec"], n)
-            ]
-            counts = dict.fromkeys((labels(n)[key] for n in nodes), 0)
-            space = pod["metadata"]["namespace"]
-            for other, where in self._placed(self._near(pod, one)):
-                value = labels(where).get(key)
-                if value in counts and not terminating(other) and fits(labels(other)):
-                    counts[value] += uid(other) != uid(pod)
+            placed = self._by_domain(pod, one, False)
+            counts = {value: placed.get(value, 0) for value in self._domains_for(pod, key)}
             in_domain = counts.get(labels(node).get(key, ""), 0) + 1
+            if in_domain - min(counts.values(), default=0) <= one["maxSkew"]:
+                continue
+            space = pod["metadata"]["namespace"]
             for _, gone in self._just_deleted:  # the scheduler may not have seen these deletions
                 where_gone = self.context.view.get("nodes", gone["spec"]["nodeName"])
                 value = labels(where_gone).get(key) if where_gone is not None else None
@@ -250,8 +275,8 @@ class _Preemption(FreshViewMonitor):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._waited: dict[str, tuple[float, int]] = {}
-        """Uid of a pod that is no longer pending -> (until when it was, its priority)."""
+        self._waited: deque[tuple[float, int]] = deque()
+        """(Until when it was, its priority) of each pod that is no longer pending."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod}
@@ -263,13 +288,14 @@ class _Preemption(FreshViewMonitor):
             and _is_pending(entry.prev)
             and (entry.type == "DELETED" or not _is_pending(entry.obj))
         ):
-            self._waited = {key: one for key, one in self._waited.items() if entry.t - one[0] <= MAX_LAG_S}
-            self._waited[uid(entry.obj)] = (entry.t, _priority(entry.obj))
+            add_recent(self._waited, entry.t, _priority(entry.obj))
         if not self.views_fresh or entry.actor != SCHEDULER or not begins_deletion(entry):
             return
         victim_priority = _priority(entry.obj)
-        waiting = [_priority(pod) for pod in self.context.view.table("pods").values() if _is_pending(pod)]
-        waiting += [priority for t, priority in self._waited.values() if entry.t - t <= MAX_LAG_S]
+        waiting = chain(
+            (priority for t, priority in self._waited if entry.t - t <= MAX_LAG_S),
+            (_priority(pod) for pod in reversed(self.context.view.table("pods").values()) if _is_pending(pod)),
+        )
         if not any(priority > victim_priority for priority in waiting):
             text = f"was preempted (priority {victim_priority}), but no pod of a higher priority is pending"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="preemption")

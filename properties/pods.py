@@ -174,7 +174,8 @@ class _BackOff(FreshViewMonitor):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._lives: dict[str, _Life] = {}
+        self._lives: dict[str, dict[str, _Life]] = {}
+        """By the pod's uid and the container."""
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
         return {**super().marks(), "container": self._mark, "pod": self._reset}
@@ -185,17 +186,16 @@ class _BackOff(FreshViewMonitor):
         return super().fault(mark)
 
     def _reset(self, mark: Mark) -> Iterable[Violation]:
-        for key in [key for key in self._lives if key.startswith(mark.data["uid"] + "/")]:
-            del self._lives[key]
+        self._lives.pop(mark.data["uid"], None)
         return ()
 
     def _mark(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
-        key = f"{data['uid']}/{data['container']}"
-        life = self._lives.setdefault(key, _Life(mark.t, 0.0, 0))
+        lives, key = self._lives.setdefault(data["uid"], {}), data["container"]
+        life = lives.setdefault(key, _Life(mark.t, 0.0, 0))
         if data["event"] == "exited":
             exits = 1 if mark.t - life.started_s >= RESET_S else life.exits + 1
-            self._lives[key] = life._replace(ended_s=mark.t, exits=exits)
+            lives[key] = life._replace(ended_s=mark.t, exits=exits)
         elif data["event"] == "started":
             wait = min(LONGEST_S, FIRST_S * 2.0 ** (life.exits - 2)) if life.exits > 1 else 0.0
             if self.views_fresh and mark.t < life.ended_s + wait - 0.5:
@@ -204,7 +204,7 @@ class _BackOff(FreshViewMonitor):
                     f"the back-off is {wait:.0f} s"
                 )
                 yield Violation(t=mark.t, object=f"Pod/{data['pod']}", summary=text, root="back-off")
-            self._lives[key] = life._replace(started_s=mark.t)
+            lives[key] = life._replace(started_s=mark.t)
 
 
 class _Life(NamedTuple):

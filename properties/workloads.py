@@ -9,10 +9,10 @@ from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.intstr import scaled
-from kchaos.models.api.pods import active, condition, controller_of, ready, terminating, uid
+from kchaos.models.api.pods import active, condition, controller_of, namespace, ready, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, everywhere, owned, stateless
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, everywhere, owned, stateless, tally
 from kchaos.properties.stale_views import FreshViewMonitor
 
 SETS = {"ReplicaSet": "replicasets", "ReplicationController": "replicationcontrollers"}
@@ -118,6 +118,11 @@ class _Surplus(FreshViewMonitor):
             yield Violation(t=entry.t, object=short_id(owner), summary=text, root="surplus")
 
 
+def _unready_of(pod: Obj) -> str | None:
+    """Return the uid of the controller of a pod that is active but not ready."""
+    return (controller_of(pod) or {}).get("uid") if active(pod) and not ready(pod) else None
+
+
 class _Victims(BaseMonitor):
     """Checks that a scale-down deletes unready pods before ready ones, as far as the controller could see.
 
@@ -159,10 +164,14 @@ class _Victims(BaseMonitor):
         ref = controller_of(entry.prev)
         if ref is None or not ready(entry.prev):
             return
+        if not tally(self.context, _unready_of, namespace(entry.prev), {}, _unready_of).get(ref["uid"]):
+            return
         for key, since in self._unready.items():
+            if entry.t - since <= MAX_LAG_S:
+                break  # they are in the order of time
             pod = self.context.view.get("pods", key)
             mine = pod is not None and (controller_of(pod) or {}).get("uid") == ref["uid"]
-            if mine and active(pod) and entry.t - since > MAX_LAG_S:
+            if mine and active(pod):
                 self._suspects.append((entry, key))
 
     def _settle(self, now: float) -> Iterable[Violation]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any
 
 from kchaos.history.record import Entry, Write
@@ -44,12 +44,28 @@ class _Index:
                 self._groups.setdefault(value, {})[key] = None
 
 
+class Tally:
+    """How many objects have each value. ``value_of`` returns None for those that do not count."""
+
+    def __init__(self, value_of: Callable[[Any], Hashable | None], objects: Iterable[Any]) -> None:
+        self.value_of = value_of
+        self.counts: dict[Hashable, int] = {}
+        for obj in objects:
+            self.add(obj, 1)
+
+    def add(self, obj: Any, sign: int) -> None:
+        """Count an object once more or less."""
+        if obj is not None and (value := self.value_of(obj)) is not None:
+            self.counts[value] = self.counts.get(value, 0) + sign
+
+
 class View:
     """Live objects by resource and key; feed it each entry once, in order."""
 
     def __init__(self, initial: Mapping[str, Mapping[str, Any]] | None = None) -> None:
         self._tables: Objects = {name: dict(table) for name, table in (initial or {}).items()}
         self._indexes: dict[str, dict[Values, _Index]] = {}
+        self._tallies: dict[str, dict[Hashable, Tally]] = {}
         self.phase = "boot"
 
     def table(self, resource: str) -> dict[str, Any]:
@@ -74,6 +90,10 @@ class View:
             index = indexes[values] = _Index(values, table)
         return [table[key] for key in index.keys(wanted[0] if len(wanted) == 1 else min(wanted, key=index.count))]
 
+    def tallies(self, resource: str) -> dict[Hashable, Tally]:
+        """Return the tallies of a resource that :meth:`apply` keeps up to date. Any may be dropped at any time."""
+        return self._tallies.setdefault(resource, {})
+
     def apply(self, entry: Entry) -> None:
         """Update the view with one entry."""
         if isinstance(entry, Write):
@@ -81,6 +101,10 @@ class View:
             if indexes := self._indexes.get(entry.resource):
                 for index in indexes.values():
                     index.change(entry.key, table.get(entry.key), new)
+            if tallies := self._tallies.get(entry.resource):
+                for tally in tallies.values():
+                    tally.add(table.get(entry.key), -1)
+                    tally.add(new, 1)
             if new is None:
                 table.pop(entry.key, None)
             else:
