@@ -7,6 +7,7 @@ publishNotReadyAddresses, ``ready`` is always true.
 
 from __future__ import annotations
 
+from collections.abc import Collection, Container
 from functools import partial
 from typing import Any
 
@@ -19,6 +20,7 @@ from kchaos.models.apiserver.store import Key, key_of
 from kchaos.models.client.informer import Informer
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.pod_sets import PodSet, Selections
+from kchaos.models.controllers.settled_slices import SettledSlices, uids_of
 from kchaos.models.controllers.volumes_decide import ZONE
 
 SERVICE = "kubernetes.io/service-name"
@@ -81,18 +83,21 @@ def _named(pod: Obj, wanted: str, protocol: str) -> int | None:
 
 
 def pack(
-    wanted: dict[str, Obj], slices: list[Obj], limit: int
+    wanted: dict[str, Obj], slices: list[Obj], limit: int, settled: Container[str] = ()
 ) -> tuple[list[tuple[Obj, list[Obj]]], list[list[Obj]], list[Obj]]:
     """Return (existing slices with their new endpoints, contents of new slices, slices to delete).
 
     Endpoints stay where they are; new ones fill slices that change anyway, then new slices, or the fullest one that has
-    room.
+    room. The ``settled`` slices are known to be right, and ``wanted`` lacks their endpoints.
     """
     left = dict(wanted)
     kept: list[tuple[Obj, list[Obj], bool]] = []
     for one in slices:
         before = one.get("endpoints") or []
-        endpoints = [new for old in before if (new := left.pop((old.get("targetRef") or {}).get("uid", ""), None))]
+        if name(one) in settled:
+            kept.append((one, list(before), False))
+            continue
+        endpoints = [new for pod_uid in uids_of(one) if (new := left.pop(pod_uid, None))]
         kept.append((one, endpoints, endpoints != before))
     delete: list[Obj] = []
     if not left or any(endpoints for _, endpoints, _ in kept):
@@ -110,7 +115,11 @@ def pack(
             best = max(roomy, key=lambda k: len(k[1]))
             best[1].extend(rest)
             rest = []
-    updates = [(one, endpoints) for one, endpoints, _ in kept if endpoints != (one.get("endpoints") or [])]
+    updates = [
+        (one, endpoints)
+        for one, endpoints, changed in kept
+        if changed or len(endpoints) > len(one.get("endpoints") or ())
+    ]
     creates = [rest[i : i + limit] for i in range(0, len(rest), limit)]
     return updates, creates, delete
 
@@ -129,6 +138,7 @@ class Endpoints(PodSet[tuple[str, list[Obj]]]):
         self._by_uid: dict[str, Obj] = {}
         self._ports: list[list[Obj]] = []
         """The different lists of ports that pods have had. Mostly there is one."""
+        self.settled = SettledSlices(self._by_uid)
 
     def by_ports(self) -> list[tuple[list[Obj], dict[str, Obj]]]:
         """Return each list of ports with its endpoints by uid. Without pods, there is one list."""
@@ -149,10 +159,12 @@ class Endpoints(PodSet[tuple[str, list[Obj]]]):
             self._ports.append(ports)
         zone = _zone_of(self._nodes.get(pod["spec"]["nodeName"]))
         self._by_uid[pod["metadata"]["uid"]] = endpoint_of(pod, self._service, zone)
+        self.settled.changed(pod["metadata"]["uid"])
         return pod["metadata"]["uid"], self._ports[self._ports.index(ports)]
 
     def _remove(self, key: Key, fact: tuple[str, list[Obj]]) -> None:
         self._by_uid.pop(fact[0], None)
+        self.settled.changed(fact[0])
 
 
 class EndpointSliceController(Controller):
@@ -227,7 +239,8 @@ class EndpointSliceController(Controller):
             return
         if terminating(service):
             return
-        groups = self._selected.pods_of(service).by_ports()
+        endpoints = self._selected.pods_of(service)
+        groups = endpoints.by_ports()
         existing = [
             one
             for one in self._slices.by("service", key)
@@ -239,14 +252,19 @@ class EndpointSliceController(Controller):
             if not slices and len(groups) == 1:
                 slices = existing
             taken |= {name(one): one for one in slices}
-            await self._bring(service, ports, wanted, slices)
+            if len(groups) == 1 and len(slices) > 1:
+                await self._bring(service, ports, endpoints.settled.rest(slices), slices, endpoints.settled.names)
+            else:
+                await self._bring(service, ports, wanted, slices, ())
         for one in existing:
             if name(one) not in taken:
                 await self._delete(one)
 
-    async def _bring(self, service: Obj, ports: list[Obj], wanted: dict[str, Obj], slices: list[Obj]) -> None:
-        updates, creates, deletes = pack(wanted, slices, self.ctx.constants.endpoints_per_slice)
-        if not wanted:  # one empty slice stays as a placeholder
+    async def _bring(
+        self, service: Obj, ports: list[Obj], wanted: dict[str, Obj], slices: list[Obj], settled: Collection[str]
+    ) -> None:
+        updates, creates, deletes = pack(wanted, slices, self.ctx.constants.endpoints_per_slice, settled)
+        if empty := not wanted and not settled:  # one empty slice stays as a placeholder
             updates = [(one, []) for one in slices[:1] if one.get("endpoints")]
             deletes = slices[1:]
             creates = [] if slices else [[]]
@@ -257,7 +275,7 @@ class EndpointSliceController(Controller):
             }
             await self._tolerant(
                 "update",
-                {**one, "metadata": meta, "endpoints": endpoints, "ports": ports if wanted else one.get("ports")},
+                {**one, "metadata": meta, "endpoints": endpoints, "ports": one.get("ports") if empty else ports},
             )
         for endpoints in creates:
             await self._tolerant("create", self._new_slice(service, ports, endpoints))

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
-from functools import cmp_to_key
 
 from kchaos.models.api.pods import annotations_of, condition, phase, ready, restarts, uid
 from kchaos.models.api.times import parse
@@ -38,45 +37,22 @@ def rank(pods: Iterable[Obj], related: Iterable[Obj], now_s: float) -> list[Obj]
         if node:
             per_node[node] = per_node.get(node, 0) + 1
 
-    def since(pod: Obj) -> float | None:
-        found = condition(pod, "Ready")
-        stamp = found.get("lastTransitionTime") if found else None
-        return parse(stamp) if stamp else None
+    def age(stamp: str | None) -> float:
+        """Return the logarithmic age of a time. An unknown one counts as the most recent."""
+        return _log(now_s - parse(stamp)) if stamp else -math.inf
 
-    def older(a: float | None, b: float | None) -> int:
-        """Compare two times by logarithmic age. An unknown time sorts first, then the more recent one."""
-        if a == b:
-            return 0
-        if a is None or b is None:
-            return -1 if a is None else 1
-        x, y = _log(now_s - a), _log(now_s - b)
-        return -1 if x < y else 1 if x > y else 0
+    def order(pod: Obj) -> tuple[bool, int, bool, int, int, float, int, float, str]:
+        node, up = pod["spec"].get("nodeName"), ready(pod)
+        return (
+            bool(node),
+            _PHASE.get(phase(pod), 2),
+            up,
+            _cost(pod),
+            -per_node.get(node, 0),
+            age((condition(pod, "Ready") or {}).get("lastTransitionTime") if up else None),
+            -restarts(pod),
+            age(pod["metadata"]["creationTimestamp"]),
+            uid(pod),
+        )
 
-    def less(a: Obj, b: Obj) -> int:
-        assigned = (bool(a["spec"].get("nodeName")), bool(b["spec"].get("nodeName")))
-        if assigned[0] != assigned[1]:
-            return -1 if not assigned[0] else 1
-        phases = (_PHASE.get(phase(a), 2), _PHASE.get(phase(b), 2))
-        if phases[0] != phases[1]:
-            return phases[0] - phases[1]
-        if ready(a) != ready(b):
-            return -1 if not ready(a) else 1
-        costs = (_cost(a), _cost(b))
-        if costs[0] != costs[1]:
-            return costs[0] - costs[1]
-        doubled = (per_node.get(a["spec"].get("nodeName", ""), 0), per_node.get(b["spec"].get("nodeName", ""), 0))
-        if doubled[0] != doubled[1]:
-            return doubled[1] - doubled[0]
-        if ready(a) and ready(b):
-            order = older(since(a), since(b))
-            if order:
-                return order
-        restart_counts = (restarts(a), restarts(b))
-        if restart_counts[0] != restart_counts[1]:
-            return restart_counts[1] - restart_counts[0]
-        by_creation = older(parse(a["metadata"]["creationTimestamp"]), parse(b["metadata"]["creationTimestamp"]))
-        if by_creation:
-            return by_creation
-        return -1 if uid(a) < uid(b) else 1
-
-    return sorted(pods, key=cmp_to_key(less))
+    return sorted(pods, key=order)

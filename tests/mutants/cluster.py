@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from kchaos.models.api.pods import name, owner_reference, terminating
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver import admission, registry
@@ -68,10 +70,15 @@ def endpoints_keep_dead_pods(patch: Patch) -> None:
     bring = EndpointSliceController._bring
 
     async def keep(
-        self: EndpointSliceController, service: Obj, ports: list[Obj], wanted: dict[str, Obj], mine: list[Obj]
+        self: EndpointSliceController,
+        service: Obj,
+        ports: list[Obj],
+        wanted: dict[str, Obj],
+        mine: list[Obj],
+        *settled: Any,
     ) -> None:
         old = {e["targetRef"]["uid"]: e for one in mine for e in one.get("endpoints") or ()}
-        await bring(self, service, ports, {**old, **wanted}, mine)
+        await bring(self, service, ports, {**old, **wanted}, mine, *settled)
 
     patch.setattr(EndpointSliceController, "_bring", keep)
 

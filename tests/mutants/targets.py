@@ -77,15 +77,5 @@ EQUIVALENT: dict[tuple[str, str, str], str] = {
         "search",
         "if harmless and len(found) >= wanted: break → nothing",
     ): "it ends a search that goes on only with more than 100 candidates",
-    (
-        "controllers.replicaset_victims",
-        "rank",
-        "1 → 2 in return -1 if not assigned[0] else 1",
-    ): "of a comparison only the sign counts",
-    (
-        "controllers.replicaset_victims",
-        "rank",
-        "ready(a) and ready(b) → ready(a) or ready(b)",
-    ): "pods of which one is ready were told apart before",
 }
 """Module, function and change -> why nobody can tell the difference."""
