@@ -15,6 +15,7 @@ from kchaos.engine.inputs.size_limit import refuse_too_many
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.engine.up.application import NODES, Application
 from kchaos.errors import InvalidScenario, Location
+from kchaos.models.admission.ceiling import MAX_PODS
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.versions import DEFAULT
 from kchaos.models.autoscalers import keda_autoscalers
@@ -39,7 +40,7 @@ def read_application(paths: Sequence[str], options: Mapping[str, Any], warn: Cal
         raise InvalidScenario(f"no Kubernetes object can be read from {', '.join(empty)}", hint=hint)
     objects, custom = [one.obj for one in loaded.manifests], [one.obj for one in loaded.custom]
     found = question.cluster_nodes(objects)
-    refuse_too_many(loaded.manifests, found.topology.nodes)
+    refuse_too_many(loaded.manifests, found.topology.nodes, MAX_PODS)
     names = {one.id for one in loaded.manifests}
     around = [one for one in (*found.objects, *keda_autoscalers(custom)) if object_id(one) not in names]
     inputs = inputs_of(objects, around, question.settings, question.kubernetes, (), custom)

@@ -35,6 +35,7 @@ from kchaos.engine.inputs.settings import SettingsFile
 from kchaos.engine.inputs.size_limit import refuse_too_many, refuse_too_much_load
 from kchaos.engine.lint.idle import idle_notes
 from kchaos.engine.lint.jobs import job_notes, why_nothing_runs
+from kchaos.engine.lint.large_clusters import left_out_by_size
 from kchaos.engine.lint.load import load_notes
 from kchaos.engine.lint.manifests import manifest_notes, not_modelled
 from kchaos.engine.lint.routes import route_notes
@@ -335,7 +336,10 @@ def _build_result(
         faults=faults(done),
         load=load_results(done.examples),
         notes=note_results(notes),
-        not_modelled=tuple(not_modelled(loaded, request.settings.webhooks, system.load.targets)),
+        not_modelled=(
+            *left_out_by_size(system, booted),
+            *not_modelled(loaded, request.settings.webhooks, system.load.targets),
+        ),
         assumptions=assumptions(system, booted, request.settings),
         command=request.command,
         again=request.again,

@@ -14,9 +14,9 @@ from kchaos.models.load.pool import Pool, size_of
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.topology import NodeSpec, default_labels
 
-PODS = 20_000
-"""More pods take too long: this many need about 20 s to boot, and as long again for each example."""
+PODS = 150_000
 NODES = 5_000
+"""The largest cluster that Kubernetes supports (https://kubernetes.io/docs/setup/best-practices/cluster-large/)."""
 PODS_UNDER_LOAD = 500
 """Each change of a pod moves the load of all others, so the time grows with the square of their number."""
 
@@ -43,18 +43,18 @@ def pods_of(obj: Obj, nodes: Sequence[NodeSpec]) -> tuple[int, str]:
     return 0, ""
 
 
-def refuse_too_many(manifests: Sequence[Manifest], nodes: Sequence[NodeSpec] = ()) -> None:
+def refuse_too_many(manifests: Sequence[Manifest], nodes: Sequence[NodeSpec] = (), limit: int = PODS) -> None:
     """Raise InvalidScenario if there are too many pods to simulate. It points at the object that has the most."""
     counts = [(*pods_of(one.obj, nodes), one) for one in manifests]
     total = sum(count for count, _, _ in counts)
-    if total <= PODS:
+    if total <= limit:
         return
     most, path, one = max(counts, key=lambda row: row[0])
     label = f"{one.obj['kind']} {one.obj['metadata'].get('name', '')}"
     share = "" if most == total else f", {most:,} of them from {label}"
     hint = "use fewer nodes" if path == "spec" else f"lower {path.rpartition('.')[2]}"
     raise InvalidScenario(
-        f"{total:,} pods are more than kchaos simulates (limit {PODS:,}){share}",
+        f"{total:,} pods are more than kchaos simulates (limit {limit:,}){share}",
         location=Location(one.file, one.at(path)),
         hint=hint,
     )

@@ -19,6 +19,8 @@ KNOWN = 6
 
 def refuse_unknown_keys(declared: Sequence[Declared], booted: Boot) -> None:
     """Raise InvalidScenario if an expression names a workload or Service that is not in the input."""
+    if not declared:
+        return
     state = State(Context(View(booted.image.store.tables)))
     what = {"workloads": "workload", "endpoints": "Service"}
     state.need(what)

@@ -15,7 +15,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, namespace, ready, terminating
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.resources import by_kind
-from kchaos.models.api.selectors import from_map
+from kchaos.models.api.selector_index import SelectorIndex, service_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import Constants
 from kchaos.models.api.workloads import workload_id
@@ -303,25 +303,26 @@ def has_probe(pod: Obj) -> bool:
 def services_of(cluster: Cluster) -> tuple[tuple[str, ...], dict[str, tuple[str, ...]], dict[str, int]]:
     """Return the Services that receive requests, and the workloads and number of pods behind each Service."""
     store = cluster.control.store
-    found: list[str] = []
-    backing: dict[str, tuple[str, ...]] = {}
-    pods_behind: dict[str, int] = {}
-    for key, service in sorted(store.table("services").items()):
-        spec = service["spec"]
-        if not spec.get("selector") or spec.get("type") == "ExternalName":
-            continue
-        fits = from_map(spec["selector"])
-        space = key.partition("/")[0] + "/"
-        owners = [
-            workload_id(pod, store.get)
-            for k, pod in sorted(store.table("pods").items())
-            if k.startswith(space) and fits(labels(pod))
-        ]
-        backing[key] = tuple(dict.fromkeys(owners))
-        pods_behind[key] = len(owners)
-        if spec.get("clusterIP") != "None" and owners and _allows_traffic(cluster, key):
-            found.append(key)
-    return tuple(found), backing, pods_behind
+    services = {
+        key: service
+        for key, service in sorted(store.table("services").items())
+        if service["spec"].get("selector") and service["spec"].get("type") != "ExternalName"
+    }
+    selectors: dict[str, list[tuple[str, Obj | None]]] = {}
+    for key, service in services.items():
+        selectors.setdefault(namespace(service), []).append((key, service_selector(service)))
+    indexes = {space: SelectorIndex(listed) for space, listed in selectors.items()}
+    owners: dict[str, list[str]] = {key: [] for key in services}
+    for _, pod in sorted(store.table("pods").items()):
+        for key in indexes[namespace(pod)].selecting(labels(pod)) if namespace(pod) in indexes else ():
+            owners[key].append(workload_id(pod, store.get))
+    found = tuple(
+        key
+        for key, service in services.items()
+        if service["spec"].get("clusterIP") != "None" and owners[key] and _allows_traffic(cluster, key)
+    )
+    backing = {key: tuple(dict.fromkeys(listed)) for key, listed in owners.items()}
+    return found, backing, {key: len(listed) for key, listed in owners.items()}
 
 
 def _allows_traffic(cluster: Cluster, service: str) -> bool:

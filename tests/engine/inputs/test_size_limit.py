@@ -50,41 +50,43 @@ def test_a_number_that_no_int32_holds(value: str, bound: str) -> None:
     )
 
 
-@pytest.mark.parametrize("replicas", [20_001, 100_000, 2147483647])
+@pytest.mark.parametrize("replicas", [150_001, 1_000_000, 2147483647])
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "ReplicaSet"])
 def test_too_many_replicas(kind: str, replicas: int, tmp_path: Path) -> None:
     error_text = refused(workload(kind, f"  replicas: {replicas}\n"), tmp_path)
     assert (
-        error_text == f"input.yaml:6: {replicas:,} pods are more than kchaos simulates (limit 20,000) (lower replicas)"
+        error_text == f"input.yaml:6: {replicas:,} pods are more than kchaos simulates (limit 150,000) (lower replicas)"
     )
 
 
 def test_many_workloads_together(tmp_path: Path) -> None:
     """The largest is named."""
-    text = "---\n".join(workload("Deployment", f"  replicas: {count}\n", name=f"w{count}") for count in (9000, 12000))
+    text = "---\n".join(workload("Deployment", f"  replicas: {count}\n", name=f"w{count}") for count in (70000, 90000))
     error_text = refused(text, tmp_path)
-    assert error_text.startswith("input.yaml:14: 21,000 pods") and "12,000 of them from Deployment w12000" in error_text
+    assert (
+        error_text.startswith("input.yaml:14: 160,000 pods") and "90,000 of them from Deployment w90000" in error_text
+    )
 
 
 @pytest.mark.slow
 def test_a_job_counts_what_runs_at_once(tmp_path: Path) -> None:
-    assert "30,000 pods" in refused(workload("Job", "  parallelism: 30000\n  completions: 40000\n"), tmp_path)
-    few = workload("Job", "  parallelism: 30000\n  completions: 2\n", more="restartPolicy: Never, ")
+    assert "300,000 pods" in refused(workload("Job", "  parallelism: 300000\n  completions: 400000\n"), tmp_path)
+    few = workload("Job", "  parallelism: 300000\n  completions: 2\n", more="restartPolicy: Never, ")
     (tmp_path / "input.yaml").write_text(few, encoding="utf-8")
-    assert ask([tmp_path / "input.yaml"], faults="none").result.examples.run == 1
+    assert ask([tmp_path / "input.yaml"], faults="none", nodes=3).result.examples.run == 1
 
 
 def test_daemon_sets_count_on_each_node(tmp_path: Path) -> None:
     """Only on nodes that they select."""
-    text = "---\n".join(workload("DaemonSet", name=f"d{index}") for index in range(5))
+    text = "---\n".join(workload("DaemonSet", name=f"d{index}") for index in range(31))
     error_text = refused(text, tmp_path, nodes=5000)
-    assert "25,000 pods" in error_text and "use fewer nodes" in error_text
+    assert "155,000 pods" in error_text and "use fewer nodes" in error_text
     selects = "---\n".join(
         workload("DaemonSet", name=f"d{index}", more='nodeSelector: {"kubernetes.io/os": windows}, ')
         for index in range(5)
     )
-    assert "21,000 pods" in refused(
-        selects + "---\n" + workload("Deployment", "  replicas: 21000\n"), tmp_path, nodes=5000
+    assert "151,000 pods" in refused(
+        selects + "---\n" + workload("Deployment", "  replicas: 151000\n"), tmp_path, nodes=5000
     )
 
 

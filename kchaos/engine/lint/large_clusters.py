@@ -1,0 +1,16 @@
+"""Says what a simulation leaves out because the cluster is large."""
+
+from __future__ import annotations
+
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.models.machines import MAX_WITH_PROXIES
+
+
+def left_out_by_size(system: System, booted: Boot) -> list[str]:
+    """Describe the Services that get no requests, because their nodes run no kube-proxy."""
+    if len(system.topology.nodes) <= MAX_WITH_PROXIES or not booted.services:
+        return []
+    return [
+        f"requests to Services ({len(booted.services)}): more than {MAX_WITH_PROXIES} nodes run no kube-proxy, "
+        "so no request is lost; try fewer replicas and nodes as well"
+    ]

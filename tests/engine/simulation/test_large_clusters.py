@@ -1,0 +1,73 @@
+"""The work grows in proportion to pods and nodes, and a result says what a large cluster leaves out."""
+
+from __future__ import annotations
+
+import cProfile
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+import msgspec
+
+from kchaos.engine.lint.large_clusters import left_out_by_size
+from kchaos.engine.simulation.boot import System, boot
+from kchaos.engine.simulation.session import run
+from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.models.machines import MAX_WITH_PROXIES
+from kchaos.models.topology import spread_over_zones
+from kchaos.scenario import Scenario
+from tests.support import Settings, step
+
+T = TypeVar("T")
+NODES = MAX_WITH_PROXIES + 1
+
+
+def _object(version: str, kind: str, name: str, **spec: Any) -> dict[str, Any]:
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": "default"}, "spec": spec}
+
+
+def _workload(kind: str, name: str, pod: dict[str, Any], **more: Any) -> dict[str, Any]:
+    template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "c", "image": "i:1"}], **pod}}
+    return _object("apps/v1", kind, name, selector={"matchLabels": {"app": name}}, template=template, **more)
+
+
+def _system(nodes: int) -> System:
+    web = {"matchLabels": {"app": "web"}}
+    spread = {"maxSkew": 1, "topologyKey": "topology.kubernetes.io/zone", "whenUnsatisfiable": "DoNotSchedule"}
+    objects = [
+        _workload(
+            "Deployment", "web", {"topologySpreadConstraints": [{**spread, "labelSelector": web}]}, replicas=nodes
+        ),
+        _workload("DaemonSet", "agent", {}),
+        _object("v1", "Service", "web", selector={"app": "web"}, ports=[{"port": 80}]),
+        _object("policy/v1", "PodDisruptionBudget", "web", selector=web, maxUnavailable="10%"),
+    ]
+    return build(msgspec.to_builtins(spread_over_zones(nodes, 3)), inputs_of(objects, [], Settings(), "1.34"))
+
+
+def _counted(work: Callable[[], T]) -> tuple[T, int]:
+    profile = cProfile.Profile()
+    return profile.runcall(work), sum(one.callcount for one in profile.getstats())
+
+
+def _calls_per_node(nodes: int) -> tuple[float, float]:
+    system = _system(nodes)
+    booted, to_boot = _counted(lambda: boot(system))
+    assert sum(booted.ready_before.values()) == 2 * nodes
+    outcome, to_run = _counted(
+        lambda: run(system, booted, Scenario(steps=(step("rollout", "Deployment/default/web"),)))
+    )
+    assert outcome.steps[0]["status"] == "bit"
+    return to_boot / nodes, to_run / nodes
+
+
+def test_four_times_the_cluster_takes_four_times_the_calls() -> None:
+    for small, large in zip(_calls_per_node(NODES), _calls_per_node(4 * NODES), strict=True):
+        assert large < 1.05 * small
+
+
+def test_services_without_requests_are_named() -> None:
+    small, large = _system(NODES - 1), _system(NODES)
+    booted = boot(large)
+    assert not left_out_by_size(small, booted)
+    assert not left_out_by_size(large, booted._replace(services=()))
+    assert left_out_by_size(large, booted)[0].startswith("requests to Services (1): more than 50 nodes")
