@@ -106,7 +106,7 @@ class Dispatcher:
         cause = first_line(error.__cause__ or error)
         if "Connection refused" in str(error.__cause__) or "ConnectionRefused" in cause:
             cause = "connection refused"
-        elif isinstance(error.__cause__ or error, TimeoutError):
+        elif isinstance(error, TimeoutError) or isinstance(error.__cause__, TimeoutError):
             cause = f"no answer within {self._wait_s:g} s"
         return f"no Dask scheduler answers at {self._address} ({cause})"
 

@@ -31,7 +31,7 @@ def unexpected(sentence: str) -> None:
 
 @pytest.fixture
 def impatient() -> Iterator[None]:
-    with dask.config.set({"kchaos.wait": "1s"}):
+    with dask.config.set({"kchaos.wait": "0.3s"}):
         yield
 
 
@@ -189,6 +189,9 @@ def test_no_scheduler() -> None:
         unused.bind(("127.0.0.1", 0))
         address = f"tcp://127.0.0.1:{unused.getsockname()[1]}"
         with pytest.raises(HarnessError, match=f"^no Dask scheduler answers at {address} "), connected(address, print):
+            pass
+        unused.listen()
+        with pytest.raises(HarnessError, match=r"no answer within 0\.3 s"), connected(address, print):
             pass
         with pytest.raises(HarnessError, match="needs certificates"), connected(address.replace("tcp", "tls"), print):
             pass
