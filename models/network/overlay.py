@@ -39,7 +39,8 @@ class Lease(NamedTuple):
 
 def subnet_of(index: int) -> str:
     """Return the first three octets of the n-th node's subnet, such as ``10.244.7``."""
-    return f"10.{FIRST + index // 250}.{index % 250}"
+    block = index // 250
+    return f"10.{FIRST + block if FIRST + block <= 255 else 255 - block}.{index % 250}"  # after 10.255 comes 10.243
 
 
 def new_lease(node: str, index: int) -> Lease:

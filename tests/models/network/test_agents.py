@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import ipaddress
 import random
 
+from kchaos.engine.inputs.size_limit import NODES
 from kchaos.models.network.agents import Agents
 from kchaos.models.network.overlay import Lease, Peers, new_lease, peers_of
 
@@ -29,3 +31,9 @@ def test_against_written_tables() -> None:
             agents.sync(node)
         assert dict(agents) == written
         assert all(agents.in_sync(one) == (written[one] == peers_of(leases.values(), one)) for one in written)
+
+
+def test_every_node_of_the_largest_cluster_has_a_subnet_of_its_own() -> None:
+    """An autoscaler may replace each node several times."""
+    subnets = {ipaddress.ip_network(new_lease("n", index).subnet) for index in range(0, 5 * NODES, 50)}
+    assert len(subnets) == NODES // 10
