@@ -23,7 +23,7 @@ from kchaos.models.network.addresses import net, number
 from kchaos.models.network.compiler import Options, assemble, fragment, in_use
 from kchaos.models.network.netfilter import Hook, evaluate_chain
 from kchaos.models.network.rules import Table
-from kchaos.models.network.services import SERVICE, Categories, Endpoint, ServicePort, endpoints_of
+from kchaos.models.network.services import SERVICE, Categories, ServicePort, endpoints_of
 from kchaos.models.network.tables import NodeTables, Packet
 from kchaos.runtime import Runtime
 
@@ -79,11 +79,15 @@ def destinations(
     return (), "dropped" if any(way.action == "DROP" for way in stopped) else "no endpoints"
 
 
-def _backend(endpoint: Endpoint, use: tuple[tuple[ServicePort, Categories], ...]) -> Backend:
-    ports = [
-        (port.protocol, one.port) for port, found in use for one in found.reachable if one.address == endpoint.address
-    ]
-    return Backend(endpoint.pod, endpoint.node, endpoint.address, tuple(ports))
+def _backends(use: tuple[tuple[ServicePort, Categories], ...]) -> dict[str, Backend]:
+    """Return the backends of the first port by address."""
+    ports: dict[str, list[tuple[str, int]]] = {}
+    for port, found in use:
+        for one in found.reachable:
+            ports.setdefault(one.address, []).append((port.protocol, one.port))
+    return {
+        one.address: Backend(one.pod, one.node, one.address, tuple(ports[one.address])) for one in use[0][1].reachable
+    }
 
 
 def _serving(port: ServicePort, slices: Iterable[Obj]) -> tuple[str, ...]:
@@ -92,7 +96,7 @@ def _serving(port: ServicePort, slices: Iterable[Obj]) -> tuple[str, ...]:
 
 def _entry_of(use: tuple[tuple[ServicePort, Categories], ...], slices: Iterable[Obj]) -> Entry:
     found, why = destinations(*use[0], ANY)
-    by_address = {one.address: _backend(one, use) for one in use[0][1].reachable}
+    by_address = _backends(use)
     serving = _serving(use[0][0], slices) if use[0][0].protocol == "udp" else ()
     return Entry(use, tuple((weight, by_address[address]) for weight, address in found), why, serving)
 

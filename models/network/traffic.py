@@ -20,7 +20,7 @@ Each request opens a new connection, except with UDP or if kchaos.yaml specifies
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.models.network.flows import FlowShare, next_timeout_s, tcp, udp
@@ -239,9 +239,11 @@ class Traffic:
             reached = self.reached[service] = {}
         ways: dict[tuple[str, str, str], float] = {}
         named = self._names.entries.get(service)
+        homes = self._homes(service, tables) if named is None and reached is None else None
+        failing: dict[tuple[int, tuple[str | None, ...]], list[tuple[float, Backend]]] = {}
         for node, table in tables.items():
             entry = named or table.get(service)
-            sent = entry.spread if entry is not None else ()
+            sent: Sequence[tuple[float, Backend]] = entry.spread if entry is not None else ()
             left = 0.0 if sent else 1.0
             if entry is not None and (service in self._long_lived or entry.use[0][0].protocol == "udp"):
                 sent = self._update_flows(service, node, entry, tables)
@@ -249,9 +251,15 @@ class Traffic:
             if left > 1e-9:
                 why = entry.reason if entry is not None else "no endpoints"
                 lost[why] = lost.get(why, 0.0) + share * left
+            failed: list[tuple[float, Backend]] = []
+            if homes is not None and entry is not None and sent is entry.spread:
+                # Nodes with the same rules and the same paths differ in nothing, and only losses need adding up.
+                alike = (id(entry), tuple([cut_off.get(node) for cut_off in homes]))
+                sent, failing[alike] = failing.get(alike, sent), failed
             for weight, backend in sent:
                 why = STALE if named is not None and self._names.stale(backend) else self._check(backend, node, tables)
                 if why:
+                    failed.append((weight, backend))
                     lost[why] = lost.get(why, 0.0) + share * weight
                     if why in PATH_REASONS:
                         way = (node, backend.node, why)
@@ -267,6 +275,12 @@ class Traffic:
         return TrafficOutcome(
             {reason: round(value, 6) for reason, value in sorted(lost.items())}, len(answering), worst_paths
         )
+
+    def _homes(self, service: str, tables: Mapping[str, Rules]) -> list[dict[str, str]]:
+        """Return for each node with a backend of a Service, which nodes cannot reach it; if there are any."""
+        entries = {id(entry): entry for table in tables.values() if (entry := table.get(service)) is not None}
+        nodes = {backend.node: None for entry in entries.values() for _, backend in entry.spread}
+        return [cut_off for node in nodes if (cut_off := self._cut_off(node, tables))]
 
     def _without_loss(self, service: str, tables: Mapping[str, Rules]) -> int:
         """Return how many backends answer if plainly all do, from every node; otherwise 0."""
