@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
-from hypothesis import HealthCheck, Phase, given, settings
+from hypothesis import HealthCheck, Phase, Verbosity, given, settings
 from hypothesis.internal.conjecture.providers import AVAILABLE_PROVIDERS, PrimitiveProvider
 from hypothesis.internal.intervalsets import IntervalSet
 from hypothesis.strategies import SearchStrategy
@@ -110,6 +110,7 @@ def draw(strategy: SearchStrategy[T], count: int, seed: str) -> Sequence[T]:
         if len(found) < count:
             found.append(value)
 
-    with seeded(seed, max_examples=count) as chosen:
+    # Quiet, or Hypothesis would answer Ctrl-C with advice on how to reproduce it.
+    with seeded(seed, max_examples=count, verbosity=Verbosity.quiet) as chosen:
         chosen(keep)()
     return found

@@ -16,7 +16,7 @@ import msgspec
 from hypothesis import strategies as st
 
 from kchaos.engine.campaign.examples import RandomScenario
-from kchaos.engine.campaign.search_space import SearchSpace
+from kchaos.engine.campaign.search_space import SearchSpace, weight
 from kchaos.engine.campaign.trigger_sweep import EventPattern, faults_at
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.strategies import draw
@@ -29,8 +29,6 @@ SPAN_S = 120.0
 DURATIONS_S = (2.0, 10.0, 45.0, 120.0, 400.0)
 """Durations of faults that end early, chosen around the length of a lease, a grace period and a toleration."""
 NOISE = (0.01, 0.05)
-RARE, NEVER = 2, 5
-"""Weights of kinds that had an effect fewer than three times, or never."""
 
 
 class _TargetedFault(NamedTuple):
@@ -54,14 +52,10 @@ def draw_scenarios(
     usable = [name for name, targets in space.targets.items() if targets]
     if not usable:
         return []
-    weighted = [name for name in usable for _ in range(_weight((bit or {}).get(name, 0)))]
+    weighted = [name for name in usable for _ in range(weight((bit or {}).get(name, 0)))]
     fresh = _scenarios(space, st.lists(st.sampled_from(weighted), min_size=1, max_size=MOST_KINDS, unique=True))
     strategy = st.one_of(fresh, _mutated(space, pool, usable)) if pool else fresh
     return list(draw(strategy, count, seed))
-
-
-def _weight(times: int) -> int:
-    return NEVER if times == 0 else RARE if times < 3 else 1
 
 
 def _event_types(space: SearchSpace, kinds: Sequence[str]) -> list[EventPattern]:

@@ -15,7 +15,7 @@ from kchaos.canonical import digest
 from kchaos.engine.campaign.coverage import Coverage, Summary
 from kchaos.engine.campaign.examples import Case, CaseKind, Example, RandomScenario, Variants
 from kchaos.engine.campaign.runners import Runner
-from kchaos.engine.campaign.search_space import SearchSpace
+from kchaos.engine.campaign.search_space import SearchSpace, weight
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.campaign.sweep import Sweep
 from kchaos.engine.campaign.trigger_sweep import EventPattern
@@ -134,6 +134,11 @@ class _Planner:
         self.level1, self.pairs, self.drawn = _planned(plan, budget, space, shard)
         self._paired = 0
         self._coming: list[Case] = []
+        self._drawn_so_far = 0
+        self._guess: tuple[object, list[RandomScenario]] = None, []
+        """A round that was drawn early, and all that it depended on."""
+        self._lessons: list[object] = []
+        """What had been learnt when each of the last two rounds was drawn."""
 
     def coming(self, count: int) -> list[Case]:
         """Return the next pairs that are in no batch yet. They need no results, so they may run early."""
@@ -148,23 +153,36 @@ class _Planner:
             yield batch
             batch = []
             yield from self._triggered()
-        drawn = 0
-        while self._paired < len(self.pairs) or drawn < self.drawn:
+        while self._paired < len(self.pairs) or self._drawn_so_far < self.drawn:
             pairs = self.coming(ROUND)
             batch += pairs
             self._paired += len(pairs)
             del self._coming[: len(pairs)]
-            ahead = min(ROUND, self.drawn - drawn)
             yield batch
             batch = []
-            if ahead > 0:
-                found = self._draw(ahead, drawn // ROUND)
+            if count := min(ROUND, self.drawn - self._drawn_so_far):
+                learnt = self._learnt()
+                self._lessons = [*self._lessons[-1:], learnt]
+                found = self._guess[1] if self._guess[0] == (self._drawn_so_far, learnt) else self._draw()
                 if not found:
-                    self.drawn = drawn
+                    self.drawn = self._drawn_so_far
                     continue
                 batch = [Case(CaseKind.DRAWN, one.scenario, one.masters) for one in found]
-                drawn += ahead
+                self._drawn_so_far += count
         yield batch
+
+    def can_guess(self) -> bool:
+        """Return whether the next round can probably be drawn before this one has run: the last taught nothing."""
+        return self._drawn_so_far < self.drawn and self._lessons == [self._learnt()] * 2
+
+    def guess(self) -> None:
+        """Draw the next round now. It is used only if it would be drawn alike in its turn."""
+        self._guess = (self._drawn_so_far, self._learnt()), self._draw()
+
+    def _learnt(self) -> object:
+        """Return all that drawing takes from the examples so far."""
+        weights = {name: weight(times) for name, times in self.coverage.bit.items()}
+        return weights, self._pool, {name: dict(known) for name, known in self._event_counts.items()}
 
     def _triggered(self) -> Iterator[list[Case]]:
         found = trigger_sweep(self._level1_events, self._sweep.at_events)
@@ -177,11 +195,12 @@ class _Planner:
     def _case(self, sort: CaseKind, steps: tuple[Step, ...]) -> Case:
         return Case(sort, Scenario(seed=self._seed, steps=steps), self._masters)
 
-    def _draw(self, count: int, number: int) -> list[RandomScenario]:
+    def _draw(self) -> list[RandomScenario]:
         # Hypothesis is slow to load. By now the first findings are shown, and the workers have pairs to run.
         from kchaos.engine.campaign.random_scenarios import draw_scenarios
 
         assert self._space is not None
+        count, number = min(ROUND, self.drawn - self._drawn_so_far), self._drawn_so_far // ROUND
         words = {
             name: [EventPattern(dict(event), times) for event, times in known.items()]
             for name, known in self._event_counts.items()
@@ -300,7 +319,11 @@ def _run(planner: _Planner, runs: Runner, pool: Pool) -> Iterator[Example]:
     for cases in planner.rounds():
         runs.begin(number, cases)
         # While the batch ends and the next one is drawn, the workers run later pairs.
-        runs.begin(number + len(cases) + min(ROUND, planner.drawn), planner.coming(max(ROUND, AHEAD * pool.size)))
+        pairs = planner.coming(max(ROUND, AHEAD * pool.size))
+        runs.begin(number + len(cases) + min(ROUND, planner.drawn), pairs)
+        if not pairs and pool.size > 1 and planner.can_guess():
+            pool.hand_out()
+            planner.guess()
         yield from runs.answers(number, cases)
         number += len(cases)
         pool.hand_out()

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from kchaos.engine.campaign import rounds
-from kchaos.engine.campaign.examples import Example
+from kchaos.engine.campaign.examples import CaseKind, Example
 from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign
 from kchaos.engine.campaign.sweep import search_space, sweep
 from kchaos.engine.simulation.boot import boot
@@ -54,6 +54,19 @@ def test_later_pairs_are_submitted_before_a_round_is_drawn_and_only_once(monkeyp
     assert done.pairs[0] > 1
     assert pool.at_pauses[0] == done.level1[0] + done.pairs[0]
     assert [one.number for one in done.examples] == list(range(pool.submitted))
+
+
+def test_a_round_drawn_early_counts_only_if_nothing_was_learnt_since(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(rounds, "ROUND", 2)
+    wanted = ran(22)
+    draws: list[None] = []
+    real = rounds._Planner._draw
+    monkeypatch.setattr(rounds._Planner, "_draw", lambda self: draws.append(None) or real(self))
+    monkeypatch.setattr(rounds._Planner, "can_guess", lambda self: self._drawn_so_far < self.drawn)
+    monkeypatch.setattr(Recording, "size", 2)
+    assert ran(22, pool=Recording()) == wanted
+    needed = -(-wanted.count(CaseKind.DRAWN) // 2)
+    assert needed < len(draws) < 2 * needed - 1  # some guesses were wrong, and some right
 
 
 @pytest.mark.parametrize(("count", "early"), [(0, True), (2, True), (12, False)])
