@@ -10,6 +10,7 @@ from kchaos.engine.environment.static_volumes import pinned_volumes
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
 from kchaos.engine.simulation.beginnings import Beginnings
 from kchaos.engine.simulation.policies import bindings_last, start_policies
+from kchaos.engine.support.workers import collected_after
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, namespace, ready, terminating
@@ -168,6 +169,11 @@ def webhook_backends(configurations: Sequence[Obj], objects: Sequence[Obj]) -> l
 
 def boot(system: System, seed: int = 0) -> Boot:
     """Apply the objects to a fresh cluster and let it settle."""
+    with collected_after():  # else the boot's history stays in memory beside the examples
+        return _boot(system, seed)
+
+
+def _boot(system: System, seed: int) -> Boot:
     cluster = Cluster(
         system.topology, seed=seed, constants=system.constants, assumptions=system.assumptions, webhooks=system.webhooks
     )
