@@ -87,6 +87,7 @@ def test_an_orphan_is_collected_and_replaced() -> None:
 def test_a_controller_that_does_not_repair_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     """The planted bug: a Deployment controller that never looks at its Deployments again."""
     system, image = booted(1)
+    image = image._replace(beginnings=None)  # the beginning that other tests share has the real controller
 
     async def nothing(self: DeploymentController, key: str) -> None:
         return
