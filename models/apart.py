@@ -1,32 +1,40 @@
 """Keeps groups of workloads from noticing each other in one cluster, so that each runs as if only it were disturbed.
 
-Workloads without a common object still meet in three places: the scheduler counts all pods, kube-proxy writes all
-changes of a second together, and a controller has a few workers for all its objects.
+Workloads without a common object still meet in four places: the scheduler counts all pods, a watch cache sends the
+changes of some milliseconds together, kube-proxy those of a second, and a controller has a few workers for all.
 """
 
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable, Mapping
+from collections import deque
+from collections.abc import Iterable, Mapping
 from typing import Any, cast
 
 from kchaos.models.api.pods import ended, uid
 from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.server import CACHE_LAG_S, ApiServer
+from kchaos.models.apiserver.store import Event, key_of
+from kchaos.models.apiserver.watchcache import Watcher
 from kchaos.models.cluster import Cluster
+from kchaos.models.machines import MAX_WITH_PROXIES
 from kchaos.models.scheduler.engine import Decision, Engine
+from kchaos.sim.loop import SimLoop
+
+Key = tuple[str, str]
+"""A resource and a key in it."""
 
 
 class _EngineByGroup:
-    """A scheduler's engine that sees the other groups' pods as they were at the start, and breaks each group's ties
-    as if it had broken no others.
+    """An engine that sees other groups' pods as they were at the start, and has random numbers for each group.
 
-    The engine holds the changes of one group at a time: the one for which it decided last.
+    The real engine holds the changes of one group at a time: the one for which it decided last.
     """
 
-    def __init__(self, engine: Engine, rng: random.Random, pods: Iterable[Obj], group_of: Callable[[Obj], str]) -> None:
+    def __init__(self, engine: Engine, rng: random.Random, pods: Iterable[Obj], groups: Mapping[Key, str]) -> None:
         self._engine = engine
         self._rng = rng
-        self._group_of = group_of
+        self._groups = groups
         self._before = {uid(pod): (pod, "" if ended(pod) else pod["spec"].get("nodeName", "")) for pod in pods}
         self._changes: dict[str, dict[str, tuple[Obj, str]]] = {}
         """By group and uid: a pod with its node, which is empty if the pod is gone."""
@@ -46,13 +54,13 @@ class _EngineByGroup:
     forget = remove_pod
 
     def assume(self, pod: Obj, node: str) -> None:
-        group = self._group_of(pod)
+        group = self._groups["pods", key_of(pod)]
         self._changes.setdefault(group, {})[uid(pod)] = (pod, node)
         if group == self._group:
             self._put(pod, node)
 
     def decide(self, pod: Obj) -> Decision:
-        group = self._group_of(pod)
+        group = self._groups["pods", key_of(pod)]
         if group != self._group:
             for key, (changed, _) in self._changes.get(self._group, {}).items():
                 self._put(*self._before.get(key, (changed, "")))
@@ -70,19 +78,66 @@ class _EngineByGroup:
             self._engine.remove_pod(pod)
 
 
-def keep_apart(cluster: Cluster, group_of: Callable[[Obj], str], services: Mapping[str, str], groups: int) -> None:
-    """Change a started cluster. ``group_of`` gives a pod's group and ``services`` that of each Service.
+class _WatchesByGroup:
+    """Sends each group's changes when a watch cache would that saw no other group's.
 
-    Up to ``groups`` of them are busy at once. None may have volumes, and no component may restart.
+    A cache sends all that it has ``CACHE_LAG_S`` after the first commit since it last did. That can be a heartbeat.
     """
-    pods = cluster.control.store.table("pods").values()
-    for scheduler in cluster.control.schedulers.values():
+
+    def __init__(self, api: ApiServer, loop: SimLoop, groups: Mapping[Key, str]) -> None:
+        self._api = api
+        self._loop = loop
+        self._groups = groups
+        self._heartbeats: deque[float] = deque(maxlen=2 * MAX_WITH_PROXIES)
+        self._sends_s: dict[str, float] = {}
+        self._waiting: dict[str, list[Event]] = {}
+
+    def group_of(self, event: Event) -> str | None:
+        return self._groups.get((event.resource, event.key))
+
+    def committed(self, event: Event) -> None:
+        now, group = self._loop.time(), self.group_of(event)
+        if group is None:
+            self._heartbeats.append(now)
+        elif group in self._waiting:
+            self._waiting[group].append(event)
+        else:
+            due_s = self._sends_s.get(group, 0.0)
+            if self._heartbeats and self._heartbeats[-1] > now - CACHE_LAG_S:
+                for at_s in self._heartbeats:
+                    due_s = at_s + CACHE_LAG_S if at_s > due_s else due_s
+            due_s = self._sends_s[group] = due_s if due_s > now else now + CACHE_LAG_S
+            self._waiting[group] = [event]
+            self._loop.schedule(due_s, self._send, (group,), None, background=True)
+
+    def _send(self, group: str) -> None:
+        touched: dict[Watcher, None] = {}
+        for event in self._waiting.pop(group):
+            self._api.cache.announce(event, touched)
+        for watcher in touched:
+            batch, watcher.pending = watcher.pending, []
+            self._api.send_changes(watcher, batch)
+
+
+def keep_apart(cluster: Cluster, groups: Mapping[Key, str], busy: int) -> None:
+    """Change a started cluster, in which up to ``busy`` groups will be disturbed at once.
+
+    ``groups`` gives the group of each object, and must know a new one as soon as it is recorded. No busy group may have
+    volumes, and no component may restart.
+    """
+    control = cluster.control
+    pods = control.store.table("pods").values()
+    for scheduler in control.schedulers.values():
         if scheduler.leading:
-            scheduler.engine = cast(
-                "Engine", _EngineByGroup(scheduler.engine, scheduler.rt.random("scheduler"), pods, group_of)
-            )
-    for manager in cluster.control.managers.values():
+            engine = _EngineByGroup(scheduler.engine, scheduler.rt.random("scheduler"), pods, groups)
+            scheduler.engine = cast("Engine", engine)
+    for api in control.apis.values():
+        watches = _WatchesByGroup(api, cluster.world.loop, groups)
+        api.cache.withheld = watches.group_of
+        control.store.subscribe(watches.committed)
+    for manager in control.managers.values():
         for queue in manager.context.queues:
-            queue.workers *= groups
+            queue.workers *= busy
+    services = {name: group for (resource, name), group in groups.items() if resource == "services"}
     for proxy in cluster.proxies.values():
         proxy.batch_of = services

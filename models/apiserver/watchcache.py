@@ -98,6 +98,8 @@ class WatchCache:
         self._watchers: dict[tuple[str, int], Watcher] = {}
         self._by_resource: dict[str, dict[tuple[str, int], Watcher]] = {}
         self._by_node: dict[str, dict[tuple[str, int], Watcher]] = {}
+        self.withheld: Callable[[Event], object] | None = None
+        """Returns a true value for the commits that somebody else will :meth:`announce`."""
 
     def table(self, resource: str) -> dict[Key, Obj]:
         """Return this cache's objects of a kind."""
@@ -183,21 +185,25 @@ class WatchCache:
                     table.pop(event.key, None)
                 else:
                     table[event.key] = event.obj
-            group = self._by_resource.get(resource)
-            if group:
-                for watcher in group.values():
-                    self._feed(watcher, event, touched)
-            if resource == "pods":
-                node = event.obj["spec"].get("nodeName", "")
-                before = event.prev["spec"].get("nodeName", "") if event.prev is not None else node
-                if self._pods_on is not None:
-                    self._pods_on.get(before, {}).pop(event.key, None)
-                    if event.type != "DELETED":
-                        self._pods_on.setdefault(node, {})[event.key] = event.obj
-                for name in (node,) if node == before else (before, node):
-                    for watcher in self._by_node.get(name, {}).values() if name else ():
-                        self._feed(watcher, event, touched)
+            if resource == "pods" and self._pods_on is not None:
+                self._pods_on.get((event.prev or event.obj)["spec"].get("nodeName", ""), {}).pop(event.key, None)
+                if event.type != "DELETED":
+                    self._pods_on.setdefault(event.obj["spec"].get("nodeName", ""), {})[event.key] = event.obj
+            if self.withheld is None or not self.withheld(event):
+                self.announce(event, touched)
         return list(touched)
+
+    def announce(self, event: Event, touched: dict[Watcher, None]) -> None:
+        """Add a commit to the pending changes of its watchers, and those to ``touched``."""
+        if group := self._by_resource.get(event.resource):
+            for watcher in group.values():
+                self._feed(watcher, event, touched)
+        if event.resource == "pods":
+            node = event.obj["spec"].get("nodeName", "")
+            before = event.prev["spec"].get("nodeName", "") if event.prev is not None else node
+            for name in (node,) if node == before else (before, node):
+                for watcher in self._by_node.get(name, {}).values() if name else ():
+                    self._feed(watcher, event, touched)
 
     @staticmethod
     def _feed(watcher: Watcher, event: Event, touched: dict[Watcher, None]) -> None:

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from kchaos.engine.simulation.boot import Boot, System
+from kchaos.models.apart import Key
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import controller_of, labels, namespace, ready, terminating
 from kchaos.models.api.resources import by_kind
@@ -27,8 +28,6 @@ WEBHOOKS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
 WORKERS = {"poddisruptionbudgets": 1, "services": 5}
 """The workers of their controllers. With more objects than that, those of one group wait for each other."""
 
-Key = tuple[str, str]
-"""A resource and a key in it."""
 Tables = Mapping[str, Mapping[str, Obj]]
 
 
@@ -64,10 +63,16 @@ def all_touch(system: System, booted: Boot) -> bool:
         or any(key in system.inputs for key in ("load", "admission_policies"))
         or any(one["kind"] == "VerticalPodAutoscaler" for one in system.inputs.get("custom", ()))
         or any(booted.image.store.tables.get(resource) for resource in WEBHOOKS)
+        or any(_fails(one) for one in booted.image.store.tables.get("poddisruptionbudgets", {}).values())
         or system.assumptions.calls
         or system.assumptions.self_labelling
         or system.settings.get("together")
     )
+
+
+def _fails(budget: Obj) -> bool:
+    """Return whether a budget cannot be worked out. It is tried again, with back-off, whenever anything scales."""
+    return any(one.get("reason") == "SyncFailed" for one in get(budget, "status", "conditions", default=()))
 
 
 def groups_of(system: System, booted: Boot) -> Groups:
@@ -191,13 +196,20 @@ def _in_doubt(system: System, tables: Tables, of: Mapping[Key, str]) -> Iterator
             counts[group] = counts.get(group, 0) + 1
             if counts[group] > workers:
                 yield resource, name
+    expected = system.settings["workloads"]
+    for resource, name in of:  # scaling down can cost a stated quorum, for as long as the run lasts
+        if resource in WORKLOADS and any("quorum" in expected.get(one, ()) for one in ("*", name)):
+            yield resource, name
     # What happens on the way in is recorded by host, not by workload.
     yield from map(key_of_id, controller_workloads(system.inputs))
     for route in (*tables.get("ingresses", {}).values(), *system.inputs.get("custom", ())):
         named = dict.fromkeys(_names(route.get("spec")))
         yield from (("services", name) for name in tables.get("services", {}) if name.partition("/")[2] in named)
     for name, service in tables.get("services", {}).items():
-        if service["spec"].get("externalTrafficPolicy") == "Local":
+        # Connections and DNS answers that last are looked at again whenever any traffic changes.
+        lasting = name in system.settings["kept"] or name in system.settings["looked_up"]
+        udp = any(port.get("protocol") == "UDP" for port in service["spec"].get("ports") or ())
+        if lasting or udp or service["spec"].get("externalTrafficPolicy") == "Local":
             yield "services", name
 
 

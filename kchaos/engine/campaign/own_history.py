@@ -27,7 +27,7 @@ OF_THE_RUN = ("phase", "fault", "evidence")
 def own_history(entries: Sequence[Entry], pods: Mapping[str, Obj], timer_s: float) -> list[Entry] | None:
     """Return the history of the group's own run, apart from a shift in time at rest; None if that is not certain.
 
-    ``pods`` are the group's at the start. ``timer_s`` is when its last check of a progress deadline was due.
+    ``pods`` are the group's at the start. ``timer_s`` is when the last deadline check that it set in chaos is due.
     """
     if any(one.data["reason"] == "FailedScheduling" for one in _marks(entries, "event")):
         return None  # the scheduler tries again whenever any pod goes

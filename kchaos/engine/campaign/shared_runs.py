@@ -15,15 +15,14 @@ import msgspec
 from kchaos.canonical import digest
 from kchaos.check.property import Context, Monitors, Property, Violation
 from kchaos.engine.campaign.examples import Case, Example, Variants, example, summarised
-from kchaos.engine.campaign.independence import Groups, Key, key_of_id, owner_key
+from kchaos.engine.campaign.independence import Groups, key_of_id, owner_key
 from kchaos.engine.campaign.own_history import own_history
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import Outcome, Session, settings_of
 from kchaos.history.record import Entry, Mark, Run, Write
 from kchaos.history.view import View
-from kchaos.models.apart import keep_apart
+from kchaos.models.apart import Key, keep_apart
 from kchaos.models.api.tree import Obj
-from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.deployment import DeploymentController
 from kchaos.models.node.pod_state import Container, PodState
 from kchaos.nemesis.fault import had_effect
@@ -82,12 +81,11 @@ class _Parts:
         self._happened: Counter[tuple[str, str]] = Counter()
         self.entries: dict[str, list[Entry]] = {group: [] for group in hit}
         self.timer_s: dict[str, float] = {}
-        """When a group's last check of a progress deadline is due. A run waits for it, though it records nothing."""
+        """When the last deadline check that a group set in chaos is due. A run waits for it, but records nothing."""
         self.mixed = False
         """Whether something happened that belongs to none of these groups."""
         cluster = session.cluster
-        services = {name: group for (resource, name), group in groups.of.items() if resource == "services"}
-        keep_apart(cluster, lambda pod: self._of["pods", key_of(pod)], services, len(hit))
+        keep_apart(cluster, self._of, len(hit))
         for kubelet in cluster.kubelets.values():
             kubelet.runtime.observers.append(self._observe)
         for manager in cluster.control.managers.values():
@@ -109,8 +107,8 @@ class _Parts:
             self._happened[self._of["pods", state.key], what] += 1
 
     def _delayed(self, deployment: str, due_s: float) -> None:
-        group = self._of["deployments", deployment]
-        self.timer_s[group] = due_s
+        if not self._healed:
+            self.timer_s[self._of["deployments", deployment]] = due_s
 
     def _sort(self, entry: Entry) -> None:
         group = self._of_write(entry) if isinstance(entry, Write) else self._of_mark(entry)
