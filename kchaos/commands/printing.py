@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 import click
 import msgspec
 from rich.console import Console
+from rich.text import Text
 
 from kchaos.check.property import Property, Violation
 from kchaos.engine.results.result import Result
@@ -53,6 +55,18 @@ def print_by_cause(violations: Sequence[tuple[Property, Violation]], label: str 
         objects = {one.object for one in others} - {first.object}
         more = f" (and {len(objects)} more like it)" if objects else ""
         click.echo(terminal_safe(f"{label or first.severity.value:7} {ident} {first.object}: {first.summary}{more}"))
+
+
+def tell(errors: Console, line: Text) -> None:
+    """Print a line of progress. The run goes on if nobody reads it any more, as after ``2>&1 | head -1``."""
+    if errors.is_terminal:
+        errors.print(line, soft_wrap=True)
+        return
+    try:  # not through rich, which exits on a broken pipe
+        errors.file.write(f"{line.plain}\n")
+        errors.file.flush()
+    except OSError:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), errors.file.fileno())
 
 
 def warn(errors: Console, message: object) -> None:

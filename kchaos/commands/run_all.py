@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import Any
 
 from rich.console import Console
+from rich.text import Text
 
-from kchaos.commands.printing import warn
+from kchaos.commands.printing import tell, warn
 from kchaos.commands.run_all_plan import Planned, plan
 from kchaos.commands.run_files import check_writable
 from kchaos.commands.run_one import Saved, output_folder, pool_of, read_job, save, search
@@ -101,7 +102,7 @@ class _Runs:
             return  # it was stopped before its first example
         self._done[one.name] = done
         if not self._options["quiet"]:
-            self._errors.print(f"[{len(self._done)}/{len(self._planned)}]", line(done), highlight=False, soft_wrap=True)
+            tell(self._errors, Text(f"[{len(self._done)}/{len(self._planned)}] ") + line(done))
         if self._options["fail_fast"] and done.exit_code == ExitCode.VIOLATION:
             self._stop(f"--fail-fast stopped the run at a finding in {one.name}: the rest was not tried")
         elif self._options["workers"] and done.exit_code == ExitCode.HARNESS:

@@ -12,10 +12,11 @@ import signal
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
+from importlib import import_module
 from multiprocessing.connection import Connection
 from typing import Any, NamedTuple
 
-from kchaos.engine.support.workers import IGNORED_SIGNALS, can_fork, seldom_collect, start_shielded
+from kchaos.engine.support.workers import IGNORED_SIGNALS, can_fork, here_to_stay, seldom_collect, start_shielded
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
 
 PARENT_CHECK_S = 1.0
@@ -43,6 +44,8 @@ class RunProcess:
 
     def __init__(self, work: Work) -> None:
         fork = can_fork()
+        if fork:
+            _load_ahead()
         context = multiprocessing.get_context("fork") if fork else multiprocessing.get_context("spawn")
         self.pipe, theirs = context.Pipe()
         self._process = context.Process(target=_serve, args=(theirs, work, os.getpid()))
@@ -77,6 +80,13 @@ class RunProcess:
         self._process.close()
 
 
+def _load_ahead() -> None:
+    """Import now what a run would import on its way: once for all forks, or while a new process waits for its job."""
+    with here_to_stay():
+        for name in ("engine.campaign.random_scenarios", "reports.html", "reports.terminal"):
+            import_module(f"kchaos.{name}")
+
+
 def _serve(pipe: Connection, work: Work, parent: int) -> None:
     for number in IGNORED_SIGNALS:
         signal.signal(number, signal.SIG_DFL if number == signal.SIGTERM else signal.SIG_IGN)
@@ -85,6 +95,7 @@ def _serve(pipe: Connection, work: Work, parent: int) -> None:
         signal.setitimer(signal.ITIMER_REAL, PARENT_CHECK_S, PARENT_CHECK_S)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, IGNORED_SIGNALS)
     seldom_collect()
+    _load_ahead()
     with suppress(EOFError, ConnectionError, KeyboardInterrupt):  # the parent no longer wants an answer
         job = pipe.recv()
         try:

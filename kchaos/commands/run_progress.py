@@ -11,6 +11,7 @@ from rich.text import Text
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
+from kchaos.commands.printing import tell
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.request import Listener, PartialResult
 from kchaos.engine.results.result import Result
@@ -116,4 +117,4 @@ class ProgressListener(Listener):
         line = Text(replace_controls(f"{self._name}: ") if self._name else "")
         line.append(label, style).append(" " + replace_controls(" ".join(f"{about}: {words}".split())))
         line.truncate(self._console.width if self._console.is_terminal else LINE, overflow="ellipsis")
-        self._console.print(line, soft_wrap=True)
+        tell(self._console, line)

@@ -116,7 +116,7 @@ def test_json_is_one_document(cli: Cli) -> None:
     first = next(f for f in document["findings"] if f["severity"] == "error")
     assert first["file"] == str(BAD) and first["line"] > 0 and first["story"]
     assert {"name", "exercised", "bit", "inert"} <= set(document["faults"][0])
-    assert err == ""
+    assert err.startswith("found error KC204") and len(err.splitlines()) == 1
 
 
 @pytest.mark.slow

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -65,7 +66,11 @@ def _stopped(folder: Path, jobs: int, number: signal.Signals, *after_s: float) -
     finally:
         running.kill()
     assert "Traceback" not in out + err and "never awaited" not in err and "Exception ignored" not in err
-    return running.returncode, out, err
+    return running.returncode, out, _without_findings(err)
+
+
+def _without_findings(err: str) -> str:
+    return re.sub(r"(?m)^(found|merged|dropped) .*\n", "", err)
 
 
 def _alive(session: int) -> list[str]:
@@ -140,7 +145,16 @@ def test_a_broken_pipe_keeps_the_exit_code(tmp_path: Path) -> None:
     running.stdout.close()
     err = running.stderr.read()
     running.stderr.close()
-    assert (running.wait(120), "rror" in err) == (1, False)
+    assert (running.wait(120), "rror" in _without_findings(err)) == (1, False)
+
+
+@posix
+def test_a_run_goes_on_if_nobody_reads_its_findings(tmp_path: Path) -> None:
+    """`kchaos run … --json 2> >(head -1)`"""
+    with _started("run", BAD, "--faults", "rollout", "--budget", "2", "--json", folder=tmp_path) as running:
+        assert running.stdout is not None and running.stderr is not None
+        running.stderr.close()
+        assert '"verdict": "fail"' in running.stdout.read() and running.wait(120) == 1
 
 
 @pytest.mark.slow
@@ -160,7 +174,7 @@ def test_output_that_can_not_be_written(options: tuple[str, ...], tmp_path: Path
             encoding="utf-8",
             check=False,
         )
-    assert done.returncode == 4 and done.stderr.startswith("FAIL: 1 error")
+    assert done.returncode == 4 and _without_findings(done.stderr).startswith("FAIL: 1 error")
     assert "can't write to standard output" in done.stderr and "Traceback" not in done.stderr
 
 
