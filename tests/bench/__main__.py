@@ -15,6 +15,7 @@ from tests.bench.command import APPLICATIONS, command
 from tests.bench.compare import COMMAND, compare
 from tests.bench.etcd import etcd_checkers, etcd_load, etcd_reporting, etcd_starts, on_etcd
 from tests.bench.figure import Figure
+from tests.bench.large import cost_per_pod, largest, many_nodes
 from tests.bench.simulation import (
     a_day,
     chaotic,
@@ -31,6 +32,8 @@ from tests.bench.simulation import (
 )
 from tests.bench.up import kube_api, up_creates, up_lists, up_starts, up_watches
 from tests.bench.wal import wal
+from tests.bench.wide import cost_per_workload, many_workloads
+from tests.bench.workers import after_the_examples, two_workers
 from tests.support import ROOT
 
 SAVED = ROOT / "bench.json"
@@ -50,6 +53,13 @@ MEASURES = {
         reporting,
         many_pods,
         marginal,
+        many_nodes,
+        cost_per_pod,
+        largest,
+        many_workloads,
+        cost_per_workload,
+        two_workers,
+        after_the_examples,
         plugin,
         etcd_reporting,
         etcd_checkers,
@@ -65,6 +75,8 @@ MEASURES = {
     )
 }
 """Other commits call these by name from this module, so the names must stay."""
+ONLY_WHEN_NAMED = (largest.__name__,)
+"""It takes minutes and gigabytes."""
 
 
 def main() -> int:
@@ -86,7 +98,7 @@ def main() -> int:
             parser.error(f"no such benchmark: {name} ({did_you_mean(name, known)})")
     if options.rounds < 1:
         parser.error("--rounds must be 1 or more")
-    names = options.names or known
+    names = options.names or [one for one in known if one not in ONLY_WHEN_NAMED]
     applications = [options.applications.resolve() / one for one in APPLICATIONS]
     missing = [one for one in applications if not one.is_dir()]
     if missing == applications:

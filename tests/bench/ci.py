@@ -17,9 +17,9 @@ from tests.bench.command import Measured
 from tests.bench.compare import COMMAND, checked_out, commit_of, compile_all, findings, git, heading, measure, rows
 
 ROOT = Path(__file__).parents[2]
-NAMES = (COMMAND, "loop", "loading")
+NAMES = (COMMAND, "loop")
 ROUNDS = 2
-LIMIT_S = 80.0
+LIMIT_S = 60.0
 """Whatever still runs then is stopped."""
 
 
