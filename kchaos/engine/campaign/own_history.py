@@ -10,12 +10,11 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 
 from kchaos.engine.simulation.boot import QUIET_S
-from kchaos.engine.simulation.session import STEP_S
 from kchaos.history.record import Entry, Mark, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import ready, terminating
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.cluster import SOON_S
+from kchaos.models.cluster import SOON_S, STEP_S
 from kchaos.scenario import Budget
 
 LOOP_S = 400.0

@@ -136,7 +136,7 @@ class _Parts:
                 self._healed |= data["name"] == "heal"
                 return EVERYONE
             case "fault" | "evidence":
-                return self._hit[data["step"]]
+                return self._hit[int(data["step"])]
             case "pod" | "container" | "probe":
                 return self._of.get(("pods", data["pod"]))
             case "asked" | "traffic":
