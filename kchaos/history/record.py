@@ -13,6 +13,7 @@ previous state. A file without the end line was truncated.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import chain
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -93,9 +94,10 @@ class Run:
 
     def save(self, path: Path) -> None:
         """Write the run as JSON Lines."""
-        lines = [encode(self.header), *encode_entries(self.header, self.entries)]
-        lines.append(encode({"end": {"digest": self.digest, "entries": len(self.entries)}}))
-        path.write_bytes(b"\n".join(lines) + b"\n")
+        end = encode({"end": {"digest": self.digest, "entries": len(self.entries)}})
+        with path.open("wb") as file:  # line by line, since the header alone can have hundreds of megabytes
+            for line in chain([encode(self.header)], encode_entries(self.header, self.entries), [end]):
+                file.writelines((line, b"\n"))
 
 
 def patch_between(old: Any, new: Any) -> Any:
