@@ -73,6 +73,8 @@ nav:
   - Automation:
       - pytest.md
       - state-machines.md
+      - many-runs.md
+      - workers.md
       - ci/README.md
   - Reference:
       - reference/faults.md
@@ -106,3 +108,6 @@ nav:
           - adr/0013-served-cluster.md
           - adr/0014-security-layer.md
           - adr/0015-controllers-under-test.md
+          - adr/0016-no-compiled-code.md
+          - adr/0017-shared-runs.md
+          - adr/0018-upkeep-in-closed-form.md
