@@ -137,6 +137,9 @@ class Runtime(Protocol):
     def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> Task:
         """Start ``coroutine`` as a task of this process."""
 
+    def launch(self, coroutine: Coroutine[Any, Any, None], name: str) -> None:
+        """Like :meth:`spawn`, but cheaper, for work that is never cancelled and awaits only this runtime."""
+
     def survive(self, what: str, error: Exception) -> None:
         """Report a bug that need cost no more than ``what``. Raises it, unless the world is one that must go on."""
 

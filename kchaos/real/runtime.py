@@ -156,6 +156,10 @@ class RealRuntime:
         """Wait."""
         await asyncio.sleep(delay_s)
 
+    def launch(self, coroutine: Coroutine[Any, Any, None], name: str) -> None:
+        """Start a task that nobody cancels."""
+        self.spawn(coroutine, name)
+
     def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
         """Start a task of this process."""
         task = self._loop.create_task(coroutine, name=name)

@@ -25,7 +25,7 @@ from kchaos.errors import HarnessError
 class Owner:
     """The process that a callback belongs to: the unit that crashes and pauses."""
 
-    __slots__ = ("context", "crashed", "held", "name", "paused", "tasks")
+    __slots__ = ("context", "crashed", "errands", "held", "name", "paused", "tasks")
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -33,6 +33,8 @@ class Owner:
         self.paused = False
         self.held: list[Handle] = []
         self.tasks: dict[asyncio.Task[Any], None] = {}
+        self.errands: dict[Coroutine[Any, Any, None], None] = {}
+        """Kept like the tasks, because releasing a coroutine runs its ``finally``."""
         # An empty Context is falsy and asyncio reads that as "none given": a variable in it makes it truthy.
         self.context = contextvars.Context()
         self.context.run(_OWNER.set, self)

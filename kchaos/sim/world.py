@@ -11,6 +11,7 @@ from typing import Any
 from kchaos.errors import HarnessError
 from kchaos.runtime import Handler
 from kchaos.sim.disk import CrashModel, SimDisk
+from kchaos.sim.errand import Errand
 from kchaos.sim.loop import Handle, Owner, SimLoop
 from kchaos.sim.network import SimNetwork
 from kchaos.sim.noise import Noise, Quiet, picker
@@ -117,6 +118,12 @@ class SimRuntime:
         owner.tasks[task] = None
         task.add_done_callback(self._ended, context=owner.context)
         return task
+
+    def launch(self, coroutine: Coroutine[Any, Any, None], name: str) -> None:
+        """Start work of this process that nobody cancels."""
+        owner = self._process.owner
+        owner.errands[coroutine] = None
+        self._loop.soon(Errand(coroutine, name, owner, self._loop).step, (), owner)
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         self._process.owner.tasks.pop(task, None)
@@ -293,8 +300,8 @@ class World:
 
 def _release(process: Process) -> None:
     process.owner.crashed = True
-    for task in list(process.owner.tasks):
+    for task in process.owner.tasks:
         task._log_destroy_pending = False  # type: ignore[attr-defined]  # asyncio's own switch for exactly this
-        coroutine = task.get_coro()
+    for coroutine in (*(task.get_coro() for task in process.owner.tasks), *process.owner.errands):
         if inspect.iscoroutine(coroutine) and inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
             coroutine.close()  # it never began

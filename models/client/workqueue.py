@@ -108,7 +108,7 @@ class WorkQueue:
             key = self._queue.popleft()
             del self._dirty[key]
             self._active[key] = None
-            self._rt.spawn(self._work(key), f"{self.name} {key}")
+            self._rt.launch(self._work(key), f"{self.name} {key}")
 
     async def _work(self, key: str) -> None:
         try:

@@ -113,7 +113,7 @@ class Controller:
             except Exception as error:
                 self.rt.survive(what, error)
 
-        self.rt.spawn(guarded(), what)
+        self.rt.launch(guarded(), what)
 
     def event(self, regarding: Obj, kind: str, reason: str, message: str) -> None:
         """Record a Kubernetes Event from this controller."""

@@ -59,7 +59,7 @@ class NodeLifecycleController(Controller):
         self._health: dict[str, health.Health] = {}
         self._ready: dict[str, str] = {}
         """The status of each node's Ready condition in the last pass."""
-        self._known: dict[str, Obj] = {}
+        self._known: dict[str, health.Facts] = {}
         self._zones: dict[str, _Zone] = {}
         self._retry: dict[str, None] = {}
         self._all_down = False
@@ -117,25 +117,21 @@ class NodeLifecycleController(Controller):
         states: dict[str, list[int]] = {}
         silent: list[Obj] = []
         down: list[tuple[Obj, str]] = []
-        for node in self._nodes.values():
-            key, status = name(node), health.ready_status(node)
+        for key, node in self._nodes.items.items():
+            _, status, reported, zone, wrong_taints = self._known[key]
             record = self._health[key] = health.observed(self._health.get(key), node, self._lease_of(key), now)
-            grace = (
-                constants.node_monitor_grace_s
-                if condition(node, "Ready") is not None
-                else constants.node_startup_grace_s
-            )
+            grace = constants.node_monitor_grace_s if reported else constants.node_startup_grace_s
             age = now - record.probe_s
             if age >= grace - 1e-6:
                 if status != "Unknown" or health.unknown_status(node, "") is not None:
                     silent.append(node)
+                    wrong_taints = any(health.no_execute_swap(node, "Unknown"))
                 status = "Unknown"
             elif age > 2 * constants.node_lease_renew_s and status != "Unknown":
                 overdue = True
             self._ready[key] = status
-            if not health.excluded(node):
-                states.setdefault(health.zone_of(node), [0, 0])[status != "True"] += 1
-            wrong_taints = any(health.no_execute_swap(node, status))
+            if zone is not None:
+                states.setdefault(zone, [0, 0])[status != "True"] += 1
             if status != "True" or wrong_taints:
                 down.append((node, status))
                 settled &= status == "Unknown" and age >= grace - 1e-6 and not wrong_taints
@@ -193,19 +189,15 @@ class NodeLifecycleController(Controller):
 
     def _register(self) -> None:
         """Record the nodes that were added or removed since the last pass (classifyNodes)."""
-        for node in self._nodes.values():
-            if name(node) not in self._known:
-                self.event(
-                    node,
-                    "Normal",
-                    "RegisteredNode",
-                    f"Node {name(node)} event: Registered Node {name(node)} in Controller",
-                )
-            self._known[name(node)] = node
+        for key, node in self._nodes.items.items():
+            known = self._known.get(key)
+            if known is None:
+                self.event(node, "Normal", "RegisteredNode", f"Node {key} event: Registered Node {key} in Controller")
+            if known is None or known.node is not node:
+                self._known[key] = health.facts_of(node)
         for key in [one for one in self._known if self._nodes.get(one) is None]:
-            self.event(
-                self._known.pop(key), "Normal", "RemovingNode", f"Node {key} event: Removing Node {key} from Controller"
-            )
+            gone = self._known.pop(key).node
+            self.event(gone, "Normal", "RemovingNode", f"Node {key} event: Removing Node {key} from Controller")
             self._health.pop(key, None)
             self._ready.pop(key, None)
 

@@ -178,6 +178,22 @@ def observed(before: Health | None, node: Obj, lease: Obj | None, now_s: float) 
     return Health(heartbeat, max(renewed, before.renewed), now_s if moved else before.probe_s)
 
 
+class Facts(NamedTuple):
+    """What each pass reads of one version of a node. ``zone`` is None if it does not count for its zone."""
+
+    node: Obj
+    status: str
+    reported: bool
+    zone: str | None
+    wrong_taints: bool
+
+
+def facts_of(node: Obj) -> Facts:
+    """Return the facts of a node."""
+    status, zone = ready_status(node), None if excluded(node) else zone_of(node)
+    return Facts(node, status, condition(node, "Ready") is not None, zone, any(no_execute_swap(node, status)))
+
+
 def excluded(node: Obj) -> bool:
     """Return whether a node is ignored when its zone's state is computed (isNodeExcludedFromDisruptionChecks)."""
     return "node.kubernetes.io/exclude-disruption" in (node["metadata"].get("labels") or {})

@@ -46,7 +46,7 @@ class PodGarbageCollector(Controller):
             to_delete = self._doomed()
             if to_delete:
                 self._busy = True
-                self.rt.spawn(self._collect(to_delete), "collect pods")
+                self.rt.launch(self._collect(to_delete), "collect pods")
 
     def calm(self) -> bool:
         """Return whether passes do nothing until a pod or node changes."""

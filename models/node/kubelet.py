@@ -103,7 +103,7 @@ class Kubelet:
             self.runtime.adopt(state)
             self.static.remember(state.pod)
             self._arm_deadline(state)
-        self.rt.spawn(self._node_status.register(), f"register {self.node}")
+        self.rt.launch(self._node_status.register(), f"register {self.node}")
         self._node_status.start_heartbeats()
         self._node_status.schedule_report()
         self._pods.add_handler(self._pod_changed)
@@ -195,7 +195,7 @@ class Kubelet:
             self._gone(state)
             return
         if claims_of(pod):
-            self.rt.spawn(self._wait_for_volumes(state), f"volumes {state.key}")
+            self.rt.launch(self._wait_for_volumes(state), f"volumes {state.key}")
         else:
             self._admit(state)
 
@@ -292,9 +292,9 @@ class Kubelet:
             self._forget(state)
             return
         if state.ended_by is not None and not terminating(state.pod):
-            self.rt.spawn(self._write_end(state), f"evicted {state.key}")
+            self.rt.launch(self._write_end(state), f"evicted {state.key}")
             return
-        self.rt.spawn(self._finish(state), f"finish {state.key}")
+        self.rt.launch(self._finish(state), f"finish {state.key}")
 
     async def _finish(self, state: PodState) -> None:
         pod = state.pod

@@ -120,7 +120,7 @@ class NodeStatus:
         self._report_now()
 
     def _report_now(self) -> None:
-        self.rt.spawn(self._refresh(), f"node status {self.node}")
+        self.rt.launch(self._refresh(), f"node status {self.node}")
 
     async def _refresh(self) -> None:
         try:
@@ -132,7 +132,7 @@ class NodeStatus:
     def _compare(self, node: Obj | None, error: ApiError | None) -> None:
         """Write the status if the stored one differs from the actual one (syncNodeStatus, every ten seconds)."""
         if node is not None and self._differs(node):
-            self.rt.spawn(self._write_node(node), f"node status {self.node}")
+            self.rt.launch(self._write_node(node), f"node status {self.node}")
 
     def _differs(self, node: Obj) -> bool:
         ready = pressed = False

@@ -280,7 +280,7 @@ class Scheduler:
             self.engine.assume(pod, decision.node)
             self._assumed[key] = decision.node
             if decision.volumes:
-                self.rt.spawn(self._bind_with_volumes(pod, decision.node, decision.volumes), f"bind {name(pod)}")
+                self.rt.launch(self._bind_with_volumes(pod, decision.node, decision.volumes), f"bind {name(pod)}")
             else:
                 self._bind(pod, decision.node)
             return
@@ -289,7 +289,7 @@ class Scheduler:
         now = self._unschedulable[key] = self.rt.now()
         self._busy_until_s = max(self._busy_until_s, now) + self._failure_s
         self.rt.call_later(FLUSH_S, self._flush, key, now, background=True)
-        self.rt.spawn(self._report(pod, decision), f"unschedulable {name(pod)}")
+        self.rt.launch(self._report(pod, decision), f"unschedulable {name(pod)}")
 
     def _bind(self, pod: Obj, node: str) -> None:
         body = {

@@ -244,3 +244,30 @@ def test_disk(arm: Arm) -> None:
 
     arm.play(scene)
     assert state == {"files": ["state.old", "wal/0"], "wal": b"onetwo", "gone": True, "again": b"y"}
+
+
+def test_launched_work_runs_in_the_order_of_tasks(arm: Arm) -> None:
+    """Work that is launched takes its turns like a task, at its start and after a gate."""
+    seen: list[str] = []
+
+    async def scene(start: Callable[[str, str], Runtime]) -> None:
+        rt = start("a", "p")
+        gates = {label: rt.gate() for label in "abc"}
+
+        async def work(label: str) -> None:
+            seen.append(label)
+            try:
+                await gates[label].wait()
+            except ValueError:
+                seen.append(label.upper())
+
+        rt.spawn(work("a"), "a")
+        rt.launch(work("b"), "b")
+        rt.spawn(work("c"), "c")
+        await rt.sleep(0.01)
+        for label in "cba":
+            gates[label].fail(ValueError())
+        await rt.sleep(0.01)
+
+    arm.play(scene)
+    assert "".join(seen) == "abcCBA"
