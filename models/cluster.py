@@ -126,6 +126,7 @@ class Cluster:
             self._record_backends,
             self.names,
             lambda delay_s: self._later(delay_s, self._invalidate_traffic),
+            lambda: (self.world.network.cuts(), self.network.changes),
         )
         self._traffic_due = False
         self._policies = store.table("networkpolicies")
@@ -288,10 +289,11 @@ class Cluster:
         return host is not None and host.up and not host.paused and self.kubelets[node].serving(key)
 
     def _rules(self) -> Mapping[str, Rules]:
+        hosts, in_transit = self.world.hosts, self.machines.in_transit
         return {
             node: proxy.rules
             for node, proxy in self.proxies.items()
-            if self.world.hosts[node].up and not self.world.hosts[node].paused and node not in self.machines.in_transit
+            if (host := hosts[node]).up and not host.pauses and node not in in_transit
         }
 
     def why_fails(self, backend: Backend, source: str) -> str:

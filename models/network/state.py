@@ -91,6 +91,8 @@ class NodeNetwork:
         self._all_due = False
         self._fabric: Fabric | None = None
         self._paths: dict[tuple[str, str], str] = {}
+        self.changes = 0
+        """How often the paths may have changed."""
         for node in store.table("nodes").values():
             self._learn(node["metadata"]["name"], lease_of(node))
         for name in self.leases:
@@ -109,7 +111,7 @@ class NodeNetwork:
         self.peers.leases_changed()
 
     def _committed(self, event: Event) -> None:
-        if event.resource != "nodes":
+        if event.resource != "nodes" or (event.type == "MODIFIED" and _only_status(event)):
             return
         before = lease_of(event.prev) if event.prev is not None else None
         after = lease_of(event.obj) if event.type != "DELETED" else None
@@ -174,6 +176,7 @@ class NodeNetwork:
     def _clear_cache(self) -> None:
         self._fabric = None
         self._paths.clear()
+        self.changes += 1
 
     def links_changed(self) -> None:
         """Update the paths after links may have been cut or healed."""
@@ -250,6 +253,16 @@ class NodeNetwork:
     def _is_intact(self, name: str) -> bool:
         """Return whether a node's entries match the leases and it drops no overlay packets."""
         return self.peers.in_sync(name) and name not in self.drops_overlay
+
+
+def _only_status(event: Event) -> bool:
+    """Return whether a node has the same spec and annotations as before, and so the same lease."""
+    old, new = event.prev, event.obj
+    return (
+        old is not None
+        and old["spec"] == new["spec"]
+        and old["metadata"].get("annotations") == new["metadata"].get("annotations")
+    )
 
 
 def reason_of(verdict: Verdict) -> str:

@@ -67,6 +67,8 @@ class _Written(NamedTuple):
     entries: list[Entry | None]
     backends: tuple[Backend, ...]
     pods: tuple[str, ...]
+    homes: tuple[str, ...]
+    """The nodes of the backends."""
     plain: bool
     """Whether every node has backends, and opens a connection for each request."""
 
@@ -76,7 +78,7 @@ class Traffic:
 
     ``unreachable(from_node, node)`` and ``refused(backend)`` return why a request would fail on its way and at its end,
     or an empty string. ``asked(service, pods)`` is called whenever the set of pods that receive a Service's requests
-    changes.
+    changes. While ``links()`` returns equal values, the ways between running nodes are the same.
     """
 
     def __init__(
@@ -89,15 +91,18 @@ class Traffic:
         asked: Callable[[str, tuple[str, ...]], None],
         names: Names,
         later: Callable[[float], None] = lambda delay_s: None,
+        links: Callable[[], object] = object,
     ) -> None:
         self._now = now
         self._rules = rules
         self._unreachable = unreachable
         self._refused = refused
         self._ways: dict[str, dict[str, str]] = {}
-        """During one :meth:`recompute`: for a backend's node, the nodes that cannot reach it, and why."""
+        """For a backend's node, the nodes that cannot reach it, and why."""
+        self._links = links
+        self._ways_hold_for: object = None
         self._ends: dict[Backend, str] = {}
-        """Likewise why a backend refuses."""
+        """During one :meth:`recompute`: why a backend refuses."""
         self._closed = closed
         self._backends_changed = asked
         self._names = names
@@ -141,13 +146,12 @@ class Traffic:
 
     def recompute(self) -> None:
         """Close the intervals of the Services whose outcome has changed."""
-        now = self._now()
-        tables = self._rules()
         # Always recheck headless Services: their pods change while the DNS response is cached.
-        concerned = {
-            **self._touched(),
-            **dict.fromkeys(self._names.entries),
-        }
+        concerned = self._touched() | dict.fromkeys(self._names.entries)
+        if not (concerned or self.rules_changed or self._all) and len(self._open) == len(self.services):
+            return
+        now, tables = self._now(), self._rules()
+        self._forget_ways(tables)
         if self.rules_changed:
             self.rules_changed = False
             concerned |= self._compare(tables)
@@ -163,7 +167,15 @@ class Traffic:
                     self._closed(service, Interval(found[0], now, found[1], rate))
             self._open[service] = (now, fate)
         self._all = False
-        self._ways, self._ends = {}, {}
+        self._ends = {}
+
+    def _forget_ways(self, tables: Mapping[str, Rules]) -> None:
+        """Keep only what is known about running nodes, and only if they and their links are the same."""
+        state = (list(tables), self._links())
+        if state != self._ways_hold_for:
+            self._ways, self._ways_hold_for = {}, state
+        for node in [node for node in self._ways if node not in tables]:
+            del self._ways[node]
 
     def _touched(self) -> dict[str, None]:
         """Return the Services that send requests to pods that have changed."""
@@ -178,14 +190,15 @@ class Traffic:
 
     def _compare(self, tables: Mapping[str, Rules]) -> dict[str, None]:
         """Return the Services whose rules changed on any node, and report their backend pods."""
-        before, self._compared = self._compared, {node: dict(table) for node, table in tables.items()}
         changed = self.services.keys() - self._written.keys()
-        if list(before) != list(tables):
+        if list(self._compared) != list(tables):
+            self._compared = {node: dict(table) for node, table in tables.items()}
             changed = set(self.services)
         else:
             for node, table in tables.items():
-                old = before[node]
+                old = self._compared[node]
                 if len(old) != len(table) or not all(map(operator.is_, old.values(), table.values())):
+                    self._compared[node] = dict(table)
                     changed.update(
                         service for service in {**old, **table} if old.get(service) is not table.get(service)
                     )
@@ -202,7 +215,8 @@ class Traffic:
             entry is not None and entry.spread and entry.use[0][0].protocol != "udp" for entry in distinct
         )
         before = self._written[service].pods if service in self._written else ()
-        self._written[service] = _Written(entries, backends, pods, plain)
+        homes = tuple({backend.node: None for backend in backends})
+        self._written[service] = _Written(entries, backends, pods, homes, plain)
         if pods != before:
             for pod in before:
                 if others := tuple(one for one in self._served.pop(pod) if one != service):
@@ -228,8 +242,10 @@ class Traffic:
         if not tables:
             return TrafficOutcome(lost, 0)
         unresolved = 0.0 if service in self._long_lived else self.unresolved()  # long-lived connections need no lookup
-        if not unresolved and (answering_all := self._without_loss(service, tables)):
-            return TrafficOutcome(lost, answering_all)
+        written = self._current(service, tables)
+        homes = [cut_off for node in written.homes if (cut_off := self._cut_off(node, tables))] if written else None
+        if written and written.plain and not (unresolved or homes or any(map(self._end, written.backends))):
+            return TrafficOutcome(lost, len({backend.pod or backend.address for backend in written.backends}))
         if unresolved:
             lost["dns"] = unresolved
         share = (1.0 - unresolved) / len(tables)
@@ -239,7 +255,6 @@ class Traffic:
             reached = self.reached[service] = {}
         ways: dict[tuple[str, str, str], float] = {}
         named = self._names.entries.get(service)
-        homes = self._homes(service, tables) if named is None and reached is None else None
         failing: dict[tuple[int, tuple[str | None, ...]], list[tuple[float, Backend]]] = {}
         for node, table in tables.items():
             entry = named or table.get(service)
@@ -254,7 +269,7 @@ class Traffic:
             failed: list[tuple[float, Backend]] = []
             if homes is not None and entry is not None and sent is entry.spread:
                 # Nodes with the same rules and the same paths differ in nothing, and only losses need adding up.
-                alike = (id(entry), tuple([cut_off.get(node) for cut_off in homes]))
+                alike = (id(entry), tuple([cut_off.get(node) for cut_off in homes]) if homes else ())
                 sent, failing[alike] = failing.get(alike, sent), failed
             for weight, backend in sent:
                 why = STALE if named is not None and self._names.stale(backend) else self._check(backend, node, tables)
@@ -276,23 +291,13 @@ class Traffic:
             {reason: round(value, 6) for reason, value in sorted(lost.items())}, len(answering), worst_paths
         )
 
-    def _homes(self, service: str, tables: Mapping[str, Rules]) -> list[dict[str, str]]:
-        """Return for each node with a backend of a Service, which nodes cannot reach it; if there are any."""
-        entries = {id(entry): entry for table in tables.values() if (entry := table.get(service)) is not None}
-        nodes = {backend.node: None for entry in entries.values() for _, backend in entry.spread}
-        return [cut_off for node in nodes if (cut_off := self._cut_off(node, tables))]
-
-    def _without_loss(self, service: str, tables: Mapping[str, Rules]) -> int:
-        """Return how many backends answer if plainly all do, from every node; otherwise 0."""
+    def _current(self, service: str, tables: Mapping[str, Rules]) -> _Written | None:
+        """Return a Service's rules as last read, if they still hold and nothing else decides where requests go."""
         written = self._written.get(service)
-        if written is None or not written.plain or service in self.reached or service in self._names.entries:
-            return 0
-        if written.entries != [table.get(service) for table in tables.values()]:
-            return 0  # a machine can crash or boot unannounced
-        for backend in written.backends:
-            if self._cut_off(backend.node, tables) or self._end(backend):
-                return 0
-        return len({backend.pod or backend.address for backend in written.backends})
+        if written is None or service in self.reached or service in self._names.entries:
+            return None
+        # A machine can crash or boot unannounced.
+        return written if written.entries == [table.get(service) for table in tables.values()] else None
 
     def _check(self, backend: Backend, source: str, tables: Mapping[str, Rules]) -> str:
         return self._cut_off(backend.node, tables).get(source) or self._end(backend)
