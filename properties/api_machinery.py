@@ -30,7 +30,7 @@ class _Versions(BaseMonitor):
             text = f"resourceVersion went from {self._last} to {entry.rv}"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="versions")
         self._last = entry.rv
-        if entry.type == "MODIFIED" and entry.prev is not None:
+        if entry.type == "MODIFIED" and entry.prev is not None and entry.prev.get("status") == entry.obj.get("status"):
             before = {**entry.prev, "metadata": {**entry.prev["metadata"], "resourceVersion": ""}}
             after = {**entry.obj, "metadata": {**entry.obj["metadata"], "resourceVersion": ""}}
             if before == after:

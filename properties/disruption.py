@@ -25,6 +25,8 @@ TOO_EARLY = "ready too early"
 AFTER_EFFECT_S = 180.0
 """How long a fault has effects after healing, while pods are recreated and started. A later fault is separate."""
 
+_LIKE_SEVERAL = Trait.SPLITS_CLUSTER | Trait.INTENDED_OUTAGE
+
 
 def describe_faults(faults: list[dict[str, Any]]) -> str:
     """Describe the faults for a summary, with a count for repeated ones."""
@@ -68,7 +70,7 @@ class UnderFaults(BaseMonitor):
             return ()
         step = mark.data.get("step", -1)
         if mark.data["action"] == "injected":
-            self._overlapped |= mark.data["name"] in faults_with(Trait.SPLITS_CLUSTER | Trait.INTENDED_OUTAGE) or any(
+            self._overlapped |= mark.data["name"] in faults_with(_LIKE_SEVERAL) or any(
                 until > mark.t for until in self._effect_ends.values()
             )
             self.faults.append(mark.data)

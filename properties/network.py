@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
 from ipaddress import ip_address, ip_network
 from itertools import pairwise
 from typing import Any
@@ -53,6 +54,8 @@ REFUSALS = (
     "answer-lost",
     "store-full",
 )
+
+_subnet = lru_cache(maxsize=1024)(ip_network)
 
 
 class _Unready(UnderFaults):
@@ -203,7 +206,7 @@ class _Leases(BaseMonitor):
             )
         self._held[entry.key] = cidr
         for key, other in self._held.items():
-            if key != entry.key and ip_network(cidr).overlaps(ip_network(other)):
+            if key != entry.key and _subnet(cidr).overlaps(_subnet(other)):
                 text = f"has the pod subnet {cidr}, which overlaps {key}'s {other}"
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="overlapping leases")
 
@@ -213,7 +216,7 @@ class _Leases(BaseMonitor):
 
     def finish(self, t: float) -> Iterable[Violation]:
         held = sorted(
-            ((ip_network(subnet), node) for node, subnet in self._held.items()),
+            ((_subnet(subnet), node) for node, subnet in self._held.items()),
             key=lambda at: (at[0].version, int(at[0][0]), at[1]),
         )
         for (one, first), (other, second) in pairwise(held):
@@ -312,8 +315,8 @@ class _Policies(_Packets):
         for one in wanted:
             if "ipBlock" in one:
                 block = one["ipBlock"]
-                if address in ip_network(block["cidr"]) and not any(
-                    address in ip_network(excluded) for excluded in block.get("except") or ()
+                if address in _subnet(block["cidr"]) and not any(
+                    address in _subnet(excluded) for excluded in block.get("except") or ()
                 ):
                     return True
                 continue

@@ -80,6 +80,8 @@ class Together:
 class Trait(Flag):
     """What a kind of fault does. Properties, sweeps and reports check traits instead of listing fault names."""
 
+    __hash__ = object.__hash__  # monitors look traits up all the time, and Enum's hash is written in Python
+
     NONE = 0
     AT_ONCE = auto()
     """It is over as soon as it is injected. Other faults last until they are healed."""
