@@ -11,9 +11,9 @@ import json
 import sys
 from collections.abc import Iterator, Mapping
 from copy import copy
-from functools import cache
+from functools import cache, cached_property, partial
 from pathlib import Path
-from types import CodeType, FunctionType, ModuleType
+from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
 import kchaos.models.cluster
@@ -24,6 +24,7 @@ MODELS = Path(kchaos.models.__path__[0])
 PREFIX = "kchaos.models."
 DUNDER = "__"
 """Marks the names that Python itself sets, even after import."""
+_WRAPPERS = (property, classmethod, staticmethod, cached_property, partial, MethodType, type(cache(len)))
 
 
 class _Snapshot(NamedTuple):
@@ -41,16 +42,18 @@ def _code(value: Any) -> CodeType | None:
     """Return the code of a function, also of one inside a property, a class method or a cache."""
     if type(value) is FunctionType:
         return value.__code__
+    if not isinstance(value, _WRAPPERS):
+        return None
     for inner in ("__func__", "fget", "func", "__wrapped__"):
         value = getattr(value, inner, None) or value
     found = getattr(value, "__code__", None)
     return found if isinstance(found, CodeType) else None
 
 
-def _names(holder: Any) -> dict[str, Any]:
+def _names(values: Mapping[str, Any]) -> dict[str, Any]:
     return {
         name: value
-        for name, value in vars(holder).items()
+        for name, value in values.items()
         if not (name.startswith(DUNDER) and name.endswith(DUNDER) and _code(value) is None)
         and not isinstance(value, ModuleType)
     }
@@ -66,7 +69,7 @@ def _snapshots() -> Iterator[_Snapshot]:
             }
             holders: dict[str, Any] = {title: module, **classes}
             for where, holder in holders.items():
-                names = _names(holder)
+                names = dict(vars(holder))  # every start pays for this, so they are sifted only when compared
                 code = {name: code for name, value in names.items() if (code := _code(value)) is not None}
                 tables = {name: copy(value) for name, value in names.items() if type(value) in (dict, list, set)}
                 yield _Snapshot(where, holder, names, code, tables)
@@ -77,13 +80,13 @@ _LOADED = tuple(_snapshots())
 
 def _changed(snapshot: _Snapshot) -> list[str]:
     """Return the names whose values have changed since they were loaded."""
-    found = _names(snapshot.holder)
-    known = snapshot.names
+    found, known = _names(vars(snapshot.holder)), _names(snapshot.names)
     out = [
         name for name in {**known, **found} if name not in found or name not in known or found[name] is not known[name]
     ]
     out += [name for name, code in snapshot.code.items() if name not in out and _code(found[name]) is not code]
-    return out + [name for name, table in snapshot.tables.items() if name not in out and found[name] != table]
+    tables = {name: table for name, table in snapshot.tables.items() if name in known}
+    return out + [name for name, table in tables.items() if name not in out and found[name] != table]
 
 
 def replaced() -> list[str]:

@@ -20,7 +20,7 @@ from kchaos.engine.campaign.search_space import SearchSpace, weight
 from kchaos.engine.campaign.trigger_sweep import EventPattern, faults_at
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.strategies import draw
-from kchaos.scenario import At, Scenario, Step
+from kchaos.scenario import At, Nth, Scenario, Step
 
 MOST_STEPS = 12
 MOST_KINDS = 5
@@ -29,6 +29,8 @@ SPAN_S = 120.0
 DURATIONS_S = (2.0, 10.0, 45.0, 120.0, 400.0)
 """Durations of faults that end early, chosen around the length of a lease, a grace period and a toleration."""
 NOISE = (0.01, 0.05)
+_TIMES = st.integers(0, int(SPAN_S * 10)).map(lambda tenths: At(tenths / 10))
+_LASTING = st.one_of(st.none(), st.sampled_from(DURATIONS_S))
 
 
 class _TargetedFault(NamedTuple):
@@ -71,28 +73,24 @@ def _event_types(space: SearchSpace, kinds: Sequence[str]) -> list[EventPattern]
 def _steps(space: SearchSpace, kinds: Sequence[str]) -> st.SearchStrategy[Step]:
     """Return a strategy for one step: at a time, at any event of these kinds, or at an event where it matters."""
     words = _event_types(space, kinds)
-    times = st.integers(0, int(SPAN_S * 10)).map(lambda tenths: At(tenths / 10))
-    lasting = st.one_of(st.none(), st.sampled_from(DURATIONS_S))
     events = (
         st.sampled_from(words).flatmap(lambda event_type: st.integers(1, event_type.times).map(event_type.nth))
         if words
-        else times
+        else _TIMES
     )
 
     @cache  # to build and validate a strategy costs more than to draw from it
     def of(name: str) -> st.SearchStrategy[Step]:
-        args = st.builds(
-            lambda target, more: {"target": target, **more},
+        def step(parts: tuple[str, dict[str, Any], At | Nth, float | None]) -> Step:
+            target, more, when, for_s = parts
+            return Step(do=name, args={"target": target, **more}, when=when, for_s=for_s)
+
+        return st.tuples(  # st.builds would study the signature of Step each time
             st.sampled_from(list(space.targets[name])),
             _arguments(space, name),
-        )
-        return st.builds(
-            Step,
-            do=st.just(name),
-            args=args,
-            when=times if name in space.operations else st.one_of(times, events),
-            for_s=st.none() if name in space.operations else lasting,
-        )
+            _TIMES if name in space.operations else st.one_of(_TIMES, events),
+            st.none() if name in space.operations else _LASTING,
+        ).map(step)
 
     usual = st.sampled_from(list(kinds)).flatmap(of)
     targeted = [
@@ -122,6 +120,7 @@ def _at_event(targeted: _TargetedFault) -> st.SearchStrategy[Step]:
     )
 
 
+@cache
 def _noise() -> st.SearchStrategy[dict[str, Any]]:
     seeded = st.builds(
         lambda seed, p: {"type": "seeded", "seed": seed, "p": p}, st.integers(0, 2**16), st.sampled_from(NOISE)

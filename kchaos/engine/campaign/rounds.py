@@ -23,6 +23,7 @@ from kchaos.engine.campaign.trigger_sweep import scenarios as trigger_sweep
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.support.pool import AHEAD, IN_PROCESS, Pool
 from kchaos.engine.support.signals import Terminated
+from kchaos.engine.support.workers import here_to_stay
 from kchaos.errors import InvalidScenario
 from kchaos.scenario import Scenario, Step
 
@@ -197,7 +198,8 @@ class _Planner:
 
     def _draw(self) -> list[RandomScenario]:
         # Hypothesis is slow to load. By now the first findings are shown, and the workers have pairs to run.
-        from kchaos.engine.campaign.random_scenarios import draw_scenarios
+        with here_to_stay():
+            from kchaos.engine.campaign.random_scenarios import draw_scenarios
 
         assert self._space is not None
         count, number = min(ROUND, self.drawn - self._drawn_so_far), self._drawn_so_far // ROUND
