@@ -132,7 +132,7 @@ def test_an_accepted_outage_of_the_controller_stays_accepted(by, monkeypatch):
         return ask([SITUATIONS / "ingress-on-one-node.yaml"], faults="drain", budget="5", **options).result.findings
 
     with monkeypatch.context() as patch:
-        patch.setattr("kchaos.engine.simulation.session.blame_controllers", list)
+        patch.setattr("kchaos.engine.simulation.judging.blame_controllers", list)
         old = next(one for one in findings() if one.id == "KC202")
     accept = Accept(reason="known", date="2026-01-01", **{by: getattr(old, by)})
     now = findings(settings=Settings(accept=(accept,)))

@@ -18,7 +18,8 @@ from kchaos.engine.campaign.examples import Case, Example, Variants, example, su
 from kchaos.engine.campaign.independence import Groups, key_of_id, owner_key
 from kchaos.engine.campaign.own_history import own_history
 from kchaos.engine.simulation.boot import Boot, System
-from kchaos.engine.simulation.session import Outcome, Session, settings_of
+from kchaos.engine.simulation.judging import settings_of
+from kchaos.engine.simulation.session import Outcome, Session
 from kchaos.history.record import Entry, Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.apart import Key, keep_apart

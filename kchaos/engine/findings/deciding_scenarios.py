@@ -29,7 +29,7 @@ def deciding(stories: Stories, examples: Sequence[Example], fail_on: Severity) -
 def _from_finding(finding: Finding, stories: Stories) -> DecidingScenario:
     label = f"{finding.id} {finding.object}: {finding.fault}"
     replay = stories.replays[finding.fingerprint]
-    return DecidingScenario(label, Case.of(replay.scenario), (finding.id, finding.object), replay.violations)
+    return DecidingScenario(label, Case.of(replay.scenario), (finding.id, finding.object), replay.known)
 
 
 def _closeness_to_failure(one: Example) -> tuple[bool, float, float, int]:

@@ -12,10 +12,11 @@ from typing import NamedTuple
 
 import msgspec
 
-from kchaos.check.property import Property, Severity, Violation
+from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, fingerprint
 from kchaos.engine.campaign.examples import Case, Example, Variants, label_of
 from kchaos.engine.findings.grouping import FindingWithExample
+from kchaos.engine.findings.known_runs import KnownRun
 from kchaos.engine.findings.reruns import Rerun, Reruns
 from kchaos.engine.findings.shrink import TRIES
 from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
@@ -46,8 +47,8 @@ class Replay(NamedTuple):
     run: Run
     sentences: Sequence[Sentence] = ()
     """The story of the run."""
-    violations: Sequence[tuple[Property, Violation]] = ()
-    """All that the run violated."""
+    known: KnownRun | None = None
+    """The run with what it violated."""
 
 
 class Stories(NamedTuple):
@@ -87,7 +88,8 @@ class _Explainer:
         """Shrink a finding's scenario. Return the finding with its story, and the replay."""
         finding, scenario, outcome = self._smallest(finding, one, rerun)
         story = sentences(outcome.run, finding.object)
-        found = Replay(name_of(finding), named(scenario, finding), outcome.run, story, outcome.violations)
+        known = KnownRun(outcome.run, outcome.violations, outcome.facts)
+        found = Replay(name_of(finding), named(scenario, finding), outcome.run, story, known)
         return msgspec.structs.replace(finding, story=tuple(numbered(found.sentences))), found
 
     def _smallest(self, finding: Finding, one: Example, rerun: Rerun) -> tuple[Finding, Scenario, Outcome]:

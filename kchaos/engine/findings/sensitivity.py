@@ -1,8 +1,8 @@
 """Finds what flips the verdict, by rerunning the deciding scenarios with one assumption changed at a time.
 
 A verdict is only as reliable as the assumptions that it depends on. The cluster is not booted again, so a change
-affects only later events (containers that start or stop, requests). Each change costs one example per scenario, and the
-total is limited to a tenth of the campaign. The changes that flip most often are tried first.
+affects only later events (containers that start or stop, requests). Each change counts as one example per scenario, and
+the total is limited to a tenth of the campaign. The changes that flip most often are tried first.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ import msgspec
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings.grouping import accepted
+from kchaos.engine.findings.known_runs import KnownRun
 from kchaos.engine.inputs.settings import Accept
 from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.session import run
@@ -99,8 +100,8 @@ class DecidingScenario(NamedTuple):
     label: str
     case: Case
     finding: tuple[str, str] | None = None
-    violations: Sequence[tuple[Property, Violation]] | None = None
-    """What it violates with nothing changed, if that is known already."""
+    known: KnownRun | None = None
+    """Its run with nothing changed, if there is one already."""
 
 
 class Change(NamedTuple):
@@ -136,13 +137,16 @@ def flips(
         return Flips()
     planned = list(_changes(variants.system(chosen[0].case.masters)))
     allowed = planned[: tries // len(chosen) - 1]
-    jobs: list[tuple[Case, Change | None]] = [(one.case, None) for one in chosen if one.violations is None]
-    jobs += [(one.case, change) for change in allowed for one in chosen]
+    known = [one.known or _run_unchanged(variants, one.case) for one in chosen]
+    before = [_worst(one.violations) for one in known]
+    trials = [
+        [_Trial(variants, one.case, ran, change) for one, ran in zip(chosen, known, strict=True)] for change in allowed
+    ]
+    jobs = [(one.case, one.change) for row in trials for one in row if one.must_run]
     tried: list[AssumptionTrial] = []
     with closing(in_order(pool, _violations, variants, jobs)) as answers:
-        before = [next(answers) if one.violations is None else _worst(one.violations) for one in chosen]
-        for change in takewhile(lambda _: not until(), allowed):
-            after = [next(answers) for _ in chosen]
+        for change, row in takewhile(lambda _: not until(), zip(allowed, trials, strict=True)):
+            after = [next(answers) if one.must_run else one.worked_out() for one in row]
             tried.append(_compared(change, chosen, before, after, verdict, fail_on, accepts))
     return Flips(scenarios=tuple(one.label for one in chosen), tried=tuple(tried), left_out=len(planned) - len(tried))
 
@@ -150,14 +154,37 @@ def flips(
 _Found = Mapping[tuple[str, str], Violation]
 
 
-def _violations(variants: Variants, job: tuple[Case, Change | None]) -> _Found:
-    """Run a case, with a change if there is one."""
-    case, change = job
-    if change is None:
-        return _worst(variants.run(case).violations)
-    system = variants.system(case.masters)
+class _Trial:
+    """One change to one case. Many changes need no run of their own."""
+
+    def __init__(self, variants: Variants, case: Case, known: KnownRun, change: Change) -> None:
+        self.case, self.change = case, change
+        self._variants, self._known = variants, known
+        self._ignored = known.ignores(change.assumption)
+        self.must_run = not self._ignored and not known.can_judge(change.assumption, variants.system(case.masters))
+
+    def worked_out(self) -> _Found:
+        """Return what a run with the change would violate."""
+        if self._ignored:
+            return _worst(self._known.violations)
+        system, booted = self._variants.of(self.case)
+        return _worst(self._known.judged(_with_change(system, self.change), booted))
+
+
+def _run_unchanged(variants: Variants, case: Case) -> KnownRun:
+    outcome = variants.run(case)
+    return KnownRun(outcome.run, outcome.violations, outcome.facts)
+
+
+def _with_change(system: System, change: Change) -> System:
     changed = {"assumptions": change.assumptions, **({"load": change.load} if change.load else {})}
-    system = build(msgspec.to_builtins(system.topology), {**system.inputs, **changed})
+    return build(msgspec.to_builtins(system.topology), {**system.inputs, **changed})
+
+
+def _violations(variants: Variants, job: tuple[Case, Change]) -> _Found:
+    """Run a case with a change."""
+    case, change = job
+    system = _with_change(variants.system(case.masters), change)
     # Under another load, the autoscalers would have come to another size.
     booted = boot(system, case.scenario.seed) if change.load else variants.of(case)[1]
     return _worst(run(system, booted, case.scenario).violations)

@@ -15,14 +15,14 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from kchaos.check.property import Context, Monitors, Property, Violation
+from kchaos.check.property import Monitors, Property, Violation
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
 from kchaos.engine.simulation.beginnings import Same
 from kchaos.engine.simulation.boot import QUIET_S, Boot, System, ready_counts
+from kchaos.engine.simulation.judging import blamed, new_monitors
 from kchaos.engine.support.workers import collected_after
 from kchaos.errors import HarnessError
 from kchaos.history.record import Run
-from kchaos.history.view import View
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import is_true, phase
 from kchaos.models.api.request import Request
@@ -37,10 +37,6 @@ from kchaos.models.network.traffic import RATE
 from kchaos.nemesis.fault import Catalog, Evidence, Trait
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.corruption import blame_corruption
-from kchaos.properties.idle_nodes import blame_scale_down
-from kchaos.properties.preemption import blame_preemption
-from kchaos.properties.sites import blame_controllers
 from kchaos.scenario import At, Nth, Scenario, Step
 from kchaos.sim.noise import Deviations, Noise
 from kchaos.sim.world import EPOCH_S
@@ -65,6 +61,8 @@ class Outcome(NamedTuple):
     """Ids of the user-defined properties that were checked."""
     deviations: Deviations = Deviations()
     """The choices that schedule noise made. Replaying them gives the same run."""
+    facts: Mapping[str, Any] = {}
+    """What the monitors knew besides the history."""
 
 
 class _Beginning(NamedTuple):
@@ -93,11 +91,6 @@ def _start_traffic(cluster: Cluster, booted: Boot, settings: Mapping[str, Any]) 
         cluster.names.watch(service, looked_up[service])
     for service in (*booted.services, *(service for service in named if service in cluster.names.entries)):
         cluster.traffic.watch(service, float(rates.get(service, RATE)), service in settings.get("kept", ()))
-
-
-def settings_of(system: System, booted: Boot) -> dict[str, Any]:
-    """Return the settings that monitors read."""
-    return {**system.settings, "backing": booted.backing, "pods_behind": booted.pods_behind}
 
 
 class Session:
@@ -164,7 +157,7 @@ class Session:
         self._load = self.cluster.addon(UnderLoad)
         self._began_s = self.cluster.world.loop.time()
         self._facts = self._known_facts()
-        monitors = self._new_monitors(properties)
+        monitors = new_monitors(self._system, self._booted, properties, self._facts)
         self.cluster.recorder.listeners.append(monitors.feed)
         self._begin()
         return _Beginning(self.cluster, monitors, self._facts, self._began_s)
@@ -204,14 +197,9 @@ class Session:
     def _catalog(self) -> Catalog[Cluster]:
         return catalog()
 
-    def _new_monitors(self, properties: Sequence[Property]) -> Monitors:
-        tables = self._booted.image.store.tables
-        view = View({plural: table for plural, table in tables.items() if plural != "leases"})
-        return Monitors(properties, Context(view, settings_of(self._system, self._booted), self._facts))
-
     def _attach_late(self, properties: Sequence[Property]) -> None:
         """Let users' properties catch up. They are never copied: their functions may keep state anywhere."""
-        monitors = self._new_monitors(properties)
+        monitors = new_monitors(self._system, self._booted, properties, self._facts)
         for entry in self.cluster.recorder.entries:
             monitors.feed(entry)
         self._monitors.join(monitors)
@@ -371,12 +359,9 @@ class Session:
         )
         deviations = cluster.world.picker.made() if cluster.world.picker is not None else Deviations()
         finished = cluster.recorder.finish()
-        found = blame_corruption(blame_controllers(blame_preemption(violations)), finished)
-        if cluster.topology.scaling:
-            found = blame_scale_down(found, finished)
-        return Outcome(
-            scenario, finished, found, steps, self._loop.time() - self._began_s, self._monitors.exercised(), deviations
-        )
+        found = blamed(violations, finished, bool(cluster.topology.scaling))
+        virtual_s = self._loop.time() - self._began_s
+        return Outcome(scenario, finished, found, steps, virtual_s, self._monitors.exercised(), deviations, self._facts)
 
     def _recovered(self) -> bool:
         """Return whether all workloads that were not scaled have their pods back, and new Jobs ended or are running."""

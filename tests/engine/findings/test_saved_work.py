@@ -10,6 +10,7 @@ import pytest
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings import sensitivity, shrink_system
+from kchaos.engine.findings.known_runs import KnownRun
 from kchaos.engine.findings.sensitivity import DecidingScenario, flips
 from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.simulation.boot import boot
@@ -76,7 +77,11 @@ def test_known_violations_save_a_run(failure: Outcome, runs: list[Outcome]) -> N
     one = DecidingScenario("drain", Case.of(failure.scenario), (goal(failure).id, WEB))
     variants = Variants(*booted_system(failure.scenario), 0)
     reused = flips(
-        variants, [one._replace(violations=failure.violations)], verdict="fail", fail_on=Severity.ERROR, tries=2
+        variants,
+        [one._replace(known=KnownRun(failure.run, failure.violations, failure.facts))],
+        verdict="fail",
+        fail_on=Severity.ERROR,
+        tries=2,
     )
     assert len(runs) == 1
     assert reused == flips(variants, [one], verdict="fail", fail_on=Severity.ERROR, tries=2)

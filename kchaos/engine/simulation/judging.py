@@ -1,0 +1,55 @@
+"""Sets up the monitors of a run, and judges a finished run again without simulating it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from itertools import dropwhile
+from typing import Any
+
+from kchaos.check.property import Context, Monitors, Property, Violation
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.history.record import Entry, Mark, Run
+from kchaos.history.view import View
+from kchaos.properties.catalog import CATALOG
+from kchaos.properties.corruption import blame_corruption
+from kchaos.properties.idle_nodes import blame_scale_down
+from kchaos.properties.preemption import blame_preemption
+from kchaos.properties.sites import blame_controllers
+
+KNOWN_AT_THE_END = ("rollback_targets", "resized", "at_rest")
+"""The facts that monitors learn only when the final phase begins."""
+
+
+def settings_of(system: System, booted: Boot) -> dict[str, Any]:
+    """Return the settings that monitors read."""
+    return {**system.settings, "backing": booted.backing, "pods_behind": booted.pods_behind}
+
+
+def new_monitors(system: System, booted: Boot, properties: Iterable[Property], facts: dict[str, Any]) -> Monitors:
+    """Return monitors that see the objects of the image."""
+    view = View({plural: table for plural, table in booted.image.store.tables.items() if plural != "leases"})
+    return Monitors(properties, Context(view, settings_of(system, booted), facts))
+
+
+def blamed(
+    violations: list[tuple[Property, Violation]], run: Run, nodes_scale: bool
+) -> list[tuple[Property, Violation]]:
+    """Return the violations with the causes that only the whole run shows."""
+    found = blame_corruption(blame_controllers(blame_preemption(violations)), run)
+    return blame_scale_down(found, run) if nodes_scale else found
+
+
+def judged_again(system: System, booted: Boot, run: Run, facts: Mapping[str, Any]) -> list[tuple[Property, Violation]]:
+    """Return which built-in properties a finished run violates, by the expectations of ``system``."""
+    known = {name: value for name, value in facts.items() if name not in KNOWN_AT_THE_END}
+    monitors = new_monitors(system, booted, CATALOG.values(), known)
+    *entries, final = dropwhile(lambda entry: not _is_phase(entry), run.entries)
+    for entry in entries:
+        monitors.feed(entry)
+    known |= facts
+    monitors.feed(final)
+    return blamed(monitors.finish(final.t), run, bool(system.topology.scaling))
+
+
+def _is_phase(entry: Entry) -> bool:
+    return isinstance(entry, Mark) and entry.what == "phase"
