@@ -14,6 +14,9 @@ from kchaos.engine.results.corpus import BASELINE_PREFIX, CorpusEntry
 from kchaos.engine.results.result import Result
 from kchaos.scenario import Scenario
 
+LOSES_OBJECTS = ("KC301", "KC302", "KC303", "KC305", "KC308", "KC309")
+"""The rules whose errors keep objects of the input out of the simulation."""
+
 
 class Changes(NamedTuple):
     """How the errors and warnings of a run differ from those before it."""
@@ -34,6 +37,8 @@ class OpenFindings:
         self._last: Result | None = None
         self._findings: dict[str, Finding] = {}
         self._scenarios: dict[str, Scenario] = {}
+        self._seen_despite: dict[str, set[str]] = {}
+        """For each finding, the errors that lost objects when it was last seen. A further one may hide it."""
 
     def to_try_first(self) -> list[CorpusEntry]:
         """Return their scenarios, the worst first. They are replayed like those of a baseline."""
@@ -45,8 +50,11 @@ class OpenFindings:
         now = {one.fingerprint: one for one in result.findings if one.fails(Severity.WARNING)}
         excused = {one.fingerprint: one for one in result.findings if one.accepted or one.known}
         gone = [one for key, one in before.items() if key not in now and key not in excused]
-        untried = [one for one in gone if last is None or not was_retried(one, last, result)]
-        waiting = {one.fingerprint: one for one in untried} if result.examples.stopped_early else {}
+        losses = {one.fingerprint for one in result.findings if _loses_objects(one)}
+        hidden = [one for one in gone if not _loses_objects(one) and losses - self._seen_despite[one.fingerprint]]
+        untried = [one for one in gone if one in hidden or last is None or not was_retried(one, last, result)]
+        waiting = {one.fingerprint: one for one in (untried if result.examples.stopped_early else hidden)}
+        self._seen_despite = dict.fromkeys(now, losses) | {key: self._seen_despite[key] for key in waiting}
         known = self._scenarios | {key: msgspec.structs.replace(one, inputs={}) for key, one in scenarios.items()}
         self._last, self._findings = result, now | waiting
         self._scenarios = {key: known[key] for key in self._findings if key in known}
@@ -60,3 +68,7 @@ class OpenFindings:
             untried=untried,
             still=[one for one in now.values() if one not in new],
         )
+
+
+def _loses_objects(one: Finding) -> bool:
+    return one.id in LOSES_OBJECTS and one.severity is Severity.ERROR

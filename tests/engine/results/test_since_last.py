@@ -27,3 +27,12 @@ def test_what_a_stopped_run_did_not_reach_is_kept_for_the_next() -> None:
     meant = msgspec.structs.replace(B, accepted="meant")
     assert known.update(run(meant), {}) == Changes(new=[], fixed=[A], accepted=[meant], untried=[], still=[])
     assert not known.to_try_first()
+
+
+def test_a_save_that_loses_objects_fixes_nothing() -> None:
+    always, slip = (msgspec.structs.replace(finding("c", number), id="KC301", examples=0) for number in (8, 9))
+    known = OpenFindings()
+    known.update(run(A, B, always), {})
+    assert known.update(run(slip, always), {}) == Changes([slip], [], [], untried=[A, B], still=[always])
+    assert known.update(run(slip, always), {}) == Changes([], [], [], untried=[A, B], still=[slip, always])
+    assert known.update(run(A, always), {}) == Changes([], fixed=[slip, B], accepted=[], untried=[], still=[A, always])
