@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from kchaos.commands.printing import encodable
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.inputs.chart_values import hidden_sets
@@ -56,8 +57,8 @@ def application(paths: Sequence[str], options: Mapping[str, Any]) -> Application
         kubernetes=version,
         namespace=options["namespace"],
         properties=[one for file in options["python"] for one in declared_in(str(file))],
-        again=replay_options(paths, {**options, "sets": tuple(sets.values())}),
-        command=command_line(sets),
+        again=encodable(replay_options(paths, {**options, "sets": tuple(sets.values())})),
+        command=encodable(command_line(sets)),
     )
     return Application(question, helm)
 

@@ -38,6 +38,11 @@ def print_result(result: Result, where: str, as_json: bool, quiet: bool, kept_in
         raise
 
 
+def encodable(text: str) -> str:
+    """Return text that a report can hold: a byte of a path that is not UTF-8 becomes a question mark."""
+    return text.encode("utf-8", "replace").decode("utf-8")
+
+
 def print_document(fields: Mapping[str, Any], violations: Sequence[tuple[Property, Violation]]) -> None:
     """Print some fields and the violations as one JSON document."""
     listed = [{"id": prop.id, "property": prop.name, **msgspec.to_builtins(one)} for prop, one in violations]

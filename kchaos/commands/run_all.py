@@ -15,7 +15,7 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
-from kchaos.commands.printing import tell, warn
+from kchaos.commands.printing import encodable, tell, warn
 from kchaos.commands.run_all_plan import Planned, plan
 from kchaos.commands.run_files import check_writable
 from kchaos.commands.run_one import Saved, output_folder, pool_of, read_job, save, search
@@ -45,7 +45,8 @@ def run_all(paths: tuple[str, ...], options: Mapping[str, Any]) -> int:
         runs = _Runs(planned, options, errors)
         with closing(runs):
             runs.finish(interrupts)
-        result = together(runs.results(), command_line(), left_out, runs.stopped, time.monotonic() - began)
+        command = encodable(command_line())
+        result = together(runs.results(), command, left_out, runs.stopped, time.monotonic() - began)
         formats = parse(options["formats"])
         folder, problems = write_all(out, partial(_files, result, formats))
         _print(result, str(folder / "report.html" if folder and "html" in formats else folder or ""), options)
@@ -97,7 +98,7 @@ class _Runs:
             for problem in message.problems:
                 warn(self._errors, f"{one.name}: {problem}")
         elif isinstance(message, Failure) and not (self.stopped and message.died):
-            done = _entry(one, BROKEN, int(message.exit_code), error=message.message)
+            done = _entry(one, BROKEN, int(message.exit_code), error=encodable(message.message))
         else:
             return  # it was stopped before its first example
         self._done[one.name] = done

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import click
 
+from kchaos.commands.printing import encodable
 from kchaos.engine.inputs.applications import FoundApplication, find_applications
 from kchaos.engine.inputs.gitops import real_path
 from kchaos.engine.inputs.settings import FILE as SETTINGS
@@ -19,6 +20,7 @@ from kchaos.engine.results.repository import read_results
 from kchaos.engine.results.result import Result
 from kchaos.engine.support.output import output_name
 from kchaos.errors import InvalidScenario, Location
+from kchaos.reports.formats import FORMATS
 
 _NOT_REPEATED = ("repository", "out", "formats", "as_json", "quiet", "jobs", "workers", "baseline")
 """Options that the command of one application leaves out: they do not change what it finds."""
@@ -63,7 +65,7 @@ def plan(paths: Sequence[str], options: Mapping[str, Any], out: Path) -> tuple[l
             changed["corpus"] = Path(options["corpus"] or CORPUS, folders[name]).as_posix()
         mine = {**options, **changed, "out": out / folders[name], "baseline": None}
         baseline = (str(options["baseline"]), before[name]) if name in before else None
-        command = shlex.join(["kchaos", "run", *arguments[name], *_words(mine)])
+        command = encodable(shlex.join(["kchaos", "run", *arguments[name], *_words(mine)]))
         planned.append(Planned(name, arguments[name], mine, command, baseline, one.workloads))
     return planned, left_out
 
@@ -80,17 +82,18 @@ def _roots(paths: Sequence[str]) -> list[Path]:
 
 def _name(path: Path, base: Path) -> str:
     name = Path(os.path.relpath(path, base)).as_posix()
-    return (real_path(path).name if name == "." else name).encode("utf-8", "replace").decode("utf-8")
+    return encodable(real_path(path).name if name == "." else name)
 
 
 def _folders(arguments: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
     """Return a folder name for each application: that of its own run, or its whole path if others share that."""
     usual = {name: output_name(paths) for name, paths in arguments.items()}
     uses = Counter(one.lower() for one in usual.values())  # some file systems ignore case
-    taken = {one for one, count in uses.items() if count == 1}
+    reports = {one.file for one in FORMATS.values()}  # they lie beside the folders
+    taken = reports | {one for one, count in uses.items() if count == 1}
     folders = {}
     for name, folder in usual.items():
-        if uses[folder.lower()] > 1:
+        if uses[folder.lower()] > 1 or folder.lower() in reports:
             stem = folder = output_name((name.replace("/", "-"),))
             number = 1
             while folder.lower() in taken:

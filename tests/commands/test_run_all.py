@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
 import shlex
+import sys
 from pathlib import Path
 
 import pytest
@@ -46,6 +48,14 @@ def test_each_application_is_run_as_if_alone(tmp_path: Path, cli: Cli) -> None:
         ]
         assert Path(one["folder"], "result.json").is_file()
     assert "each application has a result.json of its own" in cli("report", ".kchaos/apps/result.json")[2]
+
+
+def test_odd_names_cost_no_report(tmp_path: Path) -> None:
+    latin = os.fsdecode(b"caf\xe9") if sys.platform == "linux" else "caf"  # other systems refuse such a name
+    write(tmp_path, {f"apps/{name}/app.yaml": WARNS.read_bytes() for name in (latin, "junit.xml")})
+    with running(tmp_path, "run", "--all", "apps", *SHORT, "-ojson,junit") as run:
+        assert "2 passed" in run.until("Report: .kchaos/apps")
+    assert (tmp_path / ".kchaos/apps/junit.xml").is_file()
 
 
 @pytest.mark.slow
