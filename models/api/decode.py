@@ -69,7 +69,7 @@ def without_null_items(obj: Obj) -> Obj:
     struct = struct_of(str(obj.get("apiVersion")), str(obj.get("kind")))
     if struct is None or obj["kind"] == "CustomResourceDefinition":  # schema.schema_errors does not check these
         return obj
-    out: Obj = _filled(obj, struct)
+    out: Obj = obj if _check(struct)(obj) else _filled(obj, struct)
     return out
 
 

@@ -41,17 +41,20 @@ POD_SPECS: dict[str, tuple[str, ...]] = {
 }
 
 
-def default_object(obj: Obj) -> Obj:
-    """Return ``obj`` normalised and with defaults applied. Unknown kinds are returned unchanged."""
-    out = with_defaults(obj)
+def default_object(obj: Obj, normal: Obj | None = None) -> Obj:
+    """Return ``obj`` normalised and with defaults applied. Unknown kinds are returned unchanged.
+
+    ``normal`` is an earlier version whose parts need not be normalised again.
+    """
+    out = with_defaults(obj, normal=normal)
     function = _PREPARED.get(obj.get("kind", ""))
     return out if function is None else function(out)
 
 
-def with_defaults(obj: Obj, as_sent: bool = False) -> Obj:
+def with_defaults(obj: Obj, as_sent: bool = False, normal: Obj | None = None) -> Obj:
     """Return ``obj`` as the server decodes it: normalised and defaulted, but without what its strategy adds."""
     function = _BY_KIND.get(obj.get("kind", ""))
-    out = normalise(obj, as_sent)
+    out = normalise(obj, as_sent, normal)
     return out if function is None else function(out)
 
 

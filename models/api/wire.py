@@ -14,7 +14,8 @@ from kchaos.models.api.gotypes import members, struct_of
 from kchaos.models.api.quantity import canonical_text, rounded_to_milli
 from kchaos.models.api.tree import Obj
 
-Handler = Callable[[Any], Any]
+Handler = Callable[[Any, Any], Any]
+"""Normalises a value. The second argument is an earlier version of it that is normal, or None."""
 _OPAQUE = (
     "RawExtension{}",
     "FieldsV1{}",
@@ -29,25 +30,26 @@ _TIMES = ("meta/v1.Time{}", "meta/v1.MicroTime{}")
 _DROP, _KEEP, _SET = 0, 1, 2
 
 
-def normalise(obj: Obj, as_sent: bool = False) -> Obj:
+def normalise(obj: Obj, as_sent: bool = False, normal: Obj | None = None) -> Obj:
     """Return ``obj`` as the server serialises it, or the same object if nothing changes. Unknown fields stay.
 
     An empty list that is always written comes back from storage as null. ``as_sent`` leaves it as it is before that.
+    What ``obj`` shares with ``normal``, an earlier version that is in this form, is not looked into.
     """
     struct = struct_of(obj.get("apiVersion", ""), obj.get("kind", ""))
     if struct is None:
         return obj
-    out: Obj = _struct(struct, as_sent)(obj)
+    out: Obj = _struct(struct, as_sent)(obj, normal)
     return out
 
 
 def normalise_struct(struct: str, part: Obj) -> Obj:
     """Normalise one part of an object. ``struct`` is an id such as ``core/v1.PodTemplateSpec``."""
-    out: Obj = _struct(struct)(part)
+    out: Obj = _struct(struct)(part, None)
     return out
 
 
-def _quantity(value: Any) -> Any:
+def _quantity(value: Any, normal: Any) -> Any:
     try:
         return canonical_text(value)
     except ValueError:
@@ -72,7 +74,7 @@ def _handler(kind: str, as_sent: bool) -> Handler | None:
     """Return the function that normalises values of a Go type, or None if they never change."""
     kind = kind.lstrip("*")
     if kind.startswith("v1.ResourceList="):
-        return _mapping(_resource_quantity)
+        return _mapping(lambda value, normal: _resource_quantity(value))
     if "=" in kind and not kind.startswith(("[]", "map[")):
         kind = kind.split("=", 1)[1]
     if kind == "api/resource.Quantity{}":
@@ -85,18 +87,17 @@ def _handler(kind: str, as_sent: bool) -> Handler | None:
         return None if item is None else _mapping(item)
     if kind.endswith("{}") and has_members(kind):
         struct = kind[:-2]
-        return lambda value: _struct(struct, as_sent)(value)  # noqa: PLW0108 (structs may hold themselves)
+        return lambda value, normal: _struct(struct, as_sent)(value, normal)  # noqa: PLW0108 (structs may hold themselves)
     return None
 
 
 def _sequence(item: Handler) -> Handler:
-    def rewrite(values: Any) -> Any:
+    def rewrite(values: Any, normal: Any) -> Any:
         if not isinstance(values, list):
             return values
-        out = None
+        out, shared = None, set(map(id, normal)) if isinstance(normal, list) else ()
         for index, value in enumerate(values):
-            new = item(value)
-            if new is not value:
+            if id(value) not in shared and (new := item(value, None)) is not value:
                 if out is None:
                     out = list(values)
                 out[index] = new
@@ -106,12 +107,12 @@ def _sequence(item: Handler) -> Handler:
 
 
 def _mapping(item: Handler) -> Handler:
-    def rewrite(values: Any) -> Any:
+    def rewrite(values: Any, normal: Any) -> Any:
         if not isinstance(values, dict):
             return values
         out = None
         for key, value in values.items():
-            new = item(value)
+            new = item(value, None)
             if new is not value and new != value:
                 if out is None:
                     out = dict(values)
@@ -137,7 +138,7 @@ def zero_value(kind: str) -> Any:
     if kind.endswith("IntOrString{}"):
         return 0
     if kind.endswith("{}"):
-        return _struct(kind[:-2])({})
+        return _struct(kind[:-2])({}, None)
     return "" if kind == "string" else False if kind == "bool" else 0
 
 
@@ -167,7 +168,7 @@ def _struct(struct: str, as_sent: bool = False) -> Handler:
     names = tuple(name for name, _ in needed)
     simple = frozenset(name for name, (handler, _) in table.items() if handler is None)
 
-    def rewrite(value: Any) -> Any:
+    def rewrite(value: Any, normal: Any) -> Any:
         if not isinstance(value, dict):
             return value
         out: Obj | None = None
@@ -186,8 +187,9 @@ def _struct(struct: str, as_sent: bool = False) -> Handler:
                     out = dict(value) if out is None else out
                     out[key] = empty
                 continue
-            if handler is not None:
-                new = handler(member)
+            before = normal.get(key) if isinstance(normal, dict) else None
+            if handler is not None and member is not before:
+                new = handler(member, before)
                 if new is not member and new != member:
                     if out is None:
                         out = dict(value)

@@ -32,7 +32,7 @@ from kchaos.models.apiserver.deletion import can_be_removed, mark_deleted
 from kchaos.models.apiserver.eviction import charge_budget
 from kchaos.models.apiserver.resize import admit_resize
 from kchaos.models.apiserver.scale import scale_of
-from kchaos.models.apiserver.store import Key, StoreView
+from kchaos.models.apiserver.store import Key, StoreView, at_version
 from kchaos.models.apiserver.strategy import (
     ServiceAllocator,
     is_renewal,
@@ -202,7 +202,8 @@ class Registry:
         if request.subresource == "scale":
             return self._update_scale(resource, request, body)
         old = self._read(resource, request, None)
-        if resource.plural == "leases" and is_renewal(body, old) and self._only_built_in_checks(request):
+        plain = not (request.subresource or request.options)
+        if plain and resource.plural == "leases" and is_renewal(body, old) and not self._has_outside_admission():
             noderestriction.check(self._store.table, request, resource, "UPDATE", body, old)
             return self._store.put("leases", self._key(resource, request), body, request.identity.actor)
         meta = body.get("metadata") or {}
@@ -220,7 +221,9 @@ class Registry:
         if request.subresource == "status" and resource.plural == "jobs" and (why := job_status_error(new["status"])):
             raise ApiError("Invalid", f'Job.batch "{request.name}" is invalid: {why}')
         if request.subresource != "status":
-            new = default_object(new)
+            # What admission adds to a pod, and what a webhook or a policy adds to any object, is stored as it comes.
+            as_defaulted = resource.plural != "pods" and not self._has_outside_admission()
+            new = default_object(new, old if as_defaulted else None)
             if resource.has_status and "status" in old:
                 new = {**new, "status": old["status"]}
             if resource.group == RBAC:
@@ -236,13 +239,13 @@ class Registry:
         self._security.webhooks.validate(resource, request, new, "UPDATE")
         return self._write(resource, request, new, old)
 
-    def _only_built_in_checks(self, request: Request) -> bool:
-        """Return whether a request has no options, and neither a policy nor a webhook could have a say in it."""
-        security = self._security
-        return not (request.subresource or request.options or security.policies or security.webhooks.configured)
+    def _has_outside_admission(self) -> bool:
+        """Return whether a policy or a webhook could have a say in a request."""
+        return bool(self._security.policies) or self._security.webhooks.configured
 
     def _write(self, resource: Resource, request: Request, new: Obj, old: Obj) -> Obj:
-        new = {**new, "metadata": {**new["metadata"], "resourceVersion": old["metadata"]["resourceVersion"]}}
+        if new["metadata"].get("resourceVersion") != (version := old["metadata"]["resourceVersion"]):
+            new = at_version(new, version)
         if new == old:
             return old
         key = self._key(resource, request)

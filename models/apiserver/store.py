@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import NamedTuple, Protocol
 
+import msgspec
+
 from kchaos.models.api.tree import Obj
 
 Key = str
@@ -48,7 +50,7 @@ class StoreView(Protocol):
         """Remove an object, and return its last state."""
 
 
-class Event(NamedTuple):
+class Event(msgspec.Struct, frozen=True):  # faster than a NamedTuple to create and to read
     """One committed write. ``prev`` is the previous object or None, and ``actor`` sent the request."""
 
     rv: int
@@ -83,10 +85,10 @@ class Store:
 
     def table(self, resource: str) -> dict[Key, Obj]:
         """Return the live objects of a kind by key; for reading only."""
-        found = self._tables.get(resource)
-        if found is None:
-            found = self._tables[resource] = {}
-        return found
+        try:
+            return self._tables[resource]
+        except KeyError:
+            return self._tables.setdefault(resource, {})
 
     def get(self, resource: str, key: Key) -> Obj | None:
         """Return the object, or None."""
@@ -101,8 +103,9 @@ class Store:
         table = self.table(resource)
         prev = table.get(key)
         self.revision += 1
-        stored = {**obj, "metadata": {**obj["metadata"], "resourceVersion": str(self.revision)}}
-        table[key] = stored
+        stored = table[key] = obj.copy()
+        meta = stored["metadata"] = obj["metadata"].copy()
+        meta["resourceVersion"] = str(self.revision)
         self._commit(Event(self.revision, "ADDED" if prev is None else "MODIFIED", resource, key, stored, prev, actor))
         return stored
 

@@ -78,21 +78,20 @@ def prepare_update(resource: Resource, new: Obj, old: Obj, subresource: str) -> 
 
     Server-owned metadata is kept, spec and status are updated separately, and a spec change raises the generation.
     """
-    meta = {key: value for key, value in new.get("metadata", {}).items() if key not in _SERVER_OWNED}
-    for key in _SERVER_OWNED:
-        if key in old["metadata"]:
-            meta[key] = old["metadata"][key]
-    meta["name"] = old["metadata"]["name"]
-    if "namespace" in old["metadata"]:
-        meta["namespace"] = old["metadata"]["namespace"]
+    sent, before = new.get("metadata", {}), old["metadata"]
     if subresource == "status":
-        kept = dict(old["metadata"])
-        for key in ("finalizers", "labels", "annotations", "ownerReferences"):
-            # As in the real strategies, a status update keeps the old metadata except for labels and annotations.
-            if key in ("labels", "annotations") and key in meta:
-                kept[key] = meta[key]
-        out = {**old, "metadata": kept, "status": new.get("status", {})}
-        return out
+        # As in the real strategies, a status update keeps the old metadata except for labels and annotations.
+        if sent is not before:
+            before = before | {key: sent[key] for key in ("labels", "annotations") if key in sent}
+        return {**old, "metadata": before, "status": new.get("status", {})}
+    meta = dict(sent)
+    for key in _SERVER_OWNED:
+        meta.pop(key, None)
+        if key in before:
+            meta[key] = before[key]
+    meta["name"] = before["name"]
+    if "namespace" in before:
+        meta["namespace"] = before["namespace"]
     # only the subresource finalize may change spec.finalizers (namespace/strategy.go)
     if resource.plural == "namespaces":
         if subresource == "finalize":

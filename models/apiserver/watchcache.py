@@ -179,12 +179,11 @@ class WatchCache:
             self.applied = event.rv
             resource = event.resource
             self._latest[resource] = event.rv
-            table = self._tables.get(resource)
-            if table is not None:
+            if resource in self._tables:
                 if event.type == "DELETED":
-                    table.pop(event.key, None)
+                    self._tables[resource].pop(event.key, None)
                 else:
-                    table[event.key] = event.obj
+                    self._tables[resource][event.key] = event.obj
             if resource == "pods" and self._pods_on is not None:
                 self._pods_on.get((event.prev or event.obj)["spec"].get("nodeName", ""), {}).pop(event.key, None)
                 if event.type != "DELETED":
@@ -196,20 +195,17 @@ class WatchCache:
     def announce(self, event: Event, touched: dict[Watcher, None]) -> None:
         """Add a commit to the pending changes of its watchers, and those to ``touched``."""
         if group := self._by_resource.get(event.resource):
-            for watcher in group.values():
-                self._feed(watcher, event, touched)
+            self._feed(group.values(), event, touched)
         if event.resource == "pods":
             node = event.obj["spec"].get("nodeName", "")
             before = event.prev["spec"].get("nodeName", "") if event.prev is not None else node
             for name in (node,) if node == before else (before, node):
-                for watcher in self._by_node.get(name, {}).values() if name else ():
-                    self._feed(watcher, event, touched)
+                if name in self._by_node:
+                    self._feed(self._by_node[name].values(), event, touched)
 
     @staticmethod
-    def _feed(watcher: Watcher, event: Event, touched: dict[Watcher, None]) -> None:
-        if event.rv <= watcher.start_rv:
-            return
-        change = watcher.change(event)
-        if change is not None:
-            watcher.pending.append(change)
-            touched[watcher] = None
+    def _feed(watchers: Iterable[Watcher], event: Event, touched: dict[Watcher, None]) -> None:
+        for watcher in watchers:
+            if event.rv > watcher.start_rv and (change := watcher.change(event)) is not None:
+                watcher.pending.append(change)
+                touched[watcher] = None

@@ -46,7 +46,7 @@ def _within(space: str, suffix: str) -> bool:
 def forbidden_labels(labels: Obj, before: Obj) -> list[str]:
     """Return the changed labels that a kubelet may not set, which is most labels with a Kubernetes prefix."""
     out = []
-    for key in {**labels, **before}:
+    for key in {**labels, **before} if labels != before else ():
         space = key.partition("/")[0] if "/" in key else ""
         if labels.get(key) == before.get(key) or not space:
             continue
@@ -118,6 +118,8 @@ def _pod(tables: Tables, node: str, request: Request, operation: str, new: Obj |
 
 
 def _differs(new: Obj | None, old: Obj | None, *path: str) -> bool:
+    if new is not None and old is not None and new.get(path[0]) is old.get(path[0]):
+        return False
     return bool((get(new, *path) or None) != (get(old, *path) or None))
 
 

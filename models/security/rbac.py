@@ -89,6 +89,8 @@ class Rbac:
         self._held: dict[tuple[str, tuple[str, ...]], Holdings] = {}
         self._rules: dict[int, tuple[Obj, tuple[Rule, ...]]] = {}
         self._allowed: dict[tuple[object, ...], None] = {}
+        self._grants: dict[tuple[tuple[int, str], str], Grant] = {}
+        """By binding and subject. Every identity holds those of its groups."""
 
     def changed(self) -> None:
         """Clear the caches after a role or binding was written."""
@@ -96,6 +98,7 @@ class Rbac:
         self._held.clear()
         self._allowed.clear()
         self._rules.clear()
+        self._grants.clear()
 
     # -- compiling -----------------------------------------------------------------------------------------------------
 
@@ -151,7 +154,9 @@ class Rbac:
             spaces: dict[str, list[Grant]] = {}
             for _, binding in sorted(bindings.items()):
                 space = binding.obj["metadata"].get("namespace", "")
-                (spaces.setdefault(space, []) if space else cluster).append(self._grant(binding))
+                if (which := (binding.order, binding.subject)) not in self._grants:
+                    self._grants[which] = self._grant(binding)
+                (spaces.setdefault(space, []) if space else cluster).append(self._grants[which])
             held = self._held[who] = Holdings(
                 tuple(cluster), {space: tuple(grants) for space, grants in spaces.items()}
             )

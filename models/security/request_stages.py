@@ -11,6 +11,7 @@ from typing import Any, Protocol
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import AS_CONNECTED, Identity, Request
+from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
 from kchaos.models.security.attributes import Attributes, attributes_of, refusal, target_of
 from kchaos.models.security.authentication import Authenticator
@@ -24,7 +25,7 @@ from kchaos.models.security.reviews import review
 from kchaos.models.security.webhooks import Webhooks
 
 _BY_NAME = ("leases", "nodes")
-"""Who may use one of these follows from its name and the roles alone, and not from the pods on a node."""
+"""Whether a kubelet may use one of these follows from its name and the roles alone, not from the pods on its node."""
 
 
 class Written(Protocol):
@@ -71,7 +72,7 @@ class Security:
         """Groups of kinds that CustomResourceDefinitions define, by plural."""
         self._ordinary: dict[str, bool] = {}
         self._granted: dict[tuple[object, ...], None] = {}
-        """Requests for a Lease or a Node that were allowed since a role or binding last changed."""
+        """Requests for one object that the roles alone have allowed, since a role or binding last changed."""
 
     def share(self, other: Security) -> None:
         """Use the keys, static tokens and webhooks of the same control plane's other chain."""
@@ -129,7 +130,7 @@ class Security:
         if not self.enforced or MASTERS in identity.groups:
             return
         inside = "api_version" not in request.options
-        if not (inside and request.resource in _BY_NAME and request.name):
+        if not (inside and request.name and request.resource in BY_PLURAL):
             self._authorise(identity, request, verb, inside)
             return
         key = (
@@ -141,8 +142,10 @@ class Security:
             request.namespace,
             request.name,
         )
-        if key not in self._granted:
-            self._authorise(identity, request, verb, inside)
+        if key in self._granted:
+            return
+        self._authorise(identity, request, verb, inside)
+        if _follows_from_roles(identity, verb or request.verb, request.resource):
             if len(self._granted) >= REMEMBERED:
                 self._granted.clear()
             self._granted[key] = None
@@ -184,6 +187,12 @@ class Security:
             component = system_user or user.startswith(f"{SERVICE_ACCOUNT}kube-system:")
             known = self._ordinary[user] = not component
         return known and MASTERS not in identity.groups
+
+
+def _follows_from_roles(identity: Identity, verb: str, resource: str) -> bool:
+    """Return whether the decision on a request for one object is the same whichever pods are on a node."""
+    writes_pod = resource == "pods" and verb in ("update", "patch", "delete")
+    return writes_pod or resource in _BY_NAME or not identity.user.startswith(PREFIX)
 
 
 def with_identity(request: Request, identity: Identity) -> Request:

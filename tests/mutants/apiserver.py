@@ -111,8 +111,8 @@ def watch_skips_an_event(patch: Patch) -> None:
         WatchCache,
         "_feed",
         staticmethod(
-            lambda watcher, event, touched: (
-                None if event.rv % 7 == 0 and event.resource == "pods" else feed(watcher, event, touched)
+            lambda watchers, event, touched: (
+                None if event.rv % 7 == 0 and event.resource == "pods" else feed(watchers, event, touched)
             )
         ),
     )

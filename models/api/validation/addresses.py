@@ -41,6 +41,7 @@ def is_ip(text: str) -> bool:
     return parse_ip(text) is not None
 
 
+@lru_cache(maxsize=4096)
 def family_of(text: str) -> str:
     """Return IPv4 or IPv6 for an address or block, and an empty string for anything else."""
     address = parse_ip(text.partition("/")[0])
@@ -103,15 +104,21 @@ def one_per_family(texts: list[str]) -> bool:
 
 def endpoint_ip(errors: Errors, text: str, path: str) -> None:
     """Add an error if an address can't be that of an endpoint (ValidateEndpointIP)."""
+    if why := _unfit_for_endpoint(text):
+        errors.append(invalid(path, text, why))
+
+
+@lru_cache(maxsize=4096)
+def _unfit_for_endpoint(text: str) -> str:
     address = parse_ip(text)
     if address is None:
-        errors.append(invalid(path, text, "must be a valid IP address"))
-        return
+        return "must be a valid IP address"
     if address.is_unspecified:
-        errors.append(invalid(path, text, f"may not be unspecified ({text})"))
+        return f"may not be unspecified ({text})"
     if address.is_loopback:
-        errors.append(invalid(path, text, "may not be in the loopback range (127.0.0.0/8, ::1/128)"))
+        return "may not be in the loopback range (127.0.0.0/8, ::1/128)"
     if address.is_link_local:
-        errors.append(invalid(path, text, "may not be in the link-local range (169.254.0.0/16, fe80::/10)"))
+        return "may not be in the link-local range (169.254.0.0/16, fe80::/10)"
     if address.is_multicast and str(address).startswith(("224.0.0.", "ff02")):
-        errors.append(invalid(path, text, "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)"))
+        return "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)"
+    return ""

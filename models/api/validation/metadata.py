@@ -92,7 +92,10 @@ _CLUSTER = {
     "PriorityLevelConfiguration",
     "ComponentStatus",
 }
-_FROZEN = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
+_FROZEN = {"name": "", "namespace": ""} | dict.fromkeys(
+    ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
+)
+"""The immutable fields, each with its value when it is not set."""
 
 
 def _path_prefix(text: str) -> Messages:
@@ -144,7 +147,7 @@ def _after_name(errors: Errors, meta: Obj, namespaced: bool) -> None:
     elif meta.get("namespace"):
         errors.append(forbidden("metadata.namespace", "not allowed on this type"))
     not_negative(errors, "metadata.generation", meta.get("generation"))
-    _common(errors, meta)
+    _common(errors, meta, {})
     finalizers = meta.get("finalizers")
     if finalizers:
         for one in finalizers:
@@ -176,13 +179,13 @@ def check_template_metadata(errors: Errors, meta: Obj, path: str) -> None:
             errors.append(forbidden(f"{path}.{field.go[0].lower()}{field.go[1:]}", "cannot be set"))
 
 
-def _common(errors: Errors, meta: Obj) -> None:
-    if meta.get("labels"):
-        check_labels(errors, meta["labels"], "metadata.labels")
-    if meta.get("annotations"):
-        check_annotations(errors, meta["annotations"], "metadata.annotations")
-    if meta.get("ownerReferences"):
-        _owners(errors, meta["ownerReferences"])
+def _common(errors: Errors, meta: Obj, checked: Obj) -> None:
+    if (labels := meta.get("labels")) and labels is not checked.get("labels"):
+        check_labels(errors, labels, "metadata.labels")
+    if (notes := meta.get("annotations")) and notes is not checked.get("annotations"):
+        check_annotations(errors, notes, "metadata.annotations")
+    if (refs := meta.get("ownerReferences")) and refs is not checked.get("ownerReferences"):
+        _owners(errors, refs)
 
 
 def _owners(errors: Errors, refs: list[Obj]) -> None:
@@ -211,7 +214,7 @@ def _owners(errors: Errors, refs: list[Obj]) -> None:
                 first = name
 
 
-def check_metadata_update(errors: Errors, new: Obj, old: Obj) -> None:
+def check_metadata_update(errors: Errors, new: Obj, old: Obj, only_changes: bool = False) -> None:
     """Validate a metadata update from ``old`` to ``new`` by the rules that hold for all kinds."""
     meta, before = new.get("metadata") or {}, old.get("metadata") or {}
     finalizers = meta.get("finalizers") or []
@@ -226,8 +229,7 @@ def check_metadata_update(errors: Errors, new: Obj, old: Obj) -> None:
             )
             errors.append(forbidden("metadata.finalizers", text))
     if meta is not before and meta != before:
-        for key in ("name", "namespace"):
-            unchanged(errors, meta.get(key, ""), before.get(key, ""), f"metadata.{key}")
-        for key in _FROZEN:
-            unchanged(errors, meta.get(key), before.get(key), f"metadata.{key}")
-    _common(errors, meta)
+        for key, unset in _FROZEN.items():
+            if meta.get(key, unset) is not before.get(key, unset):
+                unchanged(errors, meta.get(key, unset), before.get(key, unset), f"metadata.{key}")
+    _common(errors, meta, before if only_changes else {})

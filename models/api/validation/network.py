@@ -278,7 +278,10 @@ def check_endpointslice(errors: Errors, obj: Obj, old: Obj | None = None) -> Non
     endpoints = obj.get("endpoints") or []
     if (old is not None and endpoints == old.get("endpoints")) or not at_most(errors, "endpoints", endpoints, 1000):
         return
+    checked = set(map(id, old.get("endpoints") or ())) if old is not None and old.get("addressType") == kind else ()
     for index, one in enumerate(endpoints):
+        if id(one) in checked:
+            continue
         where, addresses = f"endpoints[{index}]", one.get("addresses") or []
         if not addresses:
             errors.append(required(f"{where}.addresses", "must contain at least 1 address"))

@@ -60,9 +60,10 @@ def validate_update(new: Obj, old: Obj) -> Errors:
     """
     errors: Errors = []
     if new.get("metadata") is not old.get("metadata"):
-        check_metadata_update(errors, new, old)
-        check_finalizer_domains(errors, new)
-    if new is old or not _body_changed(new, old):
+        check_metadata_update(errors, new, old, only_changes=True)
+        if "finalizers" in (new.get("metadata") or ()):
+            check_finalizer_domains(errors, new)
+    if new is old or not _body_changed(new, old) or _only_scaled(new, old):
         return errors
     rules = RULES.get(new.get("kind", ""), _PLAIN)
     for step in dict.fromkeys(rules.update.split()):
@@ -70,7 +71,7 @@ def validate_update(new: Obj, old: Obj) -> Errors:
             rules.check(errors, new)
         elif step == "change" and rules.change is not None:
             rules.change(errors, new, old)
-    return [replace(one, detail="".join(one.detail.partition("\n")[:2])) for one in errors]
+    return errors and [replace(one, detail="".join(one.detail.partition("\n")[:2])) for one in errors]
 
 
 def validate_update_in_full(new: Obj, old: Obj, rules: Rules) -> Errors:
@@ -95,10 +96,19 @@ def validate_update_in_full(new: Obj, old: Obj, rules: Rules) -> Errors:
 
 
 def _body_changed(new: Obj, old: Obj) -> bool:
-    return new.get("spec") != old.get("spec") or any(  # most updates change the spec, so it comes first
-        key not in ("metadata", "spec", "status") and new.get(key) is not old.get(key) and new.get(key) != old.get(key)
-        for key in new.keys() | old.keys()  # the order does not matter: any() over equality
-    )
+    for key in new | old:
+        if key not in ("metadata", "status") and (part := new.get(key)) is not old.get(key) and part != old.get(key):
+            return True
+    return False
+
+
+def _only_scaled(new: Obj, old: Obj) -> bool:
+    """Return whether a workload's spec has a valid number of replicas, and is otherwise as it was."""
+    if new.get("kind") not in ("Deployment", "ReplicaSet", "StatefulSet"):
+        return False
+    spec = new.get("spec") or {}
+    replicas = spec.get("replicas")
+    return type(replicas) is int and replicas >= 0 and spec == {**(old.get("spec") or {}), "replicas": replicas}
 
 
 def _pod_template(errors: Errors, obj: Obj) -> None:
