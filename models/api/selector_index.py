@@ -13,6 +13,8 @@ class SelectorIndex:
 
     def __init__(self, selectors: Iterable[tuple[str, Obj | None]]) -> None:
         self._by_keys: dict[tuple[str, ...], dict[tuple[str | None, ...], list[tuple[str, Predicate | None]]]] = {}
+        self._last: tuple[Labels | None, tuple[str, ...]] = (None, ())
+        """The last question and its answer. The versions of a pod share their labels, and so do most siblings."""
         for name, selector in selectors:
             if selector is not None:
                 wanted = selector.get("matchLabels") or {}
@@ -21,12 +23,15 @@ class SelectorIndex:
 
     def selecting(self, labels: Labels) -> list[str]:
         """Return the names of the selectors that match."""
-        return [
-            name
-            for keys, by_values in self._by_keys.items()
-            for name, rest in by_values.get(tuple(map(labels.get, keys)), ())
-            if rest is None or rest(labels)
-        ]
+        if labels is not self._last[0]:
+            names = [
+                name
+                for keys, by_values in self._by_keys.items()
+                for name, rest in by_values.get(tuple(map(labels.get, keys)), ())
+                if rest is None or rest(labels)
+            ]
+            self._last = (labels, tuple(names))
+        return list(self._last[1])
 
 
 def service_selector(service: Obj) -> Obj | None:

@@ -6,7 +6,7 @@ ended watch resumes from the last version seen. After a 410, the informer lists 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
 from kchaos.models.api.errors import ApiError
@@ -46,7 +46,7 @@ class Informer:
         self.resource = resource
         self._scope = (namespace, labels, fields)
         self.items: dict[Key, Obj] = {}
-        self._indices: dict[str, tuple[Callable[[Obj], Iterable[str]], dict[str, dict[Key, Obj]]]] = {}
+        self._indices: dict[str, tuple[Callable[[Obj], Collection[str]], dict[str, dict[Key, Obj]]]] = {}
         self._handlers: list[Handler] = []
         self._rv = 0
         self._backoff_s = BACKOFF_S[0]
@@ -67,11 +67,12 @@ class Informer:
 
     def by(self, index: str, value: str) -> list[Obj]:
         """Return the objects that the index lists under ``value``."""
-        return list(self._indices[index][1].get(value, {}).values())
+        table = self._indices[index][1]
+        return [*table[value].values()] if value in table else []
 
     # -- set-up ------------------------------------------------------------------------------------------------------
 
-    def add_index(self, name: str, values: Callable[[Obj], Iterable[str]]) -> None:
+    def add_index(self, name: str, values: Callable[[Obj], Collection[str]]) -> None:
         """Keep an index from now on; a second call with the same name has no effect."""
         if name in self._indices:
             return
@@ -175,17 +176,8 @@ class Informer:
             del self.items[key]
         else:
             self.items[key] = new
-        for values, table in self._indices.values():
-            if old is not None:
-                for value in values(old):
-                    group = table.get(value)
-                    if group is not None:
-                        group.pop(key, None)
-                        if not group:
-                            del table[value]
-            if new is not None:
-                for value in values(new):
-                    table.setdefault(value, {})[key] = new
+        if self._indices:
+            self._reindex(key, old, new)
         if new is None and last is not None:
             old = last
         for handler in self._handlers:
@@ -193,6 +185,19 @@ class Informer:
                 handler(old, new)
             except Exception as error:
                 self._rt.survive(f"{self.resource} {key}", error)
+
+    def _reindex(self, key: Key, old: Obj | None, new: Obj | None) -> None:
+        """Take an object out of its groups, and put its new version at the end of those that it is in now."""
+        for values, table in self._indices.values():
+            after = values(new) if new is not None else ()
+            for value in values(old) if old is not None else ():
+                if (group := table.get(value)) is not None:
+                    group.pop(key, None)
+                    if not group and value not in after:
+                        del table[value]
+            if new is not None:
+                for value in after:
+                    table.setdefault(value, {})[key] = new
 
 
 class Informers:

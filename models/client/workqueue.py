@@ -125,4 +125,5 @@ class WorkQueue:
         del self._active[key]
         if key in self._dirty:
             self._queue.append(key)
-        self._feed()
+        if self._queue:
+            self._feed()

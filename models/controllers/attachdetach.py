@@ -84,6 +84,8 @@ class AttachDetachController(Controller):
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
         pod = new if new is not None else old
         assert pod is not None
+        if not self._claims.items:
+            return
         if (
             old is not None
             and new is not None
@@ -114,11 +116,13 @@ class AttachDetachController(Controller):
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
         node = new if new is not None else old
         assert node is not None
+        if not (attachments := self._attachments.by("node", name(node))):
+            return
         if old is not None and new is not None:
             taints = [[t["key"] for t in one["spec"].get("taints") or ()] for one in (old, new)]
             if taints[0] == taints[1] and is_true(old, "Ready") == is_true(new, "Ready"):
                 return
-        for one in self._attachments.by("node", name(node)):
+        for one in attachments:
             self._queue.add(get(one, "spec", "source", "persistentVolumeName", default=""))
 
     def _report_attached(self, attachment: Obj) -> None:

@@ -110,7 +110,7 @@ class DaemonSetController(Controller):
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
         """Queue the sets that must create or delete a pod on the node, ignoring deleted nodes (syncNodeUpdate)."""
-        if new is None or (old is not None and self._node_facts(old) == self._node_facts(new)):
+        if new is None or not self._sets.items or (old is not None and self._node_facts(old) == self._node_facts(new)):
             return
         for owner in self._sets.values():
             wanted, stays = should_run(self._template(owner), new)

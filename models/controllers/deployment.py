@@ -118,19 +118,19 @@ class DeploymentController(Controller):
                 await self._prune_history(deployment, [rs for rs in sets if new is None or uid(rs) != uid(new)])
             await self._plain_status(deployment, sets)
         elif rolling.is_rolling(deployment):
-            await self._roll(deployment, sets)
+            await self._roll(deployment, new, sets)
             if self.rt.now() == began_s and progress.rolled_out(deployment):  # any request would have taken time
                 self._idle[key] = (deployment, candidates)
         else:
-            await self._recreate(deployment, sets)
+            await self._recreate(deployment, new, sets)
 
     async def _claim(self, deployment: Obj, candidates: list[Obj]) -> list[Obj]:
         fits = compile_selector(deployment["spec"].get("selector"))
         return rolling.by_age(await claim(self.api, "deployments", deployment, "replicasets", candidates, fits))
 
-    async def _roll(self, deployment: Obj, sets: list[Obj]) -> None:
-        deployment, new, sets = await self._ensure_new(deployment, sets)
-        olds = [rs for rs in sets if uid(rs) != uid(new)]
+    async def _roll(self, deployment: Obj, new: Obj | None, sets: list[Obj]) -> None:
+        deployment, new, sets = await self._ensure_new(deployment, new, sets)
+        olds = [rs for rs in sets if rs is not new]
         plan = rolling.plan_new(deployment, new, olds) or rolling.plan_olds(deployment, new, olds)
         if plan:
             sets = await self._apply(deployment, plan, sets)
@@ -138,8 +138,7 @@ class DeploymentController(Controller):
             await self._prune_history(deployment, olds)
         await self._rollout_status(deployment, uid(new), sets)
 
-    async def _recreate(self, deployment: Obj, sets: list[Obj]) -> None:
-        new = self._find_new(deployment, sets)
+    async def _recreate(self, deployment: Obj, new: Obj | None, sets: list[Obj]) -> None:
         if new is not None:
             deployment, new = await self._update_new(deployment, new, sets)
         olds = [rs for rs in sets if new is None or uid(rs) != uid(new)]
@@ -154,7 +153,7 @@ class DeploymentController(Controller):
         ):
             await self._rollout_status(deployment, uid(new) if new is not None else "", sets)
             return
-        deployment, new, sets = await self._ensure_new(deployment, sets)
+        deployment, new, sets = await self._ensure_new(deployment, self._find_new(deployment, sets), sets)
         if rolling.replicas(new) != rolling.replicas(deployment):
             sets = await self._apply(deployment, [(new, rolling.replicas(deployment))], sets)
         if progress.complete(deployment, deployment.get("status") or {}):
@@ -178,8 +177,7 @@ class DeploymentController(Controller):
 
     async def _update_new(self, deployment: Obj, new: Obj, sets: list[Obj]) -> tuple[Obj, Obj]:
         """Update the annotations of the existing new ReplicaSet, and then the Deployment's revision."""
-        olds = [rs for rs in sets if uid(rs) != uid(new)]
-        revision = max([self._revision(rs) for rs in olds], default=0) + 1
+        revision = max([self._revision(rs) for rs in sets if rs is not new] or [0]) + 1
         notes = self._new_annotations(deployment, new, revision, exists=True)
         wait = deployment["spec"].get("minReadySeconds", 0)
         if notes != annotations_of(new) or new["spec"].get("minReadySeconds", 0) != wait:
@@ -188,7 +186,7 @@ class DeploymentController(Controller):
                 changed = put(changed, wait, "spec", "minReadySeconds")
             # the Deployment's revision follows in the next sync
             return deployment, await self.api.update("replicasets", changed)
-        conditions = list(get(deployment, "status", "conditions", default=()))
+        conditions = progress.conditions_of(deployment)
         if progress.has_deadline(deployment) and progress.find(conditions, "Progressing") is None:
             text = f'Found new replica set "{name(new)}"'
             found = progress.new_condition("Progressing", "True", "FoundNewReplicaSet", text, self.ctx.now())
@@ -203,14 +201,13 @@ class DeploymentController(Controller):
             changed = put(
                 changed, {**annotations_of(deployment), rolling.REVISION: revision}, "metadata", "annotations"
             )
-        if conditions != get(deployment, "status", "conditions", default=[]):
+        if conditions != progress.conditions_of(deployment):
             changed = put(changed, conditions, "status", "conditions")
         return deployment if changed is deployment else await self.api.update("deployments", changed, "status")
 
     def _new_annotations(self, deployment: Obj, rs: Obj, revision: int, exists: bool) -> dict[str, str]:
         """Return the annotations of the new set (SetNewReplicaSetAnnotations)."""
-        notes = dict(annotations_of(rs))
-        notes.update({k: v for k, v in annotations_of(deployment).items() if k not in NOT_COPIED})
+        notes = annotations_of(rs) | {k: v for k, v in annotations_of(deployment).items() if k not in NOT_COPIED}
         old = notes.get(rolling.REVISION)
         if as_count(old) < revision:
             if old is not None:
@@ -221,12 +218,11 @@ class DeploymentController(Controller):
             notes.update(_size_annotations(deployment))
         return notes
 
-    async def _ensure_new(self, deployment: Obj, sets: list[Obj]) -> tuple[Obj, Obj, list[Obj]]:
-        """Return (Deployment, new set, all sets), creating the new set if needed (getNewReplicaSet)."""
-        new = self._find_new(deployment, sets)
+    async def _ensure_new(self, deployment: Obj, new: Obj | None, sets: list[Obj]) -> tuple[Obj, Obj, list[Obj]]:
+        """Return (Deployment, new set, all sets), creating the new set if there is none (getNewReplicaSet)."""
         if new is not None:
             deployment, kept = await self._update_new(deployment, new, sets)
-            return deployment, kept, [kept if uid(rs) == uid(kept) else rs for rs in sets]
+            return deployment, kept, sets if kept is new else [kept if rs is new else rs for rs in sets]
         body = self._new_set(deployment, sets)
         created = True
         try:
@@ -242,7 +238,7 @@ class DeploymentController(Controller):
                 raise
         if created and rolling.replicas(new) > 0:
             self._report_scaled(deployment, name(new), 0, rolling.replicas(new))
-        conditions = list(get(deployment, "status", "conditions", default=()))
+        conditions = progress.conditions_of(deployment)
         if created and progress.has_deadline(deployment):
             text = f'Created new replica set "{name(new)}"'
             condition = progress.new_condition("Progressing", "True", "NewReplicaSetCreated", text, self.ctx.now())
@@ -295,7 +291,7 @@ class DeploymentController(Controller):
         self.event(deployment, "Warning", "ReplicaSetCreateError", text)
         if progress.has_deadline(deployment):
             failed = progress.new_condition("Progressing", "False", "ReplicaSetCreateError", text, self.ctx.now())
-            conditions = progress.with_condition(list(get(deployment, "status", "conditions", default=())), failed)
+            conditions = progress.with_condition(progress.conditions_of(deployment), failed)
             await self._write_revision(deployment, annotations_of(deployment).get(rolling.REVISION, ""), conditions)
 
     # -- scaling, history, status ------------------------------------------------------------------------------------
@@ -331,7 +327,7 @@ class DeploymentController(Controller):
     async def _paused_conditions(self, deployment: Obj) -> Obj:
         if not progress.has_deadline(deployment):
             return deployment
-        conditions = list(get(deployment, "status", "conditions", default=()))
+        conditions = progress.conditions_of(deployment)
         found = progress.find(conditions, "Progressing")
         if found is not None and found.get("reason") == progress.TIMED_OUT:
             return deployment
@@ -375,9 +371,9 @@ def _size_annotations(deployment: Obj) -> dict[str, str]:
 
 def _same_meta(hashed: Obj, wanted: Obj) -> bool:
     """Return whether the metadata of a set's template is that of the Deployment's, but for the hash."""
-
-    def bare(meta: Obj) -> Obj:
-        return {k: v for k, v in meta.items() if v not in (None, {}, []) and k != "creationTimestamp"}
-
     have = drop(hashed, "labels", HASH)
-    return have == wanted or bare(have) == bare(wanted)
+    return have == wanted or _bare(have) == _bare(wanted)
+
+
+def _bare(meta: Obj) -> Obj:
+    return {k: v for k, v in meta.items() if v not in (None, {}, []) and k != "creationTimestamp"}

@@ -25,19 +25,19 @@ def replicas(obj: Obj) -> int:
 
 def available(rs: Obj) -> int:
     """Return status.availableReplicas."""
-    return int(get(rs, "status", "availableReplicas", default=0))
+    return int((rs.get("status") or {}).get("availableReplicas") or 0)
 
 
 def is_rolling(deployment: Obj) -> bool:
     """Return whether the strategy is RollingUpdate."""
-    return bool(get(deployment, "spec", "strategy", "type", default="RollingUpdate") == "RollingUpdate")
+    return (deployment["spec"].get("strategy") or {}).get("type") in ("RollingUpdate", None)
 
 
 def bounds(deployment: Obj) -> tuple[int, int]:
     """Return (max surge, max unavailable) as numbers; both zero becomes one unavailable (ResolveFenceposts)."""
     if not is_rolling(deployment):
         return 0, 0
-    rolling = get(deployment, "spec", "strategy", "rollingUpdate", default={})
+    rolling = (deployment["spec"].get("strategy") or {}).get("rollingUpdate") or {}
     total = replicas(deployment)
     surge = scaled(rolling.get("maxSurge", "25%"), total, round_up=True)
     unavailable = scaled(rolling.get("maxUnavailable", "25%"), total, round_up=False)
@@ -66,12 +66,9 @@ def new_size(deployment: Obj, new: Obj | None, others: list[Obj]) -> int:
 
 def plan_new(deployment: Obj, new: Obj, olds: list[Obj]) -> Plan:
     """Return the plan for the new ReplicaSet in a rolling update, possibly empty (reconcileNewReplicaSet)."""
-    if replicas(new) == replicas(deployment):
-        return []
-    if replicas(new) > replicas(deployment):
-        return [(new, replicas(deployment))]
-    size = new_size(deployment, new, olds)
-    return [(new, size)] if size != replicas(new) else []
+    have, want = replicas(new), replicas(deployment)
+    size = new_size(deployment, new, olds) if have < want else want
+    return [(new, size)] if size != have else []
 
 
 def plan_olds(deployment: Obj, new: Obj, olds: list[Obj]) -> Plan:

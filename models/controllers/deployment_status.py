@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from kchaos.models.api.pods import name
 from kchaos.models.api.times import parse
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj
 from kchaos.models.controllers.deployment_rolling import available, bounds, replicas
 
 NEW_AVAILABLE = "NewReplicaSetAvailable"
@@ -32,6 +32,11 @@ def new_condition(kind: str, status: str, reason: str, message: str, now: str) -
         "reason": reason,
         "message": message,
     }
+
+
+def conditions_of(obj: Obj) -> list[Obj]:
+    """Return the conditions of a Deployment or a ReplicaSet."""
+    return (obj.get("status") or {}).get("conditions") or []
 
 
 def find(conditions: list[Obj], kind: str) -> Obj | None:
@@ -80,7 +85,7 @@ def _progressing(old: Obj, new: Obj) -> bool:
 
 def rolled_out(deployment: Obj) -> bool:
     """Return whether the last rollout has ended. The status then no longer depends on the time."""
-    found = find(list(get(deployment, "status", "conditions", default=())), "Progressing")
+    found = find(conditions_of(deployment), "Progressing")
     return found is not None and found.get("reason") == NEW_AVAILABLE
 
 
@@ -102,17 +107,23 @@ def _deadline_s(deployment: Obj, progressing: Obj) -> float:
 
 def calculate(deployment: Obj, new: Obj | None, sets: list[Obj], now: str) -> Obj:
     """Return the counts and the Available condition (calculateStatus)."""
-    ready = sum(int(get(rs, "status", "readyReplicas", default=0)) for rs in sets)
-    up = sum(available(rs) for rs in sets)
-    status: Obj = {
-        "observedGeneration": deployment["metadata"].get("generation", 1),
-        "replicas": sum(int(get(rs, "status", "replicas", default=0)) for rs in sets),
-        "updatedReplicas": int(get(new, "status", "replicas", default=0)),
-        "readyReplicas": ready,
-        "availableReplicas": up,
-        "unavailableReplicas": max(0, sum(replicas(rs) for rs in sets) - up),
-    }
-    status = {key: value for key, value in status.items() if value or key == "observedGeneration"}
+    pods = ready = up = wanted = 0
+    for rs in sets:
+        counts = rs.get("status") or {}
+        pods += counts.get("replicas") or 0
+        ready += counts.get("readyReplicas") or 0
+        up += available(rs)
+        wanted += replicas(rs)
+    status: Obj = {"observedGeneration": deployment["metadata"].get("generation", 1)}
+    for key, count in (
+        ("replicas", pods),
+        ("updatedReplicas", (new.get("status") or {}).get("replicas") if new is not None else 0),
+        ("readyReplicas", ready),
+        ("availableReplicas", up),
+        ("unavailableReplicas", max(0, wanted - up)),
+    ):
+        if count:
+            status[key] = count
     old = deployment.get("status") or {}
     if old.get("collisionCount") is not None:
         status["collisionCount"] = old["collisionCount"]
@@ -134,7 +145,7 @@ def rollout_status(deployment: Obj, new: Obj | None, sets: list[Obj], now: str, 
     status = calculate(deployment, new, sets, now)
     conditions: list[Obj] = status["conditions"]
     old = deployment.get("status") or {}
-    before = find(list(old.get("conditions") or ()), "Progressing")
+    before = find(conditions_of(deployment), "Progressing")
     if not has_deadline(deployment):
         conditions = without(conditions, "Progressing")
     done = (
@@ -161,8 +172,8 @@ def rollout_status(deployment: Obj, new: Obj | None, sets: list[Obj], now: str, 
 
 
 def _failure(sets: list[Obj], new: Obj | None) -> Obj | None:
-    for rs in [*([new] if new is not None else []), *sets]:
-        for one in get(rs, "status", "conditions", default=()):
+    for rs in [new, *sets] if new is not None else sets:
+        for one in conditions_of(rs):
             if one["type"] == "ReplicaFailure":
                 return {**one, "lastUpdateTime": one.get("lastTransitionTime")}
     return None

@@ -151,7 +151,7 @@ class DisruptionController(Controller):
 
     def _owner_changed(self, old: Obj | None, new: Obj | None) -> None:
         """Queue the namespace's PDBs when a workload's replica count changes."""
-        if new is None or old is None or get(old, "spec", "replicas") == get(new, "spec", "replicas"):
+        if new is None or old is None or old["spec"].get("replicas") == new["spec"].get("replicas"):
             return
         for pdb in self._pdbs.by("namespace", namespace(new)):
             self._queue.add(key_of(pdb))

@@ -15,7 +15,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, name, namespace, owner_reference, ready, terminating
 from kchaos.models.api.selector_index import service_selector
 from kchaos.models.api.times import stamp
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Key, key_of
 from kchaos.models.client.informer import Informer
 from kchaos.models.controllers.base import Context, Controller
@@ -33,15 +33,11 @@ STALE_S = 1.0
 def endpoint_of(pod: Obj, service: Obj, zone: str | None) -> Obj:
     """Return the endpoint of one pod."""
     publish = bool(service["spec"].get("publishNotReadyAddresses"))
-    serving = ready(pod)
+    serving, leaving, meta = ready(pod), terminating(pod), pod["metadata"]
     out: Obj = {
         "addresses": [pod["status"]["podIP"]],
-        "conditions": {
-            "ready": publish or (serving and not terminating(pod)),
-            "serving": serving,
-            "terminating": terminating(pod),
-        },
-        "targetRef": {"kind": "Pod", "namespace": namespace(pod), "name": name(pod), "uid": pod["metadata"]["uid"]},
+        "conditions": {"ready": publish or (serving and not leaving), "serving": serving, "terminating": leaving},
+        "targetRef": {"kind": "Pod", "namespace": namespace(pod), "name": meta["name"], "uid": meta["uid"]},
         "nodeName": pod["spec"]["nodeName"],
     }
     if zone:
@@ -53,7 +49,7 @@ def endpoint_of(pod: Obj, service: Obj, zone: str | None) -> Obj:
 
 def endpoint_facts(pod: Obj) -> tuple[object, ...]:
     """Return all that can change in a pod and matters for its endpoints."""
-    address = get(pod, "status", "podIP")
+    address = (pod.get("status") or {}).get("podIP")
     return labels(pod), ready(pod), terminating(pod), ended(pod), address, pod["spec"].get("nodeName")
 
 
@@ -99,6 +95,8 @@ def pack(
             continue
         endpoints = [new for pod_uid in uids_of(one) if (new := left.pop(pod_uid, None))]
         kept.append((one, endpoints, endpoints != before))
+    if not left and len(kept) == 1 and (only := kept[0])[1]:  # the usual case
+        return [only[:2]] if only[2] else [], [], []
     delete: list[Obj] = []
     if not left or any(endpoints for _, endpoints, _ in kept):
         delete = [one for one, endpoints, _ in kept if not endpoints]
@@ -153,7 +151,7 @@ class Endpoints(PodSet[tuple[str, list[Obj]]]):
         return list(groups.values())
 
     def _add(self, key: Key, pod: Obj) -> tuple[str, list[Obj]] | None:
-        if ended(pod) or not get(pod, "status", "podIP") or not pod["spec"].get("nodeName"):
+        if not (pod.get("status") or {}).get("podIP") or not pod["spec"].get("nodeName") or ended(pod):
             return None
         if (ports := ports_of(pod, self._service)) not in self._ports:
             self._ports.append(ports)
@@ -246,6 +244,9 @@ class EndpointSliceController(Controller):
             for one in self._slices.by("service", key)
             if labels(one).get(MANAGER) == self.MANAGED_BY and not terminating(one)
         ]
+        if len(groups) == len(existing) == 1:
+            await self._bring(service, *groups[0], existing, ())
+            return
         taken: dict[str, Obj] = {}
         for ports, wanted in groups:
             slices = [one for one in existing if (one.get("ports") or []) == ports and name(one) not in taken]

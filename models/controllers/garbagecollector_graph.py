@@ -27,7 +27,8 @@ class Place(NamedTuple):
 
 def refs_of(obj: Obj | None) -> dict[str, Obj]:
     """Return the owner references by uid."""
-    return {ref["uid"]: ref for ref in obj["metadata"].get("ownerReferences") or ()} if obj is not None else {}
+    refs = obj["metadata"].get("ownerReferences") if obj is not None else None
+    return {ref["uid"]: ref for ref in refs} if refs else {}
 
 
 def held_by_finalizer(obj: Obj | None, finalizer: str) -> bool:
@@ -90,6 +91,8 @@ class OwnerGraph:
                 freed = ref.get("blockOwnerDeletion") and not after.get(owner, {}).get("blockOwnerDeletion")
                 if freed and owner in self.places:
                     attempt[owner] = None
+        if not terminating(new):
+            return Work(list(attempt), orphan)
         if held_by_finalizer(new, ORPHAN) and not held_by_finalizer(old, ORPHAN):
             orphan.append(key)
         elif held_by_finalizer(new, FOREGROUND) and not held_by_finalizer(old, FOREGROUND):

@@ -25,11 +25,11 @@ async def claim(
 ) -> list[Obj]:
     """Return the candidates that ``owner`` controls after adopting and releasing. Raises ApiError."""
     owned: list[Obj] = []
-    checked = False
+    checked, own = False, uid(owner)
     for obj in candidates:
         ref = controller_of(obj)
         if ref is not None:
-            if ref["uid"] != uid(owner):
+            if ref["uid"] != own:
                 continue
             if matches(labels(obj)):
                 owned.append(obj)
@@ -40,7 +40,7 @@ async def claim(
             continue
         if not checked:
             fresh = await api.get(owner_resource, namespace(owner), name(owner))
-            if uid(fresh) != uid(owner) or terminating(fresh):
+            if uid(fresh) != own or terminating(fresh):
                 return owned
             checked = True
         adopted = await _adopt(api, owner, resource, obj)

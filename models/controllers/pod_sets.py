@@ -104,13 +104,13 @@ class Selections(Generic[S]):
     def pod_changed(self, old: Obj | None, new: Obj | None) -> None:
         """Handle a change of a pod."""
         pod = new or old or {}
-        if not (sets := self._sets.get(namespace(pod))):
+        if not (sets := self._sets.get(space := namespace(pod))):
             return
         key = key_of(pod)
         if new is None or (old is not None and labels(old) != labels(new)):
             for one in sets.values():  # the last state of a deleted pod may have labels that it was never seen with
                 one.note(key, None)
-        for owner in self._selecting(new) if new is not None else ():
+        for owner in self._selecting(space, new) if new is not None else ():
             if owner in sets:
                 sets[owner].note(key, new)
 
@@ -120,30 +120,32 @@ class Selections(Generic[S]):
 
     def owners_of(self, *pods: Obj | None) -> list[Key]:
         """Return the owners that select any of these versions of a pod, in the order of their informer."""
-        found = {key: pod for pod in pods if pod is not None for key in self._selecting(pod)}
+        found: dict[Key, None] = {}
+        for pod in pods:
+            if pod is not None:
+                space = namespace(pod)
+                found |= dict.fromkeys(self._selecting(space, pod))
         if len(found) < 2:
             return list(found)
-        space = namespace(next(iter(found.values())))
         return [key for key in map(key_of, self._owners.by("namespace", space)) if key in found]
 
     def pods_of(self, owner: Obj) -> S:
         """Return the pods that an owner selects now."""
-        space = namespace(owner)
+        space, wanted = namespace(owner), key_of(owner)
         sets = self._sets.setdefault(space, {})
-        if key_of(owner) not in sets:  # one pass over the pods serves all owners that are new
+        if wanted not in sets:  # one pass over the pods serves all owners that are new
             owners = {key_of(one): one for one in self._owners.by("namespace", space)}
             new = {key: self._new_set(one) for key, one in owners.items() if key not in sets}
             for pod in self._pods.by("namespace", space):
-                for key in self._selecting(pod):
+                for key in self._selecting(space, pod):
                     if key in new:
                         new[key].note(key_of(pod), pod)
             sets.update(new)
-        found = sets[key_of(owner)]
+        found = sets[wanted]
         found.update()
         return found
 
-    def _selecting(self, pod: Obj) -> list[Key]:
-        space = namespace(pod)
+    def _selecting(self, space: str, pod: Obj) -> list[Key]:
         index = self._indexes.get(space)
         if index is None:
             index = SelectorIndex((key_of(one), self._selector_of(one)) for one in self._owners.by("namespace", space))

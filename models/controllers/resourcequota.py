@@ -96,7 +96,7 @@ class ResourceQuotaController(Controller):
 
     def _follow(self, kind: str, by_content: bool = True) -> Handler:
         def changed(old: Obj | None, new: Obj | None) -> None:
-            if old is None:
+            if old is None or not self._quotas.items:
                 return
             if new is not None and not (by_content and self._frees(kind, old, new)):
                 return

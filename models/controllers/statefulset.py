@@ -5,6 +5,8 @@ Source: pkg/controller/statefulset/{stateful_set,stateful_set_control,stateful_p
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import controller_of, labels, name, namespace, ready, terminating, uid
 from kchaos.models.api.selectors import compile_selector
@@ -161,13 +163,18 @@ class StatefulSetController(Controller):
         if not identity_matches(owner, pod):
             await self.api.update("pods", with_identity(owner, pod))
         if owner["spec"].get("volumeClaimTemplates"):
-            await self._ensure_claims(owner, pod)
+            if any(found is None or terminating(found) for found in self._claims_of(owner, pod)):
+                await self._ensure_claims(owner, pod)
             await self._retain(owner, pod, condemned=False)
+
+    def _claims_of(self, owner: Obj, pod: Obj) -> Iterator[Obj | None]:
+        """Yield each PVC of a pod as it is in the cache by then, or None."""
+        for template in owner["spec"].get("volumeClaimTemplates") or ():
+            yield self._claims.get(f"{namespace(owner)}/{template['metadata']['name']}-{name(pod)}")
 
     async def _retain(self, owner: Obj, pod: Obj, condemned: bool) -> None:
         """Update the owner references of a pod's PVCs to match the retention policy."""
-        for body in new_claims(owner, name(pod)):
-            found = self._claims.get(key_of(body))
+        for found in self._claims_of(owner, pod):
             if found is None:
                 continue
             refs = retained_refs(owner, pod, found, condemned)

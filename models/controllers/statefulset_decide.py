@@ -60,7 +60,7 @@ def ordinal_of(owner: Obj, pod: Obj) -> int:
 
 def start_of(owner: Obj) -> int:
     """Return the first ordinal."""
-    return int(get(owner, "spec", "ordinals", "start", default=0))
+    return int((owner["spec"].get("ordinals") or {}).get("start") or 0)
 
 
 def _running_ready(pod: Obj) -> bool:

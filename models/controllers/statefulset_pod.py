@@ -66,8 +66,7 @@ def identity_matches(owner: Obj, pod: Obj) -> bool:
         for v in pod["spec"].get("volumes") or ()
         if "persistentVolumeClaim" in v
     }
-    wanted = claim_names(owner, name(pod))
-    return labels(pod).get(POD_NAME) == name(pod) and all(claims.get(k) == v for k, v in wanted.items())
+    return labels(pod).get(POD_NAME) == name(pod) and claim_names(owner, name(pod)).items() <= claims.items()
 
 
 def with_identity(owner: Obj, pod: Obj) -> Obj:
@@ -79,13 +78,11 @@ def with_identity(owner: Obj, pod: Obj) -> Obj:
 def retained_refs(owner: Obj, pod: Obj | None, claim: Obj, condemned: bool) -> list[Obj]:
     """Return a PVC's owner references under the retention policy: the set, the pod or neither (KEP-1847)."""
     policy = owner["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
-    ours = {uid(owner), *((uid(pod),) if pod is not None else ())}
-    refs = [
-        ref
-        for ref in claim["metadata"].get("ownerReferences") or ()
-        if ref["uid"] not in ours
-        and not (ref["kind"] == "Pod" and ref["name"] == (name(pod) if pod is not None else ""))
-    ]
+    refs = []
+    for ref in claim["metadata"].get("ownerReferences") or ():
+        to_pod = pod is not None and (ref["uid"] == uid(pod) or (ref["kind"], ref["name"]) == ("Pod", name(pod)))
+        if not to_pod and ref["uid"] != uid(owner):
+            refs.append(ref)
     if policy.get("whenScaled") == "Delete" and condemned and pod is not None:
         refs.append(owner_reference(pod))
     elif policy.get("whenDeleted") == "Delete":

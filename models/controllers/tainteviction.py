@@ -66,7 +66,7 @@ class TaintEvictionController(Controller):
         )
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
-        if new is None:
+        if new is None or (old is not None and old.get("spec") is new.get("spec")):
             return
         taints = self._taints(new)
         if taints == self._taints(old):

@@ -36,13 +36,12 @@ def class_of(obj: Obj) -> str:
 
 def claims_of(pod: Obj) -> list[str]:
     """Return the keys of the PVCs that a pod mounts. An ephemeral volume's PVC is named after the pod and volume."""
-    space = namespace(pod)
     out = []
     for volume in pod["spec"].get("volumes") or ():
         if "persistentVolumeClaim" in volume:
-            out.append(f"{space}/{volume['persistentVolumeClaim']['claimName']}")
+            out.append(f"{namespace(pod)}/{volume['persistentVolumeClaim']['claimName']}")
         elif "ephemeral" in volume:
-            out.append(f"{space}/{name(pod)}-{volume['name']}")
+            out.append(f"{namespace(pod)}/{name(pod)}-{volume['name']}")
     return out
 
 
