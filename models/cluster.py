@@ -187,9 +187,11 @@ class Cluster:
     def _committed(self, event: Event) -> None:
         if event.resource == "leases" and event.type == "MODIFIED":
             return  # heartbeats
-        if event.resource == "pods" and self.members.committed(event):
-            # a pod's labels decide which policies apply
-            self._invalidate_traffic() if self._policies else self.schedule_recompute()
+        if event.resource == "pods":
+            if counts := self.members.committed(event):
+                self.schedule_recompute()
+            if self._policies:
+                self.traffic.pod_written(event.key, counts)
         elif event.resource == "networkpolicies":
             self.gate.changed()
             self._invalidate_traffic()

@@ -126,6 +126,7 @@ class Traffic:
         self._all = True
         self._pods_changed: dict[str, None] = {}
         """The pods that changed since the last check. ``_all`` means that anything may have changed."""
+        self._pods_written: dict[str, None] = {}
         self.reached: dict[str, dict[str, float] | None] = {}
         """For the Services that are entered here: the share of the requests that reaches each pod, once known."""
         self.dns_dead = 0.0
@@ -143,6 +144,14 @@ class Traffic:
             self._pods_changed[pod] = None
         else:
             self._all = True
+
+    def pod_written(self, pod: str, counts: bool) -> None:
+        """Note a write to a pod, whose labels decide which policies apply. They are checked after one that counts."""
+        self._pods_written[pod] = None
+        if counts:
+            self._pods_changed |= self._pods_written
+            self._pods_written = {}
+            self._all |= bool(self._flows)  # long-lived connections move with each check
 
     def recompute(self) -> None:
         """Close the intervals of the Services whose outcome has changed."""
