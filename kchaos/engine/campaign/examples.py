@@ -14,6 +14,7 @@ import msgspec
 
 from kchaos.canonical import encode
 from kchaos.check.property import Violation
+from kchaos.engine.campaign.best_runs import BestRuns
 from kchaos.engine.campaign.coverage import transitions
 from kchaos.engine.campaign.trigger_sweep import EventPattern, event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
@@ -127,6 +128,7 @@ class Variants:
         self._seed = seed
         self._systems = {system.topology.masters: system}
         self._booted = {Variant(seed, system.topology.masters): booted} if booted is not None else {}
+        self.best = BestRuns()
 
     def __reduce__(self) -> tuple[type[Variants], tuple[System, None, int]]:
         """Leave the images behind: a worker boots what it needs."""
@@ -169,6 +171,7 @@ def example(variants: Variants, number: int, case: Case) -> tuple[Example, Outco
         steps = encode(msgspec.to_builtins(case.scenario)).decode()
         error.add_note(f"in example {number} ({case.sort}, {case.masters} masters): {steps}")
         raise
+    variants.best.offer(outcome, case.masters)
     return summarised(system, number, case, outcome), outcome
 
 

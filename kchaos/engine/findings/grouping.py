@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.check.verdict import Finding, fingerprint, fingerprints_of
+from kchaos.engine.campaign.best_runs import rank
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.findings.outages import FIGURE, describe_other_outages, other_outages, outage
@@ -54,16 +55,7 @@ def _finding(
     manifests: Mapping[str, Manifest],
     accepts: Sequence[Accept],
 ) -> FindingWithExample:
-    worst = min(violation.severity.rank for _, violation in members)
-    best_example, best = min(
-        ((e, v) for e, v in members if v.severity.rank == worst),
-        key=lambda pair: (
-            len(pair[0].steps),
-            not pair[1].figures.get("unbounded"),
-            -float(pair[1].figures.get("outage_s", pair[1].figures.get("lost_requests", 0.0))),
-            pair[0].number,
-        ),
-    )
+    best_example, best = min(members, key=lambda pair: (rank(len(pair[0].steps), pair[1]), pair[0].number))
     affected = tuple(dict.fromkeys(violation.object for _, violation in members))
     faults = tuple(dict.fromkeys(one.label for one, _ in members))
     current = fingerprint(prop.id, root)

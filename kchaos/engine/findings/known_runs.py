@@ -6,14 +6,14 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from kchaos.check.property import Property, Violation
-from kchaos.engine.simulation.boot import Boot, System
-from kchaos.engine.simulation.judging import judged_again
-from kchaos.history.record import Mark, Run
+from kchaos.engine.simulation.boot import System
+from kchaos.history.record import Run
 
 EXPECTATIONS = ("outage_s", "quorum")
 """Assumptions that only properties read."""
 RATE = "requests_per_s"
-"""Requests have no effect on the cluster, unless they are a load. Their rate is only written down."""
+"""Requests have no effect on the cluster, unless they are a load. Properties take their rate from the
+settings, except that of a site."""
 OF_STOPPING = ("accepts_after_sigterm_s", "exit_after_s", "prestop_s")
 """Assumptions that a kubelet reads only when it stops a running container."""
 
@@ -32,18 +32,7 @@ class KnownRun(NamedTuple):
         )
 
     def can_judge(self, assumption: str, system: System) -> bool:
-        """Return whether :meth:`judged` is right for a change. Users' properties may read anything."""
+        """Return whether it is enough to judge the run again after a change. Users' properties may read anything."""
         if system.properties:
             return False
         return assumption in EXPECTATIONS or (assumption == RATE and not any(self.run.marks("site")))
-
-    def judged(self, changed: System, booted: Boot) -> list[tuple[Property, Violation]]:
-        """Return what the run violates with the expectations and request rates of another system."""
-        rates = changed.settings["rates"]
-        entries = [
-            one._replace(data={**one.data, "rate": float(rates.get(one.data["service"], one.data["rate"]))})
-            if isinstance(one, Mark) and one.what == "traffic"
-            else one
-            for one in self.run.entries
-        ]
-        return judged_again(changed, booted, Run(self.run.header, entries, ""), self.facts)

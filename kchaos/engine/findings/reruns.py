@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import Any
-
-import msgspec
 
 from kchaos.canonical import encode
 from kchaos.check.property import Property, Violation
+from kchaos.engine.campaign.best_runs import with_initial
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.simulation.session import ClusterCheck, Outcome
 from kchaos.engine.support.pool import IN_PROCESS, Pending, Pool
-from kchaos.history.record import Run
 from kchaos.models.image import initial_objects
 from kchaos.properties.catalog import CATALOG
 
@@ -27,15 +24,12 @@ def _properties(variants: Variants, case: Case) -> dict[str, Property]:
     return {**CATALOG, **{prop.id: prop for prop in variants.system(case.masters).properties}}
 
 
-def _with_initial(outcome: Outcome, initial: dict[str, dict[str, Any]]) -> Outcome:
-    run = outcome.run
-    return outcome._replace(run=Run(msgspec.structs.replace(run.header, initial=initial), run.entries, run.digest))
-
-
 def _rerun(variants: Variants, job: tuple[Case, ClusterCheck | None]) -> _Packed:
-    outcome, known = variants.run(*job), _properties(variants, job[0])
+    case, look = job
+    kept = variants.best.get(case.scenario, case.masters) if look is None else None
+    outcome, known = kept or variants.run(case, look), _properties(variants, case)
     violations = [(prop.id if prop.id in known else prop, one) for prop, one in outcome.violations]
-    return _with_initial(outcome, {})._replace(violations=[]), violations
+    return with_initial(outcome, {})._replace(violations=[]), violations
 
 
 class Rerun:
@@ -54,7 +48,7 @@ class Rerun:
 
     def whole(self) -> Outcome:
         """Wait for the outcome, with a run that can be told and saved."""
-        return _with_initial(self.result(), initial_objects(self._variants.of(self._case)[1].image))
+        return with_initial(self.result(), initial_objects(self._variants.of(self._case)[1].image))
 
 
 class Reruns:

@@ -20,6 +20,7 @@ from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.findings.known_runs import KnownRun
 from kchaos.engine.inputs.settings import Accept
 from kchaos.engine.simulation.boot import System, boot
+from kchaos.engine.simulation.judging import judged_again
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build
 from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
@@ -168,7 +169,7 @@ class _Trial:
         if self._ignored:
             return _worst(self._known.violations)
         system, booted = self._variants.of(self.case)
-        return _worst(self._known.judged(_with_change(system, self.change), booted))
+        return _worst(judged_again(_with_change(system, self.change), booted, self._known.run, self._known.facts))
 
 
 def _run_unchanged(variants: Variants, case: Case) -> KnownRun:

@@ -26,6 +26,7 @@ kind: Service
 metadata: {name: web}
 spec: {selector: {app: web}, ports: [{port: 80}]}
 """
+REPLICATED = APP.replace("StatefulSet", "Deployment").replace("serviceName: web", "replicas: 2")
 INGRESS = """---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
@@ -39,7 +40,7 @@ JUDGED = {"outage_s", "quorum", "requests_per_s"}
     ("text", "fault", "saved"),
     [
         (APP, "drain", JUDGED),
-        (APP.replace("serviceName: web", "serviceName: web\n  replicas: 2"), "drain", JUDGED),
+        (REPLICATED, "drain", JUDGED - {"quorum"}),
         (APP, "node-power-loss", {*JUDGED, "accepts_after_sigterm_s", "exit_after_s"}),
         (APP + INGRESS, "drain", JUDGED - {"requests_per_s"}),
     ],

@@ -8,9 +8,10 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.campaign.examples import Case, Variants
+from kchaos.engine.campaign.examples import Case, Variants, example
 from kchaos.engine.findings import sensitivity, shrink_system
 from kchaos.engine.findings.known_runs import KnownRun
+from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.sensitivity import DecidingScenario, flips
 from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.simulation.boot import boot
@@ -85,3 +86,13 @@ def test_known_violations_save_a_run(failure: Outcome, runs: list[Outcome]) -> N
     )
     assert len(runs) == 1
     assert reused == flips(variants, [one], verdict="fail", fail_on=Severity.ERROR, tries=2)
+
+
+def test_the_best_example_of_a_finding_is_not_run_again(failure: Outcome) -> None:
+    variants, case = Variants(*booted_system(failure.scenario), 0), Case.of(failure.scenario)
+    anew = Reruns(variants).of(case).whole()
+    _, first = example(variants, 0, case)
+    kept = Reruns(variants).of(case).whole()
+    assert kept.run.entries is first.run.entries
+    assert (kept.run.header, kept.run.digest, kept.violations) == (anew.run.header, anew.run.digest, anew.violations)
+    assert Reruns(variants).of(case._replace(masters=3)).whole().run.digest != kept.run.digest
