@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import msgspec
 
 from kchaos.canonical import encode
@@ -25,7 +27,7 @@ def rank(steps: int, violation: Violation) -> Rank:
     return violation.severity.rank, steps, not figures.get("unbounded"), -harm
 
 
-def with_initial(outcome: Outcome, initial: dict[str, dict[str, object]]) -> Outcome:
+def with_initial(outcome: Outcome, initial: dict[str, dict[str, Any]]) -> Outcome:
     """Return an outcome whose run has other objects at the start."""
     run = outcome.run
     return outcome._replace(run=Run(msgspec.structs.replace(run.header, initial=initial), run.entries, run.digest))
