@@ -45,8 +45,10 @@ def _within(space: str, suffix: str) -> bool:
 
 def forbidden_labels(labels: Obj, before: Obj) -> list[str]:
     """Return the changed labels that a kubelet may not set, which is most labels with a Kubernetes prefix."""
+    if labels == before:
+        return []
     out = []
-    for key in {**labels, **before} if labels != before else ():
+    for key in {**labels, **before}:
         space = key.partition("/")[0] if "/" in key else ""
         if labels.get(key) == before.get(key) or not space:
             continue
