@@ -64,12 +64,19 @@ def _told_apart(variants: Variants, work: Sequence[Work], groups: Groups) -> dic
     judge, out = _Judge(system, booted, groups), {}
     for (number, case), group, line in () if parts.mixed else zip(work, hit, shared.steps, strict=True):
         entries = own_history(parts.entries[group], judge.pods(group), parts.timer_s.get(group, 0.0))
-        if entries is not None:
+        if entries is None:
+            continue
+        violations = judge.violations(group, entries, session.facts)
+        if not any(_is_new_pod(one.object, groups) for _, one in violations):
             run = Run(shared.run.header, entries, digest([shared.run.digest, line["step"]]))
-            violations = judge.violations(group, entries, session.facts)
             alone = Outcome(case.scenario, run, violations, [parts.report(group, line)], shared.virtual_s)
             out[number] = summarised(system, number, case, alone)._replace(shared=True)
     return out
+
+
+def _is_new_pod(ident: str, groups: Groups) -> bool:
+    """Return whether this pod was made during the run. Its random name is another in its group's own run."""
+    return ident.startswith("Pod/") and key_of_id(ident) not in groups.of
 
 
 class _Parts:

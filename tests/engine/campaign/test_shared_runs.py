@@ -74,6 +74,18 @@ def test_a_stuck_workload_and_one_without_room_run_alone() -> None:
     assert unshared(found) == ["rollback of Deployment/default/full", "rollback of StatefulSet/default/members"]
 
 
+def test_a_violation_that_names_a_new_pod_runs_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    right = shared_runs._Judge.violations
+
+    def of_a_pod(*args: Any) -> Any:
+        return [(prop, msgspec.structs.replace(one, object="Pod/default/new")) for prop, one in right(*args)]
+
+    monkeypatch.setattr(shared_runs._Judge, "violations", of_a_pod)
+    variants, (job,) = planned([*plain(5), workload("single", replicas=1)], "container-kill")
+    found = examples(variants, job)
+    assert any(one.violations for one in found) and all(one.shared != bool(one.violations) for one in found)
+
+
 def test_containers_that_are_killed_until_healing_share_a_run() -> None:
     killed = workload("killed", main={"livenessProbe": PROBE}, replicas=1)
     found = compared(*planned([*plain(5), killed], "slow-start"))
