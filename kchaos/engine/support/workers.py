@@ -154,8 +154,14 @@ def _no_main() -> Iterator[None]:
 
 def start_shielded(process: BaseProcess, fork: bool) -> None:
     """Start a process with :data:`IGNORED_SIGNALS` blocked, and without the main module of this one."""
-    with _signals_blocked(not fork), _no_main():
-        process.start()
+    try:
+        with _signals_blocked(not fork), _no_main():
+            process.start()
+    except KeyboardInterrupt:  # it came meanwhile; nobody else knows the process, and Python's exit would wait for it
+        if process.pid is not None:
+            process.kill()
+            process.join()
+        raise
 
 
 class Worker:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import multiprocessing
 import os
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -16,7 +17,8 @@ import pytest
 from kchaos.engine.support import local_pool
 from kchaos.engine.support.local_pool import AUTO, LocalPool
 from kchaos.engine.support.pool import AHEAD, IN_PROCESS, in_order
-from kchaos.engine.support.workers import can_fork
+from kchaos.engine.support.signals import Terminated, handling_signals
+from kchaos.engine.support.workers import can_fork, start_shielded
 from tests.engine.support.jobs import die_elsewhere, divide, join, where
 from tests.support import ROOT
 
@@ -95,7 +97,8 @@ import multiprocessing, os, sys, threading
 from kchaos.engine.support import local_pool
 from kchaos.engine.support.local_pool import LocalPool
 from kchaos.engine.support.pool import in_order
-from kchaos.engine.support.workers import can_fork
+from kchaos.engine.support.signals import Terminated, handling_signals
+from kchaos.engine.support.workers import can_fork, start_shielded
 from tests.engine.support.jobs import call
 
 local_pool.WORTH_FORKING_S = 0
@@ -113,3 +116,20 @@ assert not can_fork()
 def test_forked_workers_inherit_what_is_shared() -> None:
     assert not can_fork()
     subprocess.run([sys.executable, "-W", "error", "-c", FORKED], check=True, cwd=ROOT, timeout=60)
+
+
+def test_a_signal_during_the_start_leaves_no_process(monkeypatch: pytest.MonkeyPatch) -> None:
+    process = multiprocessing.get_context("spawn").Process(target=signal.pause)
+    start = process.start
+
+    def disturbed() -> None:
+        start()
+        signal.raise_signal(signal.SIGTERM)
+
+    monkeypatch.setattr(type(process), "start", lambda _: disturbed())
+    try:
+        with handling_signals(), pytest.raises(Terminated):
+            start_shielded(process, fork=False)
+        assert not process.is_alive()
+    finally:
+        process.kill()
