@@ -168,7 +168,7 @@ def endpoints_swallow_a_conflict(patch: Patch) -> None:
 
 def budget_forgets_what_was_granted(patch: Patch) -> None:
     """An evicted pod counts as healthy again until its deletion is observed."""
-    patch.setattr(disruption, "_pending", lambda pod, disrupted, wall_s: False)
+    patch.setattr(disruption, "pending", lambda pdb, pods, wall_s: {})
 
 
 # -- storage -----------------------------------------------------------------------------------------------------------

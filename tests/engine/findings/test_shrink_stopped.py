@@ -26,7 +26,7 @@ def test_the_smallest_so_far_is_kept(
     def stop(*_: object, **__: object) -> None:
         raise error
 
-    monkeypatch.setattr(smaller._Trials, "attempt", stop)
+    monkeypatch.setattr(smaller._Trials, "of_steps", stop)
     out = tmp_path / "small.scenario.json"
     assert run_cli(["shrink", str(SCENARIO), "-o", str(out)]) == code
     assert load(out).steps == load(SCENARIO).steps
