@@ -113,7 +113,8 @@ class _Stopping(BaseMonitor):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._event_times: dict[str, dict[str, float]] = {}
+        self._event_times: dict[str, dict[str, dict[str, float]]] = {}
+        """By the pod's uid, the container and the event."""
         self._timed = True
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
@@ -131,10 +132,17 @@ class _Stopping(BaseMonitor):
         spec: dict[str, Any] = next((one for one in containers if one["name"] == data["container"]), {})
         return float(get(spec, "lifecycle", "preStop", "sleep", "seconds", default=0))
 
+    def _grace_began_s(self, data: dict[str, Any]) -> float:
+        """Return when a container's grace period began. A sidecar gets what the other containers have left of it."""
+        of_pod = self._event_times[data["uid"]]
+        pod = self.context.view.get("pods", data["pod"])
+        main = pod is not None and any(one["name"] == data["container"] for one in pod["spec"]["containers"])
+        stopped = [of_pod[data["container"]]] if main else [one for one in of_pod.values() if "sigterm" in one]
+        return min(times.get("prestop", times["sigterm"]) for times in stopped)
+
     def _mark(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
-        key = f"{data['uid']}/{data['container']}"
-        times = self._event_times.setdefault(key, {})
+        times = self._event_times.setdefault(data["uid"], {}).setdefault(data["container"], {})
         event = data["event"]
         if event == "started":
             times.clear()
@@ -163,7 +171,7 @@ class _Stopping(BaseMonitor):
                 t=mark.t, object=who, summary=f"{data['container']}: killed without SIGTERM", root="stop order"
             )
         elif event == "sigkill":
-            begun = times.get("prestop", times["sigterm"])
+            begun = self._grace_began_s(data)
             if self._timed and mark.t < begun + grace - 1e-6:
                 text = f"{data['container']}: killed {mark.t - begun:.1f} s into a grace period of {grace:.0f} s"
                 yield Violation(t=mark.t, object=who, summary=text, root="grace")

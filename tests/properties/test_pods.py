@@ -125,6 +125,21 @@ def sigterm_during_the_hook(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _stop((0.0, "started"), (5.0, "prestop"), *([] if bad else hook), (10.0, "sigterm"))
 
 
+@CASES.bug("KC013", "grace")
+def a_sidecar_is_killed_before_the_pods_grace_period_ends(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """It gets SIGTERM only when the others have stopped, and then has what is left."""
+    history = History()
+    start, about = history.t, {"pod": "shop/web-0", "uid": "Pod-web-0", "node": "node-1", "grace_s": 30.0}
+    for at, name, event in (
+        (0, "app", "sigterm"),
+        (20, "side", "sigterm"),
+        (29 if bad else 30, "side", "sigkill"),
+    ):
+        history.t = start + at
+        history.mark("container", container=name, event=event, **about)
+    return history.end()
+
+
 @CASES.bug("KC013", "stop order")
 def sigterm_before_a_hook_has_used_up_the_grace(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """A hook that takes longer than the grace period is cut off at its end."""
