@@ -37,6 +37,9 @@ _RANGES = {"int32": _INT32, "int64": (-(2**63), 2**63 - 1), "util/intstr.IntOrSt
 _TYPE_NAMES = {str: "a string", bool: "a boolean (true or false)", int: "a whole number", float: "a number"}
 
 
+QUOTE_IT = "put it in quotes: "
+
+
 class SchemaError(NamedTuple):
     """A schema error: an unknown field if ``unknown`` is set, otherwise a wrong type."""
 
@@ -156,7 +159,7 @@ def _wrong(value: Any, allowed: tuple[type, ...], path: str) -> SchemaError:
     hint = ""
     if allowed[0] is str and isinstance(value, bool | int | float):
         text = ("true" if value else "false") if isinstance(value, bool) else str(value)
-        hint = f'put it in quotes: "{text}"'
+        hint = f'{QUOTE_IT}"{text}"'
     elif allowed[0] is int and isinstance(value, str):
         hint = f"write it without quotes: {value}" if value.removeprefix("-").isdecimal() else "write digits only"
     elif allowed[0] is bool and isinstance(value, str):

@@ -15,7 +15,7 @@ from kchaos.models.api.decode import without_null_items
 from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
-from kchaos.models.api.schema import schema_errors
+from kchaos.models.api.schema import QUOTE_IT, schema_errors
 from kchaos.models.api.tree import Obj, as_mapping, drop, get, put
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import (
@@ -324,7 +324,8 @@ class _Loader:
                 if one.unknown
                 else f", so {label} can't be read"
             )
-            summary, hint = one.message, redact_hint(one.path, kind, one.hint)
+            written = text_of(node, one.path) if one.hint.startswith(QUOTE_IT) else ""  # `n` is false, `1.10` is 1.1
+            summary, hint = one.message, redact_hint(one.path, kind, f'{QUOTE_IT}"{written}"' if written else one.hint)
             if not one.unknown and placeholder_at(text, at):
                 hint = "render the template first"
             elif (lookalike := in_row(text.split("\n")[at - 1])) is not None:

@@ -90,7 +90,7 @@ def swapped(old: str, new: str) -> str:
             8,
             "KC305",
             "app must be a string",
-            'put it in quotes: "true"',
+            'put it in quotes: "yes"',
         ),
         (
             swapped("      - name: c\n        image: nginx", "        name: c\n        image: nginx"),
@@ -292,3 +292,9 @@ def test_notes_have_no_control_characters() -> None:
     """A name cannot send escape sequences to the terminal."""
     found = read('apiVersion: apps/v1\nkind: "Depl\\e[31moyment"\nmetadata: {name: "a\\e]0;x\\a"}\n')
     assert found.notes and not any(ord(char) < 32 for note in found.notes for char in note.message + note.hint)
+
+
+@pytest.mark.parametrize("written", ["n", "Off", "1.10", "010"])
+def test_what_to_quote_is_shown_as_it_was_written(written: str) -> None:
+    text = f"apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: a}}\ndata: {{key: {written}}}\n"
+    assert [one.hint for one in load([Text("a.yaml", text.encode())]).notes] == [f'put it in quotes: "{written}"']
