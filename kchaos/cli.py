@@ -200,11 +200,12 @@ def completion(shell: str) -> int:
 
 def main(arguments: list[str] | None = None) -> None:
     """Run the command line and exit."""
-    from kchaos.engine.support.workers import seldom_collect
+    from kchaos.engine.support.workers import kill_leftovers, seldom_collect
 
     seldom_collect()
     code = run_cli(arguments)
     ignore_signals()
+    kill_leftovers()
     sys.exit(code)
 
 

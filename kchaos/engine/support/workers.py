@@ -164,6 +164,12 @@ def start_shielded(process: BaseProcess, fork: bool) -> None:
         raise
 
 
+def kill_leftovers() -> None:
+    """Kill the processes that Ctrl-C has caught between their start and their owner. Python's exit waits for them."""
+    for process in multiprocessing.active_children():
+        process.kill()
+
+
 class Worker:
     """A process that answers jobs in order. With ``fork`` it is a copy of this one, and ``shared`` is not pickled.
 
