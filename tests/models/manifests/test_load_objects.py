@@ -90,7 +90,7 @@ def swapped(old: str, new: str) -> str:
             8,
             "KC305",
             "app must be a string",
-            'put it in quotes: "yes"',
+            'put it in quotes: "on"',
         ),
         (
             swapped("      - name: c\n        image: nginx", "        name: c\n        image: nginx"),
