@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import StoreImage
+from kchaos.models.assumption_table import AssumptionTable
 from kchaos.models.node.pod_state import PodState
 from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.models.security.rbac import KINDS
@@ -28,6 +29,15 @@ class Image(NamedTuple):
 def copy_states(states: Mapping[str, PodState]) -> dict[str, PodState]:
     """Copy the states of a node's pods. The API objects never change, so they are shared."""
     return {key: one.copy() for key, one in states.items()}
+
+
+def assumed_anew(image: Image, before: AssumptionTable, after: AssumptionTable) -> Image:
+    """Return an image whose running pods follow other assumptions. Those that go by a CronJob's name keep theirs."""
+    pod_states = {node: copy_states(states) for node, states in image.pod_states.items()}
+    for state in (one for states in pod_states.values() for one in states.values()):
+        if state.assumptions == before.of(state.pod):
+            state.assumptions = after.of(state.pod)
+    return image._replace(pod_states=pod_states)
 
 
 def initial_objects(image: Image) -> dict[str, dict[str, Obj]]:

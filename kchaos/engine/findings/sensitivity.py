@@ -25,6 +25,7 @@ from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build
 from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.image import assumed_anew
 from kchaos.models.load.curves import DAY_S
 
 TRIES = 24
@@ -185,9 +186,13 @@ def _with_change(system: System, change: Change) -> System:
 def _violations(variants: Variants, job: tuple[Case, Change]) -> _Found:
     """Run a case with a change."""
     case, change = job
-    system = _with_change(variants.system(case.masters), change)
-    # Under another load, the autoscalers would have come to another size.
-    booted = boot(system, case.scenario.seed) if change.load else variants.of(case)[1]
+    before = variants.system(case.masters)
+    system = _with_change(before, change)
+    if change.load:  # the autoscalers would have come to another size
+        booted = boot(system, case.scenario.seed)
+    else:
+        booted = variants.of(case)[1]
+        booted = booted._replace(image=assumed_anew(booted.image, before.assumptions, system.assumptions))
     return _worst(run(system, booted, case.scenario).violations)
 
 

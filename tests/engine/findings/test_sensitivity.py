@@ -107,3 +107,11 @@ def test_shards() -> None:
     assert merged.tried
     assert {one.assumption for part in parts for one in part.flips.tried} == {one.assumption for one in merged.tried}
     assert not any(one.verdict for one in merged.tried)
+
+
+def test_a_change_reaches_the_pods_that_are_running_already() -> None:
+    """They are the ones that a rollout stops. If they accept requests for a while, none is lost."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("kchaos.engine.pipeline.tries_of", lambda *_: 4)
+        answer = ask([SITUATIONS / "endpoint-race.yaml"], budget="2", faults="rollout")
+    assert changes_of(answer, "accepts_after_sigterm_s")["5"].mended
