@@ -85,7 +85,8 @@ class _Worker:
     async def end(self) -> None:
         self.input.close()
         try:
-            await asyncio.wait_for(asyncio.gather(self._output.read(), self.process.wait()), END_S)
+            async with asyncio.timeout(END_S):
+                await asyncio.gather(self._output.read(), self.process.wait())
         except TimeoutError:
             with suppress(ProcessLookupError):
                 self.process.kill()

@@ -68,6 +68,7 @@ class Dispatcher:
         self._client: Client = None
         self._untold: list[str] = []
         """Refusals, until some worker answers. If none does, the error says it all."""
+        self._ended = False
         self.size = 0
         self.usable = False
         """Whether a worker has been accepted."""
@@ -77,8 +78,12 @@ class Dispatcher:
         self._backlog.add(job)
         self._news.set()
 
+    def end(self) -> None:
+        """Make :meth:`run` return soon, also if Dask has swallowed its cancellation."""
+        self._ended = True
+
     async def run(self) -> None:
-        """Serve until cancelled. Raises HarnessError if the cluster cannot be used, or no longer."""
+        """Serve until cancelled or ended. Raises HarnessError if the cluster cannot be used, or no longer."""
         self._client = Client(self._address, asynchronous=True, set_as_default=False, timeout=self._wait_s)
         try:
             await self._connect()
@@ -87,11 +92,13 @@ class Dispatcher:
             for serving in self._serving.values():
                 serving.cancel()
             with suppress(OSError):  # also a timeout; a scheduler drops the tasks of a client that it cannot reach
-                await asyncio.wait_for(self._client.close(), GOODBYE_S)
+                async with asyncio.timeout(GOODBYE_S):
+                    await self._client.close()
 
     async def _connect(self) -> None:
         try:
-            await asyncio.wait_for(self._client, self._wait_s + 1)
+            async with asyncio.timeout(self._wait_s + 1):
+                await self._client
         except Exception as error:  # whatever listens there may answer anything
             raise HarnessError(self._why_not(error)) from None
         for topic in ("print", "warn"):  # Dask shows every client what the tasks of all others say
@@ -114,7 +121,7 @@ class Dispatcher:
 
     async def _watch(self) -> None:
         empty_since: float | None = None
-        while True:
+        while not self._ended:
             self._update(await self._addresses())
             refusals = [one for one in self._workers.values() if one.refused]
             if self.size:
@@ -137,7 +144,8 @@ class Dispatcher:
     async def _addresses(self) -> list[str]:
         with suppress(OSError):
             if self._client.status == "running":
-                return list(await asyncio.wait_for(self._client.nthreads(), self._wait_s))
+                async with asyncio.timeout(self._wait_s):
+                    return list(await self._client.nthreads())
         raise HarnessError(f"the connection to the Dask scheduler at {self._address} was lost")
 
     def _update(self, addresses: list[str]) -> None:

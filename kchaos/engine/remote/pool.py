@@ -9,9 +9,9 @@ import threading
 import warnings
 from collections import deque
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from functools import partial
-from typing import Any, Generic
+from typing import Any
 
 import dask
 from distributed.versions import VersionMismatchWarning
@@ -20,12 +20,14 @@ from kchaos.engine.remote.backlog import Job, Shared
 from kchaos.engine.remote.dispatcher import SEATS, Dispatcher
 from kchaos.engine.remote.parcel import Parcel
 from kchaos.engine.support.durations import seconds_of
-from kchaos.engine.support.pool import A, J, Pending, S
+from kchaos.engine.support.pool import A, Deferred, J, Pending, S
 from kchaos.errors import HarnessError
 
 WAIT = "20s"
 """For the scheduler's answer and for a worker, unless Dask's configuration has ``kchaos.wait``."""
 _LOOK_S = 0.1
+_LEAVE_S = 10.0
+"""The longest wait for the thread to end. It is a daemon, and holds nothing that outlives the process."""
 _NOISY = ("distributed", "tornado")
 
 
@@ -33,18 +35,22 @@ class ClusterLost(KeyboardInterrupt):
     """The cluster cannot go on. As an interrupt, it makes callers stop and keep what they have found."""
 
 
-class _Pending(Generic[A]):
+class _Sent(Deferred[A]):
     def __init__(self, job: Job, finish: Callable[[], A]) -> None:
-        self._job, self._finish = job, finish
-        self._answer: list[A] = []
-
-    def result(self) -> A:
-        if not self._answer:
-            self._answer.append(self._finish())
-        return self._answer[0]
+        super().__init__(finish)
+        self._job = job
 
     def cancel(self) -> None:
         self._job.wanted = False
+
+
+async def _cancel_the_rest() -> None:
+    """Cancel all other tasks until they have ended. On Python 3.11, Dask's timeouts may swallow a cancellation."""
+    while others := asyncio.all_tasks() - {asyncio.current_task()}:
+        for task in others:
+            task.cancel()
+        await asyncio.wait(others, timeout=_LOOK_S)
+    await asyncio.get_running_loop().shutdown_asyncgens()
 
 
 class DaskPool:
@@ -88,23 +94,24 @@ class DaskPool:
             setattr(logger, name, quiet)
 
     def _start(self) -> None:
-        runner = asyncio.Runner(loop_factory=asyncio.new_event_loop)
-        self._loop = runner.get_loop()
+        self._loop = asyncio.new_event_loop()
         # Dask leaves tasks behind that fail once a connection is gone. Errors of ours all end Dispatcher.run.
         self._loop.set_exception_handler(lambda loop, context: None)
         running = self._loop.create_task(self._dispatcher.run())
 
         def serve() -> None:
-            with runner:
+            with closing(self._loop):
                 try:
                     self._loop.run_until_complete(running)
                 except BaseException as error:
                     self._error = error
+                self._loop.run_until_complete(_cancel_the_rest())
 
         self._thread = threading.Thread(target=serve, name="kchaos-dask", daemon=True)
         self._thread.start()
-        self._stack.callback(self._thread.join)
+        self._stack.callback(self._thread.join, _LEAVE_S)
         self._stack.callback(self._soon, running.cancel)
+        self._stack.callback(self._dispatcher.end)
 
     def _soon(self, call: Callable[..., object], *args: Any) -> None:
         with suppress(RuntimeError):  # the loop has ended; waiting for an answer tells why
@@ -118,7 +125,7 @@ class DaskPool:
         sent = Job(packed, work.__qualname__, pickle.dumps((work, job), pickle.HIGHEST_PROTOCOL))
         if not self.lost:
             self._soon(self._dispatcher.add, sent)
-        return _Pending(sent, partial(self._finish, sent, partial(work, shared, job)))
+        return _Sent(sent, partial(self._finish, sent, partial(work, shared, job)))
 
     def _finish(self, job: Job, here: Callable[[], A]) -> A:
         """Wait for an answer. A job that fails on a worker runs again here, to raise its error with its traceback."""

@@ -52,12 +52,15 @@ class Pool(Protocol):
         """Drop all jobs and let go of the workers."""
 
 
-class _Deferred(Generic[A]):
+class Deferred(Generic[A]):
+    """A job whose answer is one call, which is made when the answer is first asked for."""
+
     def __init__(self, call: Callable[[], A]) -> None:
         self._call = call
         self._answer: list[A] = []
 
     def result(self) -> A:
+        """Return the answer."""
         if not self._answer:
             self._answer.append(self._call())
         return self._answer[0]
@@ -73,7 +76,7 @@ class InProcess:
 
     def submit(self, work: Callable[[S, J], A], shared: S, job: J) -> Pending[A]:
         """Add a job without running it."""
-        return _Deferred(partial(work, shared, job))
+        return Deferred(partial(work, shared, job))
 
     def hand_out(self) -> None:
         """Do nothing, because there are no workers."""

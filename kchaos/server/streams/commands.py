@@ -120,7 +120,8 @@ async def _over_spdy(exchange: Exchange, call: _Call) -> None:
     needed = {*call.wanted, ERROR, *([RESIZE] if resizes else [])}
     events, early = spdy.events(), list[Received]()
     try:
-        streams = await asyncio.wait_for(_streams(events, needed, early), STREAMS_WITHIN_S)
+        async with asyncio.timeout(STREAMS_WITHIN_S):
+            streams = await _streams(events, needed, early)
     except TimeoutError:
         return
     if not needed <= streams.keys():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import logging
 import os
@@ -11,13 +12,14 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from operator import call
 from pathlib import Path
 
 import dask
 import pytest
 
-from kchaos.engine.remote import backlog
+from kchaos.engine.remote import backlog, dispatcher
 from kchaos.engine.remote.connection import check_address, connected
 from kchaos.engine.remote.pool import ClusterLost
 from kchaos.engine.support.pool import in_order
@@ -167,6 +169,24 @@ def test_ctrl_c_leaves_nothing_on_the_cluster(dask_cluster: Cluster, tmp_path: P
         raise KeyboardInterrupt
     until(lambda: not dask_cluster.ask("len(dask_scheduler.tasks)"))
     assert not (tmp_path / "999").exists()
+    assert "kchaos-dask" not in [one.name for one in threading.enumerate()]
+
+
+def test_leaving_survives_a_swallowed_cancellation(dask_cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    """On Python 3.11 that happens when an answer arrives in the same instant."""
+    own, deaf = dispatcher.Dispatcher._addresses, threading.Event()
+
+    async def addresses(self: dispatcher.Dispatcher) -> list[str]:
+        if self.usable and not deaf.is_set():
+            with suppress(asyncio.CancelledError):
+                deaf.set()
+                await asyncio.Event().wait()
+        return await own(self)
+
+    monkeypatch.setattr(dispatcher.Dispatcher, "_addresses", addresses)
+    dask_cluster.add()
+    with connected(dask_cluster.address, unexpected):
+        until(deaf.is_set)
     assert "kchaos-dask" not in [one.name for one in threading.enumerate()]
 
 
