@@ -12,6 +12,8 @@ unexport PYTHONDONTWRITEBYTECODE
 SELECTED := not soak$(if $(filter all,$(KCHAOS_REQUIRE)),, and not slow)
 # Tests of one file share fixtures, so each worker gets a long run of them, and steals work when it is done.
 SHARED := -n auto --dist worksteal
+# A test that hangs fails with the stacks of all threads, and the others go on.
+LIMIT := --timeout 420
 SERVERS := $(filter-out schemathesis operators,$(ALSO))
 WHICH := import sys; print(sys.version, sys.base_prefix)
 NEEDED := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"])
@@ -69,7 +71,7 @@ lint: venv
 	$(BIN)/lint-imports
 
 unit: venv
-	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "$(SELECTED)" --durations 15 --durations-min 20
+	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "$(SELECTED)" $(LIMIT) --durations 15 --durations-min 20
 
 test: lint unit
 

@@ -123,7 +123,8 @@ def test_without_workers_what_was_found_is_kept(dask_cluster: Cluster, capfd: Ca
 
 def test_pytest_saves_and_reports_the_same(dask_cluster: Cluster, project: Project, tmp_path: Path) -> None:
     def outcome(*more: str) -> tuple[list[str], dict[str, Any]]:
-        result = project.run("--kchaos-report=none", "test_app.py", *more)
+        # Without -rN, the summary repeats each message where CI is set.
+        result = project.run("--kchaos-report=none", "-rN", "test_app.py", *more)
         result.assert_outcomes(failed=2, warnings=0)
         report = re.findall(r"Failed: Shop found after (\d+ examples.*?)saved: ", result.stdout.str(), re.S)
         return report, files(project.path / "kchaos-corpus")
