@@ -58,6 +58,8 @@ class Refusing(ABC):
     """Base for faults that refuse requests on every server until healed. ``evidence_name`` names the counter."""
 
     evidence_name = "requests_refused"
+    spares_upkeep = False
+    """Whether it surely ignores requests for Leases and reads of nodes (kchaos.models.upkeep)."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -88,6 +90,7 @@ class _Failing(Refusing):
     """Some writes of some clients fail."""
 
     evidence_name = "requests_failed"
+    spares_upkeep = True
 
     def __init__(self, cluster: Cluster, actor: str, code: int, phase: str, every: int, n: int) -> None:
         self._actor, self._code, self._phase = actor, code, phase

@@ -33,6 +33,7 @@ class _Filtered(ABC):
     def __init__(self, cluster: Cluster, resource: str) -> None:
         self._cluster = cluster
         self._resource = resource
+        self.spares_upkeep = resource != "leases"
         self._count = 0
         cluster.control.hooks.watch_filters.append(self._filter)
         cluster.disturbed()
