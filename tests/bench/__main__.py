@@ -11,11 +11,12 @@ from pathlib import Path
 
 from kchaos.engine.support.workers import seldom_collect
 from kchaos.hints import did_you_mean
-from tests.bench.command import APPLICATIONS, command
-from tests.bench.compare import COMMAND, compare
+from tests.bench.command import APPLICATIONS
+from tests.bench.compare import FROM_OUTSIDE, compare
 from tests.bench.etcd import etcd_checkers, etcd_load, etcd_reporting, etcd_starts, on_etcd
 from tests.bench.figure import Figure
 from tests.bench.large import cost_per_pod, largest, many_nodes
+from tests.bench.searches import fix, shrink, sweeps
 from tests.bench.simulation import (
     a_day,
     chaotic,
@@ -75,13 +76,13 @@ MEASURES = {
     )
 }
 """Other commits call these by name from this module, so the names must stay."""
-ONLY_WHEN_NAMED = (largest.__name__,)
-"""It takes minutes and gigabytes."""
+ONLY_WHEN_NAMED = tuple(one.__name__ for one in (largest, sweeps, fix, shrink))
+"""They take minutes, and the first also gigabytes."""
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("names", nargs="*", help=f"any of {COMMAND}, {', '.join(MEASURES)}")
+    parser.add_argument("names", nargs="*", help=f"any of {', '.join([*FROM_OUTSIDE, *MEASURES])}")
     parser.add_argument("--base", metavar="REV", help="run this commit and the working tree in turn, and print ratios")
     parser.add_argument("--rounds", type=int, default=3, help="pairs of runs with --base (default: 3)")
     parser.add_argument(
@@ -89,10 +90,11 @@ def main() -> int:
         type=Path,
         default=ROOT / "fixtures" / "applications",
         metavar="DIR",
-        help=f"where {COMMAND} finds {', '.join(APPLICATIONS)} (default: the samples, which lack the last)",
+        help=f"where {', '.join(FROM_OUTSIDE)} find {', '.join(APPLICATIONS)} "
+        "(default: the samples, which lack the last)",
     )
     options = parser.parse_args()
-    known = [COMMAND, *MEASURES]
+    known = [*FROM_OUTSIDE, *MEASURES]
     for name in options.names:
         if name not in known:
             parser.error(f"no such benchmark: {name} ({did_you_mean(name, known)})")
@@ -103,7 +105,7 @@ def main() -> int:
     missing = [one for one in applications if not one.is_dir()]
     if missing == applications:
         parser.error(f"{options.applications} has none of the folders {', '.join(APPLICATIONS)}")
-    for one in missing if COMMAND in names else ():
+    for one in missing if FROM_OUTSIDE.keys() & names else ():
         sys.stdout.write(f"{one.name} is not measured: give APPLICATIONS=DIR, a folder that has it\n")
     applications = [one for one in applications if one not in missing]
     if options.base:
@@ -116,13 +118,12 @@ def against_targets(names: list[str], applications: list[Path]) -> int:
     seldom_collect()  # as the command line does
     for name in names:
         gc.collect()
-        for figure in command(ROOT, applications).figures if name == COMMAND else MEASURES[name]():
+        for figure in FROM_OUTSIDE[name](ROOT, applications).figures if name in FROM_OUTSIDE else MEASURES[name]():
             figures.append(figure)
             sign = "≥" if figure.at_least else "≤"
             verdict = "ok" if figure.met else "FALLS SHORT"
-            sys.stdout.write(
-                f"{figure.name:60} {figure.value:14,.2f} {figure.unit:4} {sign} {figure.target:<8g} {verdict}\n"
-            )
+            judged = "no target" if figure.target is None else f"{sign} {figure.target:<8g} {verdict}"
+            sys.stdout.write(f"{figure.name:60} {figure.value:14,.2f} {figure.unit:4} {judged}\n")
             sys.stdout.flush()
     SAVED.write_text(
         json.dumps(

@@ -14,7 +14,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from tests.bench.figure import Figure
 
@@ -43,11 +43,7 @@ def command(tree: Path, applications: Sequence[Path], until: float | None = None
     figures, findings = [], {}
     for folder in applications:
         with tempfile.TemporaryDirectory() as out:
-            arguments = ("-m", "kchaos", "run", str(folder), "--corpus=none", "-o", "html,json", f"--out={out}")
-            ran = python(tree, arguments, until, codes=(0, 1, 3))
-            if not Path(out, "result.json").exists():  # Python itself fails with 1
-                raise subprocess.CalledProcessError(1, arguments, "".join(line for _, line in ran.lines))
-            result = json.loads(Path(out, "result.json").read_bytes())
+            ran, result = run(tree, folder, out, until)
         answers = result["examples"]["level1_done"] - 1  # the first example has no fault
         name = folder.name
         figures.append(Figure(f"{name}: faults × targets answered per CPU second", answers / ran.cpu_s, 0, "1/s", True))
@@ -55,10 +51,24 @@ def command(tree: Path, applications: Sequence[Path], until: float | None = None
             first_s = next((at for at, line in ran.lines if _FINDING.match(line)), ran.wall_s)
             figures.append(Figure(f"{name}: the whole command, wall time", ran.wall_s, 2.5, "s"))
             figures.append(Figure(f"{name}: the first finding on the screen", first_s, 1, "s"))
-        findings[name] = sorted(
-            f"{one['severity']} {one['id']} {one['object']} ({one['fingerprint'][:8]})" for one in result["findings"]
-        )
+        findings[name] = findings_of(result)
     return Measured(figures, findings)
+
+
+def run(tree: Path, folder: Path, out: str, until: float | None, *options: str) -> tuple[Ran, dict[str, Any]]:
+    """Return the process of one `kchaos run`, and the result that it wrote to the folder ``out``."""
+    arguments = ("-m", "kchaos", "run", str(folder), *options, "--corpus=none", "-o", "html,json", f"--out={out}")
+    ran = python(tree, arguments, until, codes=(0, 1, 3))
+    if not Path(out, "result.json").exists():  # Python itself fails with 1
+        raise subprocess.CalledProcessError(1, arguments, "".join(line for _, line in ran.lines))
+    return ran, json.loads(Path(out, "result.json").read_bytes())
+
+
+def findings_of(result: dict[str, Any]) -> list[str]:
+    """Return a line for each finding of a result."""
+    return sorted(
+        f"{one['severity']} {one['id']} {one['object']} ({one['fingerprint'][:8]})" for one in result["findings"]
+    )
 
 
 def python(tree: Path, arguments: Sequence[str], until: float | None = None, codes: Sequence[int] = (0,)) -> Ran:

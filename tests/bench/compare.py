@@ -17,8 +17,11 @@ from typing import NamedTuple
 
 from tests.bench.command import Measured, command, python
 from tests.bench.figure import Figure
+from tests.bench.searches import fix, shrink, sweeps
 
 COMMAND = "command"
+FROM_OUTSIDE = {one.__name__: one for one in (command, sweeps, fix, shrink)}
+"""The benchmarks that need only the command line. This tree's code measures both trees."""
 _MARK = "figures: "
 _MEASURE = f"""
 import gc, json, sys
@@ -127,8 +130,8 @@ def findings(before: Measured, after: Measured) -> Iterator[str]:
 
 def measure(tree: Path, name: str, applications: Sequence[Path], until: float | None = None) -> Measured:
     """Run one benchmark on the code in ``tree``. Raises CalledProcessError and TimeoutError."""
-    if name == COMMAND:
-        return command(tree, applications, until)
+    if name in FROM_OUTSIDE:
+        return FROM_OUTSIDE[name](tree, applications, until)
     lines = python(tree, ("-c", _MEASURE, name), until).lines
     printed = next(line.partition(_MARK)[2] for _, line in reversed(lines) if _MARK in line)
     return Measured([Figure(*fields) for fields in json.loads(printed)], {})

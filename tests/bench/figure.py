@@ -10,10 +10,13 @@ class Figure(NamedTuple):
 
     name: str
     value: float
-    target: float
+    target: float | None
+    """None if the figure is only for comparing commits."""
     unit: str
     at_least: bool = False
 
     @property
     def met(self) -> bool:
+        if self.target is None:
+            return True
         return self.value >= self.target if self.at_least else self.value <= self.target

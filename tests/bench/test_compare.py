@@ -20,8 +20,19 @@ import json, pathlib, sys, time
 from kchaos import SECONDS
 while time.process_time() < 0.05: pass
 finding = {"severity": "error", "id": "KC202", "object": f"Deployment/a/{SECONDS}", "fingerprint": "0123456789"}
-result = {"examples": {"level1_done": 11}, "findings": [finding]}
-pathlib.Path(sys.argv[-1].removeprefix("--out="), "result.json").write_text(json.dumps(result))
+result = {"examples": {"level1_done": 11, "run": 11}, "findings": [finding]}
+row = {"operation": "drain", "target": "node-1", "cases": SECONDS, "came_about": 1, "equal": 1, "findings": []}
+step = {"do": "drain", "args": {"target": "node-1"}}
+out = pathlib.Path(sys.argv[-1].partition("=")[2])
+if "--json" in sys.argv:
+    print(json.dumps({"operations": [row]}, indent=2))
+elif "shrink" in sys.argv:
+    out.write_text(json.dumps({"steps": [step] * SECONDS}))
+else:
+    (out / "result.json").write_text(json.dumps(result))
+    (out / "fix.patch").write_text(f"+replicas: {SECONDS}")
+    for name, count in (("a", 1), ("b", 2)):
+        (out / f"{name}.scenario.json").write_text(json.dumps({"steps": [step] * count}))
 sys.exit(1)
 """
 
@@ -76,6 +87,13 @@ def test_the_command_is_measured_and_its_findings_are_compared(tree, capsys):
         "  only in the base: error KC202 Deployment/a/4 (01234567)",
         "  only in this tree: error KC202 Deployment/a/2 (01234567)",
     )
+
+
+def test_sweeps_fix_and_shrink_are_measured_and_less_work_is_noticed(tree, capsys):
+    assert compare(tree, "HEAD", ["sweeps", "fix", "shrink"], 1, [tree / "guestbook"]) == 0
+    out = capsys.readouterr().out
+    for name in ("--sweep writes", "--sweep stale", "--sweep triggers", "--fix", "shrink"):
+        assert f"guestbook: {name}, CPU time" in out and f"guestbook: {name}: THE FINDINGS DIFFER" in out
 
 
 def test_ci_compares_with_the_last_release_or_says_why_not(tree):
