@@ -93,6 +93,8 @@ class Cluster:
         if control is None:
             memory = Store.from_image(image.store) if image is not None else Store()
             self.control = ControlPlane(self.world, topology.masters, elect, memory, self.constants, events=events)
+            if image is not None and image.granted is not None:
+                self.control.security.granted = image.granted
         else:
             self.control = control(self.world, topology.masters, self.constants, events, self.recorder.mark)
         self.upkeep = Upkeep(self.control) if world is None and control is None else None
@@ -174,7 +176,7 @@ class Cluster:
         """Return a snapshot from which other clusters can start."""
         pod_states = {node: copy_states(self.kubelets[node].pod_states) for node in self.node_names()}
         store, numbers = self.control.store.image(), dict(self.machines.numbers)
-        return Image(self.world.loop.time(), store, pod_states, self.topology.nodes, numbers)
+        return Image(self.world.loop.time(), store, pod_states, self.topology.nodes, numbers, {})
 
     # -- recording -----------------------------------------------------------------------------------------------------
 

@@ -11,6 +11,7 @@ from kchaos.models.assumption_table import AssumptionTable
 from kchaos.models.node.pod_state import PodState
 from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.models.security.rbac import KINDS
+from kchaos.models.security.request_stages import Granted
 from kchaos.models.topology import NodeSpec
 
 
@@ -24,6 +25,8 @@ class Image(NamedTuple):
     """With a node autoscaler, these differ from the topology's."""
     numbers: Mapping[str, int]
     """The number of each node that there ever was, which decides its addresses."""
+    granted: Granted | None = None
+    """What these roles allow, as far as the runs from this image have asked."""
 
 
 def copy_states(states: Mapping[str, PodState]) -> dict[str, PodState]:

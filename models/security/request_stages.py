@@ -26,6 +26,8 @@ from kchaos.models.security.webhooks import Webhooks
 
 _BY_NAME = ("leases", "nodes")
 """Whether a kubelet may use one of these follows from its name and the roles alone, not from the pods on its node."""
+Granted = dict[tuple[object, ...], None]
+"""Requests that the roles alone have allowed. It holds as long as no role or binding changes."""
 
 
 class Written(Protocol):
@@ -71,8 +73,8 @@ class Security:
         self.custom: dict[str, str] = {}
         """Groups of kinds that CustomResourceDefinitions define, by plural."""
         self._ordinary: dict[str, bool] = {}
-        self._granted: dict[tuple[object, ...], None] = {}
-        """Requests for one object that the roles alone have allowed, since a role or binding last changed."""
+        self.granted: Granted = {}
+        """Clusters that start with the same roles and bindings may share it."""
 
     def share(self, other: Security) -> None:
         """Use the keys, static tokens and webhooks of the same control plane's other chain."""
@@ -86,7 +88,7 @@ class Security:
             self.node.pod_changed(event.key, None if event.type == "DELETED" else event.obj, event.prev)
         elif event.resource in KINDS:
             self.rbac.changed()
-            self._granted.clear()
+            self.granted = {}
 
     # -- authentication ------------------------------------------------------------------------------------------------
 
@@ -130,7 +132,7 @@ class Security:
         if not self.enforced or MASTERS in identity.groups:
             return
         inside = "api_version" not in request.options
-        if not (inside and request.name and request.resource in BY_PLURAL):
+        if not (inside and request.resource in BY_PLURAL):
             self._authorise(identity, request, verb, inside)
             return
         key = (
@@ -142,13 +144,13 @@ class Security:
             request.namespace,
             request.name,
         )
-        if key in self._granted:
+        if key in self.granted:
             return
         self._authorise(identity, request, verb, inside)
-        if _follows_from_roles(identity, verb or request.verb, request.resource):
-            if len(self._granted) >= REMEMBERED:
-                self._granted.clear()
-            self._granted[key] = None
+        if _follows_from_roles(identity, verb or request.verb, request):
+            if len(self.granted) >= REMEMBERED:
+                self.granted.clear()
+            self.granted[key] = None
 
     def _authorise(self, identity: Identity, request: Request, verb: str, inside: bool) -> None:
         if request.resource and inside and not identity.user.startswith(PREFIX):
@@ -189,10 +191,12 @@ class Security:
         return known and MASTERS not in identity.groups
 
 
-def _follows_from_roles(identity: Identity, verb: str, resource: str) -> bool:
-    """Return whether the decision on a request for one object is the same whichever pods are on a node."""
-    writes_pod = resource == "pods" and verb in ("update", "patch", "delete")
-    return writes_pod or resource in _BY_NAME or not identity.user.startswith(PREFIX)
+def _follows_from_roles(identity: Identity, verb: str, request: Request) -> bool:
+    """Return whether the decision on a request is the same whatever its selectors, and whichever pods are on a node."""
+    if not identity.user.startswith(PREFIX):
+        return bool(request.name) or not request.options.get("field_selector")  # that may name an object
+    writes_pod = request.resource == "pods" and verb in ("update", "patch", "delete")
+    return bool(request.name) and (writes_pod or request.resource in _BY_NAME)
 
 
 def with_identity(request: Request, identity: Identity) -> Request:

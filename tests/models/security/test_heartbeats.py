@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import Any
 
 import pytest
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import Identity
+from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.apiserver.strategy import is_renewal
+from kchaos.models.cluster import Cluster
 from kchaos.models.security.webhooks import Service, WebhookResponse
+from kchaos.models.topology import Topology
 from tests.models.security.test_admission import Server, hook
 
 LEASES = "kube-node-lease"
@@ -103,3 +106,30 @@ def test_nodes_lose_what_their_role_no_longer_allows() -> None:
     role = server.ask("get", "clusterroles", "system:node", space="")
     server.ask("update", "clusterroles", "system:node", {**role, "rules": []}, space="")
     assert "forbidden" in server.refused("update", "nodes", "a", node, KUBELET, "", subresource="status")
+
+
+def test_a_list_that_names_its_object_allows_no_other_list() -> None:
+    server, _ = _leased()
+    ann = Identity("ann")
+    _grant(server, "ann", {"apiGroups": ["*"], "resources": ["leases"], "verbs": ["list"], "resourceNames": ["a"]})
+    server.ask("list", "leases", who=ann, space=LEASES, options={"field_selector": "metadata.name=a"})
+    assert "forbidden" in server.refused("list", "leases", who=ann, space=LEASES)
+
+
+def test_a_run_that_changes_roles_keeps_its_approvals_to_itself() -> None:
+    """Runs from one image share what the image's roles allow."""
+    with closing(Cluster(Topology(nodes=()))) as booted:
+        image = booted.image()
+    asked = Request("list", "secrets", identity=Identity("ann"))
+    binding = {
+        "metadata": {"name": "ann"},
+        "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"apiGroup": RBAC, "kind": "User", "name": "ann"}],
+    }
+    with closing(Cluster(booted.topology, image=image)) as one, closing(Cluster(booted.topology, image=image)) as other:
+        one.run_for(1)
+        assert other.control.security.granted
+        one.execute(Request("create", "clusterrolebindings", body=binding))
+        one.execute(asked)
+        with pytest.raises(ApiError, match="forbidden"):
+            other.execute(asked)
