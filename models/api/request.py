@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any
 
 from kchaos.models.api.tree import Obj
@@ -29,12 +30,14 @@ class Impersonation:
     extra: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
 
+@lru_cache(maxsize=1024)  # so that runs share them, and a snapshot need not copy them
 def service_account(name: str, namespace: str = "kube-system") -> Identity:
     """Return the identity of a controller that runs under its own service account."""
     groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}", "system:authenticated")
     return Identity(f"system:serviceaccount:{namespace}:{name}", groups, name)
 
 
+@lru_cache(maxsize=64)
 def component(name: str) -> Identity:
     """Return the identity of a control-plane component by its client certificate (``system:kube-scheduler``)."""
     return Identity(f"system:{name}", ("system:authenticated",), name)

@@ -9,6 +9,7 @@ import itertools
 import math
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -17,7 +18,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import AS_CONNECTED, USER, Identity, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.watchcache import Change
-from kchaos.runtime import Disconnected, Gate, Refused, Runtime
+from kchaos.runtime import Disconnected, Gate, Runtime
 
 TIMEOUT_S = 10.0
 """How long a request waits for its response."""
@@ -175,7 +176,8 @@ class Client:
 
     def expire_requests(self) -> None:
         """Fail the requests whose time is up, and come back for the next."""
-        self.fail_overdue()
+        if self._waiting:
+            self.fail_overdue()
         if self._waiting:
             first = next(iter(self._waiting.values()))
             self._rt.call_later(max(0.0, first.deadline - self._rt.now()), self.expire_requests, background=True)
@@ -197,14 +199,17 @@ class Client:
             self._server_index = (self._server_index + 1) % len(self._servers)
 
     def _receive(self, sender: str, payload: Any) -> None:
-        if isinstance(payload, Refused):
-            self._lost(sender, payload.payload[1])
-            return
-        if isinstance(payload, Disconnected):
-            self._disconnected(payload.host)
+        if type(payload) is not tuple:
+            if isinstance(payload, Disconnected):
+                self._disconnected(payload.host)
+            else:  # refused
+                self._lost(sender, payload.payload[1])
             return
         kind, key = payload[0], payload[1]
-        if kind == "resp":
+        if kind == "events":
+            if (stream := self._watches.get(key)) is not None:
+                stream.events(payload[2])
+        elif kind == "resp":
             waiting = self._waiting.pop(key, None)
             if waiting is not None:
                 status = payload[3]
@@ -215,10 +220,6 @@ class Client:
             if (waiting := self._waiting.pop(key, None)) is not None:
                 waiting.deadline = self._rt.now() + self.timeout_s
                 self._waiting[key] = waiting  # they are kept in the order of their deadlines
-        elif kind == "events":
-            stream = self._watches.get(key)
-            if stream is not None:
-                stream.events(payload[2])
         elif kind == "end":
             stream = self._watches.pop(key, None)
             if stream is not None:
@@ -275,12 +276,11 @@ class Client:
         self._rt.send(
             server, ("watch", key, resource, namespace, labels, fields, since_rv, True, identity, credential), key
         )
+        return partial(self._unwatch, key)
 
-        def close() -> None:
-            if self._watches.pop(key, None) is not None:
-                self._rt.send(server, ("unwatch", key), key)
-
-        return close
+    def _unwatch(self, key: int) -> None:
+        if (stream := self._watches.pop(key, None)) is not None:
+            self._rt.send(stream.server, ("unwatch", key), key)
 
 
 class RetryingClient(Client):

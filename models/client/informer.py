@@ -136,6 +136,7 @@ class Informer:
             self.synced = True
             for callback in self.on_synced:
                 callback()
+            self.on_synced.clear()  # else each copy of a started cluster would have to make them again
         self._watch()
 
     def _watch(self) -> None:
