@@ -25,6 +25,8 @@ WORTH_FORKING_S = 0.4
 """Seconds of work that justify forked workers, which have all that this process has but must copy its pages."""
 WORTH_SPAWNING_S = 4.0
 """The same for new processes. Each needs one or two seconds to load kchaos and boot the cluster."""
+WARMING_JOBS = 3
+"""While they are short, so many jobs run before a fork. Each worker would else make its own snapshot of a start."""
 SHORT_S = 0.1
 """While jobs are shorter, a worker holds a second one, so that it never waits for this process."""
 SUPPLY = 12
@@ -161,6 +163,8 @@ class LocalPool:
         if self._auto or fork:
             # The first job is the slowest. To judge by it alone is a cheap mistake only if workers are cheap.
             if self._ran < (1 if fork else 2):
+                return
+            if fork and self._ran < WARMING_JOBS and self._took_s < WORTH_FORKING_S:
                 return
             if self._took_s * (1 + len(self._queue) / self._ran) < (WORTH_FORKING_S if fork else WORTH_SPAWNING_S):
                 return
