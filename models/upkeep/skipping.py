@@ -75,7 +75,9 @@ class Upkeep:
     def _unobserved(self) -> bool:
         """Return whether nothing counts, delays or judges the requests and messages of the upkeep."""
         hooks, security = self._control.hooks, self._control.security
-        if hooks.interceptors or hooks.watch_filters or hooks.alone or hooks.on_response or hooks.extend is not None:
+        if hooks.alone or hooks.on_response or hooks.extend is not None:
+            return False
+        if not all(map(_spares_upkeep, (*hooks.interceptors, *hooks.watch_filters))):
             return False
         if hooks.on_request and (self.awaits is None or len(hooks.on_request) > 1 or any(map(self.awaits, EVENTS))):
             return False
@@ -111,3 +113,8 @@ def _pays(timers: Sequence[Due], end_s: float) -> bool:
 
 def _is_routine(handle: Handle) -> bool:
     return getattr(handle.callback, "__func__", None) in ROUTINES
+
+
+def _spares_upkeep(hook: object) -> bool:
+    """Return whether a hook is a method of a fault which says that it ignores Leases and reads of nodes."""
+    return getattr(getattr(hook, "__self__", None), "spares_upkeep", False)

@@ -113,6 +113,19 @@ def test_a_fault_after_a_skipped_stretch_goes_the_same_way(cluster, steps):
     assert saved(cluster, *steps) > 0.2
 
 
+@pytest.mark.parametrize(("fault", "target"), [("request-conflict", "*"), ("events-missed", "pods")])
+def test_faults_that_spare_leases_do_not_keep_upkeep_from_being_skipped(cluster, fault, target):
+    assert saved(cluster, step(fault, target), later(100.0, "pod-kill", "Deployment/default/api")) > 0.5
+
+
+@pytest.mark.parametrize(
+    ("fault", "target"),
+    [("events-missed", "leases"), ("certificate-expired", "node-1"), ("leader-loss", "kube-scheduler")],
+)
+def test_faults_that_hit_leases_see_every_renewal(cluster, fault, target):
+    saved(cluster, later(1.0, fault, target, 60.0))
+
+
 def test_a_trigger_counts_every_renewal(cluster):
     at_renewal = Step(do="drain", args={"target": "node-1"}, when=Nth({"on": "commit", "resource": "leases"}, 150))
     saved(cluster, at_renewal, later(200.0, "pod-kill", "Deployment/default/api"))
