@@ -7,6 +7,7 @@ Only the name of an image is known, so :func:`program_of` matches the words in i
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from typing import NamedTuple
 
 GITHUB = "https://github.com/"
@@ -442,6 +443,7 @@ _CLIENT_PREFIXES = (
 _GENERIC_NAMES = ("server", "db", "database", "standalone")
 
 
+@lru_cache(maxsize=1024)
 def program_of(image: str, ports: tuple[int, ...] = ()) -> Program | None:
     """Return the program in an image, or None if it is not a known data store.
 

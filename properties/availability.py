@@ -97,13 +97,13 @@ class _Outage(UnderFaults):
             return ()
         if int(mark.data["ready"]) == 0:
             self._none_ready[workload] = None
-        if int(mark.data["ready"]) < (self._quorum(workload) or 0):
+        quorum = self._quorum(workload)
+        if int(mark.data["ready"]) < (quorum or 0):
             self._too_few_ready[workload] = None
         if count == 0 and before > 0:
             self._down[workload] = mark.t
         elif count > 0 and workload in self._down:
             self._outages.setdefault(workload, []).append((self._down.pop(workload), mark.t))
-        quorum = self._quorum(workload)
         if quorum is not None and count < quorum <= before:
             self._below[workload] = mark.t
         elif quorum is not None and count >= quorum and workload in self._below:

@@ -44,10 +44,10 @@ class _Collected(FreshViewMonitor):
     def finish(self, t: float) -> Iterable[Violation]:
         if not self.views_fresh:
             return
-        table = self.context.view.table
-        alive = {one["metadata"]["uid"] for plural in BY_PLURAL for one in table(plural).values()}
-        for plural in BY_PLURAL:
-            for one in table(plural).values() if plural not in ("leases", "events") else ():
+        tables = {plural: table for plural in BY_PLURAL if (table := self.context.view.table(plural))}
+        alive = {one["metadata"]["uid"] for table in tables.values() for one in table.values()}
+        for plural, table in tables.items():
+            for one in table.values() if plural not in ("leases", "events") else ():
                 refs, held = one["metadata"].get("ownerReferences"), one["metadata"].get("finalizers")
                 if (
                     refs
@@ -190,11 +190,12 @@ class _EndpointConditions(FreshViewMonitor):
             or found is None
         ):
             return
+        pods = self.context.view.table("pods")
         for one in entry.obj.get("endpoints") or () if not found["spec"].get("publishNotReadyAddresses") else ():
             ref = one.get("targetRef") or {}
             if ref.get("kind") != "Pod" or get(one, "conditions", "ready") is not True:
                 continue
-            pod = self.context.view.get("pods", f"{space}/{ref['name']}")
+            pod = pods.get(f"{space}/{ref['name']}")
             same = pod is not None and pod["metadata"]["uid"] == ref["uid"]
             if same and pod is not None and ready(pod) and not terminating(pod):
                 continue

@@ -87,9 +87,9 @@ def pods_on(context: Context, node: str) -> list[Obj]:
 
 def begins_deletion(entry: Write) -> bool:
     """Return whether a write is the delete request. Finalizers or a grace period may delay the actual removal."""
-    return (
-        entry.prev is not None and not terminating(entry.prev) and (entry.type == "DELETED" or terminating(entry.obj))
-    )
+    if entry.type != "DELETED" and not entry.obj["metadata"].get("deletionTimestamp"):  # most writes end here
+        return False
+    return entry.prev is not None and not terminating(entry.prev)
 
 
 def serves(pod: Obj) -> bool:

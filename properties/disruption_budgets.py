@@ -67,6 +67,8 @@ class _Budgets(BaseMonitor):
         return count + (fits(labels(new)) and _lives(new)) - (old is not None and fits(labels(old)) and _lives(old))
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
+        if not self.context.view.table("poddisruptionbudgets"):
+            return
         if entry.type == "ADDED" or (entry.prev is not None and labels(entry.prev) != labels(entry.obj)):
             for budget in self._budgets_of(entry.obj):
                 key = short_id(budget)

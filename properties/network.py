@@ -84,11 +84,11 @@ class _Unready(UnderFaults):
         service, pods = mark.data["service"], dict.fromkeys(mark.data["pods"])
         gone = [pod for pod in self._backends.get(service, ()) if pod not in pods]
         self._backends[service] = pods
+        table = self.context.view.table("pods")
         for pod in pods:
-            found = self.context.view.get("pods", pod)
-            if found is not None and not ready(found):
-                self._since.setdefault(pod, mark.t)
-        yield from self._late(mark.t, service, gone)
+            if pod not in self._since and (found := table.get(pod)) is not None and not ready(found):
+                self._since[pod] = mark.t
+        return self._late(mark.t, service, gone) if gone else ()
 
     def finish(self, t: float) -> Iterable[Violation]:
         for service, pods in self._backends.items():
@@ -171,6 +171,19 @@ class _Reach(_Packets):
             yield Violation(t=t, object=who, summary=f"is seen as {data['source']} by {data['to']}", root="translated")
 
 
+@lru_cache(maxsize=8)  # nearly all runs end with the subnets that they began with
+def _overlaps(subnets: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...]:
+    """Return (node, summary) for each (node, subnet) that overlaps the one before it, in the order of addresses."""
+    held = sorted(
+        ((_subnet(subnet), node) for node, subnet in subnets), key=lambda at: (at[0].version, int(at[0][0]), at[1])
+    )
+    return tuple(
+        (second, f"has the pod subnet {other}, which overlaps {first}'s {one}")
+        for (one, first), (other, second) in pairwise(held)
+        if one.version == other.version and one.overlaps(other)
+    )
+
+
 class _Leases(BaseMonitor):
     """Checks that subnets never overlap or move, and that all nodes match the leases after healing (KC051)."""
 
@@ -215,14 +228,8 @@ class _Leases(BaseMonitor):
         return ()
 
     def finish(self, t: float) -> Iterable[Violation]:
-        held = sorted(
-            ((_subnet(subnet), node) for node, subnet in self._held.items()),
-            key=lambda at: (at[0].version, int(at[0][0]), at[1]),
-        )
-        for (one, first), (other, second) in pairwise(held):
-            if one.version == other.version and one.overlaps(other):
-                text = f"has the pod subnet {other}, which overlaps {first}'s {one}"
-                yield Violation(t=t, object=f"Node/{second}", summary=text, root="overlapping leases")
+        for node, text in _overlaps(tuple(self._held.items())):
+            yield Violation(t=t, object=f"Node/{node}", summary=text, root="overlapping leases")
         for node, wrong in self._wrong.items():
             if wrong and self.context.view.get("nodes", node) is not None:
                 text = f"its routes, ARP and FDB entries still differ from the leases: {', '.join(wrong)}"

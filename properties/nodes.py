@@ -108,14 +108,17 @@ class _Evictions(FreshViewMonitor):
 
     def _node(self, entry: Write) -> Iterable[Violation]:
         name = entry.key
-        now = {taint["key"]: taint for taint in (_no_execute_taints(entry.obj) if entry.type != "DELETED" else ())}
-        before = {taint["key"]: taint for taint in _no_execute_taints(entry.prev)}
         if entry.type != "DELETED" and is_true(entry.obj, "Ready"):
             self._up[name] = self._down_s = None
         else:
             self._up.pop(name, None)
             if not self._up and self._down_s is None:
                 self._down_s = entry.t
+        if not entry.obj["spec"].get("taints") and (entry.prev is None or not entry.prev["spec"].get("taints")):
+            self._since.pop(name, None)
+            return
+        now = {taint["key"]: taint for taint in (_no_execute_taints(entry.obj) if entry.type != "DELETED" else ())}
+        before = {taint["key"]: taint for taint in _no_execute_taints(entry.prev)}
         fresh = [key for key in now if key not in before]
         if (
             self.views_fresh

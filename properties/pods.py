@@ -36,8 +36,11 @@ def _restart_counts(context: Context, entry: Write) -> Iterable[Violation]:
     if entry.type != "MODIFIED" or entry.prev is None:
         return
     for key in ("containerStatuses", "initContainerStatuses"):
-        old = {c["name"]: c.get("restartCount", 0) for c in (entry.prev.get("status") or {}).get(key) or ()}
-        for one in (entry.obj.get("status") or {}).get(key) or ():
+        before, after = (entry.prev.get("status") or {}).get(key), (entry.obj.get("status") or {}).get(key)
+        if not after or after is before:
+            continue
+        old = {c["name"]: c.get("restartCount", 0) for c in before or ()}
+        for one in after:
             if one.get("restartCount", 0) < old.get(one["name"], 0):
                 text = (
                     f"container {one['name']}: restartCount fell from {old[one['name']]} to "
@@ -67,14 +70,14 @@ def _ready_means_ready(context: Context, entry: Write) -> Iterable[Violation]:
 
 
 def _init_first(context: Context, entry: Write) -> Iterable[Violation]:
-    if entry.type == "DELETED":
-        return
     status = entry.obj.get("status") or {}
+    if entry.type == "DELETED" or not status.get("initContainerStatuses"):
+        return
     started = [c["name"] for c in status.get("containerStatuses") or () if (c.get("state") or {}).get("running")]
     if not started:
         return
     always = {c["name"] for c in entry.obj["spec"].get("initContainers") or () if c.get("restartPolicy") == "Always"}
-    for one in status.get("initContainerStatuses") or ():
+    for one in status["initContainerStatuses"]:
         state = one.get("state") or {}
         if one["name"] in always:
             continue

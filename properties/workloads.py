@@ -19,11 +19,12 @@ SETS = {"ReplicaSet": "replicasets", "ReplicationController": "replicationcontro
 EXPECTATIONS_S = 290.0
 """Less than the five minutes after which expectations expire (ExpectationsTimeout)."""
 CONTROLLERS = ("replicaset-controller", "replication-controller")
+ROLLED_OUT = "NewReplicaSetAvailable"
 
 
 def _one_controller(context: Context, entry: Write) -> Iterable[Violation]:
-    refs = [ref for ref in entry.obj["metadata"].get("ownerReferences") or () if ref.get("controller")]
-    if len(refs) > 1:
+    owners = entry.obj["metadata"].get("ownerReferences") or ()
+    if len(owners) > 1 and len(refs := [ref for ref in owners if ref.get("controller")]) > 1:
         text = f"{len(refs)} controllers own it: {', '.join(ref['name'] for ref in refs)}"
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="two controllers")
 
@@ -74,7 +75,8 @@ class _Surplus(FreshViewMonitor):
             self._pods.get(ref["uid"], {}).pop(uid(pod), None)
 
     def _written(self, entry: Write) -> Iterable[Violation]:
-        yield from self._pod(entry)
+        if entry.type == "ADDED":
+            yield from self._created(entry)
         if entry.prev is not None and entry.prev["metadata"].get("ownerReferences") != entry.obj["metadata"].get(
             "ownerReferences"
         ):
@@ -95,11 +97,10 @@ class _Surplus(FreshViewMonitor):
             self._wanted[uid(entry.obj)] = (entry.t, before)
         return ()
 
-    def _pod(self, entry: Write) -> Iterable[Violation]:
+    def _created(self, entry: Write) -> Iterable[Violation]:
         ref = controller_of(entry.obj)
         if (
-            entry.type != "ADDED"
-            or not self.views_fresh
+            not self.views_fresh
             or ref is None
             or ref["kind"] not in SETS
             or entry.actor not in CONTROLLERS
@@ -151,8 +152,9 @@ class _Victims(BaseMonitor):
         return {"pods": self._pod}
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
-        yield from self._settle(entry.t)
-        if begins_deletion(entry):
+        if self._suspects:
+            yield from self._settle(entry.t)
+        if self._suspects and begins_deletion(entry):
             self._suspects = [(taken, key) for taken, key in self._suspects if key != entry.key]
         if entry.type == "DELETED" or not active(entry.obj) or ready(entry.obj):
             self._unready.pop(entry.key, None)
@@ -251,20 +253,18 @@ class _RolloutBounds(BaseMonitor):
         if entry.type == "DELETED":
             return
         old: Obj = entry.prev or {"metadata": entry.obj["metadata"], "spec": {"replicas": 0}}
-        if old["spec"].get("replicas", 1) != entry.obj["spec"].get("replicas", 1):
+        before, after = old["spec"].get("replicas", 1), entry.obj["spec"].get("replicas", 1)
+        if before != after:
             self._resized[uid(entry.obj)] = entry.t
         was = self._available(old, entry.t)
         if get(entry.obj, "status", "availableReplicas", default=0) < get(
             old, "status", "availableReplicas", default=0
         ):
             self._fell[uid(entry.obj)] = (entry.t, was)
+        if before == after or entry.actor != "deployment-controller" or not self._fresh:
+            return
         deployment = _deployment_of(self.context, entry.obj)
-        if (
-            entry.actor != "deployment-controller"
-            or not self._fresh
-            or deployment is None
-            or get(deployment, "spec", "strategy", "type") == "Recreate"
-        ):
+        if deployment is None or get(deployment, "spec", "strategy", "type") == "Recreate":
             return
         desired = [
             (one["metadata"].get("annotations") or {}).get("deployment.kubernetes.io/desired-replicas")
@@ -272,7 +272,6 @@ class _RolloutBounds(BaseMonitor):
         ]
         if any(one not in (None, str(deployment["spec"].get("replicas", 1))) for one in desired):
             return  # it is being scaled, or its size changed again meanwhile, for example by an autoscaler
-        before, after = old["spec"].get("replicas", 1), entry.obj["spec"].get("replicas", 1)
         floor, ceiling = _rolling_bounds(deployment)
         sets = [one for one in owned(self.context, "replicasets", deployment) if uid(one) != uid(entry.obj)]
         if after < before:
@@ -393,10 +392,11 @@ class _Deadline(FreshViewMonitor):
             yield from self._late(deployment, t)
 
     def _late(self, deployment: Obj, t: float) -> Iterable[Violation]:
-        deadline = deployment["spec"].get("progressDeadlineSeconds")
-        status = deployment.get("status") or {}
         progressing = condition(deployment, "Progressing")
-        if deadline is None or deadline >= 2**31 - 1 or progressing is None or deployment["spec"].get("paused"):
+        if progressing is None or progressing["status"] != "True" or progressing.get("reason") == ROLLED_OUT:
+            return
+        deadline, status = deployment["spec"].get("progressDeadlineSeconds"), deployment.get("status") or {}
+        if deadline is None or deadline >= 2**31 - 1 or deployment["spec"].get("paused"):
             return
         late = self.context.facts.get("epoch_s", 0.0) + t - parse(progressing["lastUpdateTime"]) - deadline
         complete = (
@@ -404,12 +404,7 @@ class _Deadline(FreshViewMonitor):
             == status.get("availableReplicas", 0)
             == deployment["spec"].get("replicas", 1)
         )
-        if (
-            not complete
-            and progressing["status"] == "True"
-            and progressing.get("reason") != "NewReplicaSetAvailable"
-            and late > 30
-        ):
+        if not complete and late > 30:
             text = f"no progress for {late + deadline:.0f} s, yet Progressing is True (deadline {deadline} s)"
             yield Violation(t=t, object=short_id(deployment), summary=text, root="deadline")
 
