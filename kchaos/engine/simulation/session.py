@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from kchaos.check.property import Monitors, Property, Violation
+from kchaos.check.property import Context, Monitors, Property, Violation
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
 from kchaos.engine.simulation.beginnings import Same
 from kchaos.engine.simulation.boot import QUIET_S, Boot, System, ready_counts
@@ -23,6 +23,7 @@ from kchaos.engine.simulation.judging import blamed, new_monitors
 from kchaos.engine.support.workers import collected_after
 from kchaos.errors import HarnessError
 from kchaos.history.record import Run
+from kchaos.history.view import View
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import is_true, phase
 from kchaos.models.api.request import Request
@@ -77,6 +78,11 @@ class _Beginning(NamedTuple):
         """Return what has been written so far. It never changes."""
         return [*self.cluster.recorder.entries, *self.cluster.control.store.log]
 
+    def unjudged(self) -> _Beginning:
+        """Take the monitors off. That costs less than a beginning of its own for runs without properties."""
+        self.cluster.recorder.listeners.remove(self.monitors.feed)
+        return self._replace(monitors=Monitors((), Context(View(), {}, self.facts)))
+
 
 ClusterCheck = Callable[[Cluster, bool], Iterable[tuple[Property, Violation]]]
 """Checks a cluster without changing it. The second argument is true at the end, after healing and settling."""
@@ -121,7 +127,8 @@ class Session:
         checked = [*CATALOG.values(), *system.properties] if properties is None else properties
         if type(self) is Session:
             early = list(takewhile(lambda one: CATALOG.get(one.id) is one, checked))
-            begun, late = self._shared_beginning(noise, early), checked[len(early) :]
+            begun = self._shared_beginning(noise, early if checked else list(CATALOG.values()))
+            begun, late = begun if checked else begun.unjudged(), checked[len(early) :]
         else:  # a subclass has its own way to start
             begun, late = self._beginning(noise, checked), ()
         self.cluster, self._monitors, self._facts, self._began_s = begun

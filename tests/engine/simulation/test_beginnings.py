@@ -15,6 +15,7 @@ from kchaos.engine.simulation.beginnings import KEPT, LARGEST, Beginnings
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import Outcome, Session, run
 from kchaos.engine.simulation.system import build
+from kchaos.properties.catalog import CATALOG
 from kchaos.properties.user.declared import Declared, property_of
 from kchaos.properties.user.functions import Function, module
 from kchaos.scenario import Budget, Nth, Scenario, Step
@@ -94,10 +95,18 @@ def test_another_seed_noise_system_or_boot_has_its_own_beginning() -> None:
         (system, booted, Scenario(noise=NOISE)),
         (system._replace(settings={**system.settings, "rates": {}}), booted, Scenario()),
         (system, booted._replace(services=()), Scenario()),
-        (system, booted, Scenario(), ()),
+        (system, booted, Scenario(), list(CATALOG.values())[:3]),
     ):
         Session(*other).close()
     assert booted.beginnings.restored == 0
+
+
+def test_a_run_without_properties_has_the_same_beginning_and_no_violations() -> None:
+    system, scenario = situation("budget-blocks-drain"), Scenario(steps=(step("drain", "node-1"),))
+    booted = warmed(system, scenario)
+    judged, bare = run(system, booted, scenario), run(system, booted, scenario, ())
+    assert judged.violations and not bare.violations
+    assert bare.run.digest == judged.run.digest and booted.beginnings.restored == 2
 
 
 def test_users_properties_see_every_run_whole_and_keep_their_own_state(tmp_path: Path) -> None:
