@@ -116,7 +116,10 @@ def replay(
 @click.option("--rule", metavar="ID", help="Which violation to keep. Default: the worst.")
 def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int:
     """Find the smallest scenario that fails as FILE does: fewer steps, fewer objects, fewer nodes and replicas."""
-    from kchaos.commands.shrink import shrink as do
+    from kchaos.engine.support.workers import here_to_stay
+
+    with here_to_stay():
+        from kchaos.commands.shrink import shrink as do
 
     return do(file, target, tries, rule)
 

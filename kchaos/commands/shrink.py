@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from kchaos.commands.file_types import SCENARIO_FILE, STEPS_ON_ETCD, require_type
-from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.inputs.files import reject_special_file
@@ -46,9 +46,10 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
     if where.is_dir() or not where.parent.is_dir():
         what = "a folder" if where.is_dir() else "in a folder that does not exist"
         raise InvalidScenario(f"{where} is {what}", hint="give the name of a file to write")
-    wanted = _wanted(file, run(system, booted, scenario), rule)
     with closing(LocalPool(fork=True)) as pool:
-        found = shrink_scenario(scenario, wanted, Reruns(Variants(system, booted, scenario.seed), pool), tries=tries)
+        reruns = Reruns(Variants(system, booted, scenario.seed), pool)
+        wanted = _wanted(file, reruns.of(Case.of(scenario)).result(), rule)
+        found = shrink_scenario(scenario, wanted, reruns, tries=tries)
     again = run(*booted_system(found.scenario), found.scenario)
     try:
         write_atomically(where, found.scenario.save)

@@ -187,6 +187,10 @@ def build_stories(
     reruns = Reruns(variants, IN_PROCESS if interrupted else pool)
     explainer = _Explainer(reruns, 0 if interrupted else tries, until)
     told = [one for _, one in shown if one is not None][:MAX_STORIES]
+    try:
+        reruns.gather(one.case for one in told)
+    except KeyboardInterrupt as stop:
+        explainer.stopped = stop
     submitted = {one.number: reruns.of(one.case) for one in told}
     stories = Stories([], {}, {}, {})
     for finding, one in shown:

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import math
 import re
+import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from itertools import islice, tee
+from itertools import islice
 from typing import Any, NamedTuple
 
 import msgspec
@@ -22,7 +23,7 @@ from kchaos.engine.findings.shrink import STEPS, TRIES, Pass, Shrunk, TrialResul
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import validated_system
 from kchaos.engine.simulation.session import ClusterCheck, Outcome, run
-from kchaos.engine.support.pool import in_order
+from kchaos.engine.support.pool import Deferred, Pending
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
@@ -31,6 +32,13 @@ from kchaos.scenario import Scenario
 
 GUESSES = 6
 """The most candidates that run at a time. Those after the first that fails are wasted, and about every third does."""
+MISSES = 8
+"""One more runs at a time for so many in a row that did not fail. So at most a ninth of the work is wasted."""
+SLOW_S = 1.0
+"""Once a candidate has taken so long, waiting matters more than waste, and all workers guess."""
+_Answer = tuple[TrialResult, float]
+"""A candidate's result, and the virtual time of its run."""
+_INVALID: _Answer = (TrialResult(False), 0.0)
 _NUMBER = re.compile(r"\d+")
 _GENERATED = re.compile(r"((-[a-z0-9]{8,10})?-[a-z0-9]{5}|-\d+)$")
 """The suffix that controllers add to a pod's name: a hash and random letters, random letters, or a number."""
@@ -91,16 +99,16 @@ def _same(one: str, other: str) -> bool:
     )
 
 
-def _try(_: Variants, job: tuple[Scenario, ShrinkGoal, ClusterCheck | None]) -> tuple[TrialResult, float]:
+def _try(_: Variants, job: tuple[Scenario, ShrinkGoal, ClusterCheck | None]) -> _Answer:
     """Run a smaller system, and return its virtual time too. An invalid one counts as not failing."""
     candidate, wanted, look = job
     try:
         return _judged(run(*booted_system(candidate), candidate, look=look), wanted)
     except InvalidScenario:
-        return TrialResult(False), 0.0
+        return _INVALID
 
 
-def _judged(outcome: Outcome, wanted: ShrinkGoal) -> tuple[TrialResult, float]:
+def _judged(outcome: Outcome, wanted: ShrinkGoal) -> _Answer:
     return TrialResult(wanted.best(outcome.violations) is not None, outcome.deviations), outcome.virtual_s
 
 
@@ -110,37 +118,54 @@ class _Trials:
     def __init__(self, reruns: Reruns, needed: set[str]) -> None:
         self._reruns = reruns
         self._needed = needed
-        self._ahead = min(GUESSES, reruns.pool.size)
+        self._misses = 0
+        """Runs since the last one that failed."""
+        self._slow = False
         self.virtual_s = 0.0
 
     def of_steps(self, wanted: ShrinkGoal, candidates: Iterable[Scenario]) -> Iterator[TrialResult]:
         """Run candidates on the original system."""
-        for rerun in _read_ahead((self._reruns.of(Case.of(one)) for one in candidates), self._ahead):
+
+        def answer(rerun: Rerun) -> _Answer:
             try:
-                result, virtual_s = _judged(rerun.result(), wanted)
+                return _judged(rerun.result(), wanted)
             except InvalidScenario:
-                result, virtual_s = TrialResult(False), 0.0
-            self.virtual_s += virtual_s
-            yield result
+                return _INVALID
+
+        return self._in_turn(Deferred(partial(answer, self._reruns.of(Case.of(one)))) for one in candidates)
 
     def of_systems(self, wanted: ShrinkGoal, candidates: Iterable[Scenario]) -> Iterator[TrialResult]:
         """Boot and run candidates. One that lacks a needed object counts as not failing."""
-        in_turn, ahead = tee((one, self._needed <= _object_ids(one)) for one in candidates)
-        jobs = ((one, wanted, self._reruns.look) for one, complete in ahead if complete)
+        pool, look = self._reruns.pool, self._reruns.look
         # The jobs need nothing shared. With the same object as all others, they keep the same workers.
-        answers = in_order(self._reruns.pool, _try, self._reruns.variants, jobs, self._ahead)
-        for _, complete in in_turn:
-            result, virtual_s = next(answers) if complete else (TrialResult(False), 0.0)
-            self.virtual_s += virtual_s
-            yield result
+        return self._in_turn(
+            pool.submit(_try, self._reruns.variants, (one, wanted, look))
+            if self._needed <= _object_ids(one)
+            else Deferred(lambda: _INVALID)
+            for one in candidates
+        )
 
+    def _in_turn(self, jobs: Iterator[Pending[_Answer]]) -> Iterator[TrialResult]:
+        """Yield the results of jobs that are submitted as they are read. Closing cancels the rest."""
+        waiting: deque[Pending[_Answer]] = deque()
+        try:
+            while True:
+                waiting.extend(islice(jobs, max(0, self._at_once() - len(waiting))))
+                if not waiting:
+                    return
+                began = time.monotonic()
+                result, virtual_s = waiting[0].result()
+                waiting.popleft()
+                self._slow |= time.monotonic() - began >= SLOW_S
+                self._misses = 0 if result.fails else self._misses + (virtual_s > 0)
+                self.virtual_s += virtual_s
+                yield result
+        finally:
+            for one in waiting:
+                one.cancel()
 
-def _read_ahead(reruns: Iterator[Rerun], count: int) -> Iterator[Rerun]:
-    """Yield each rerun once ``count`` of them, itself included, are submitted."""
-    waiting = deque(islice(reruns, count))
-    while waiting:
-        yield waiting.popleft()
-        waiting.extend(islice(reruns, 1))
+    def _at_once(self) -> int:
+        return min(self._reruns.pool.size, GUESSES, GUESSES if self._slow else 1 + self._misses // MISSES)
 
 
 def _object_ids(scenario: Scenario) -> set[str]:

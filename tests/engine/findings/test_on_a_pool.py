@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import math
 import pickle
 from collections.abc import Callable
 from itertools import islice
 from typing import Any
 
 import msgspec
+import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.campaign.write_sweep import operations, sweep_writes
 from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.findings import shrink_system
 from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
 from kchaos.engine.pipeline import execute, prepare
@@ -54,12 +57,22 @@ class Eager(InProcess):
 def test_a_whole_run() -> None:
     pool = Eager()
     alone, together = (execute(REQUEST._replace(budget=BudgetOption(20), pool=one)) for one in (IN_PROCESS, pool))
-    assert {"_rerun", "_try", "_violations"} < set(pool.ran)
+    assert {"_kept", "_try", "_violations"} < set(pool.ran)
     assert (alone.result, alone.corpus) == (together.result, together.corpus)
     assert alone.corpus and alone.result.flips.tried
 
 
-def test_candidates_that_ran_in_vain_do_not_count() -> None:
+def test_stories_need_no_second_run_of_what_a_worker_has_kept() -> None:
+    pool = Eager()
+    request = REQUEST._replace(budget=BudgetOption(4), smaller=False)
+    alone, together = (execute(request._replace(pool=one)) for one in (IN_PROCESS, pool))
+    assert "_kept" in pool.ran and "_rerun" not in pool.ran
+    assert alone.replays and alone.result == together.result
+    for near, far in zip(alone.replays.values(), together.replays.values(), strict=True):
+        assert (far.run.header, far.run.entries) == (near.run.header, near.run.entries)
+
+
+def test_candidates_that_ran_in_vain_do_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
     _, _, _, system, booted = prepare(REQUEST)
     nodes = [*booted.placed, *(one.name for one in system.topology.nodes if one.name not in booted.placed)]
     steps = tuple(Step(do="drain", args={"target": name}, when=At(33.3 + n)) for n, name in enumerate(nodes[:2]))
@@ -67,7 +80,11 @@ def test_candidates_that_ran_in_vain_do_not_count() -> None:
     wanted = ShrinkGoal.of(*run(system, booted, scenario).violations[0])
     variants, pool = Variants(system, booted, 0), Eager()
     alone = shrink_scenario(scenario, wanted, Reruns(variants), whole=False)
-    reruns = Reruns(variants, pool)
+    monkeypatch.setattr(shrink_system, "SLOW_S", math.inf)
+    assert shrink_scenario(scenario, wanted, Reruns(variants, pool), whole=False) == alone
+    assert len(pool.ran) == alone.tried  # too many of them fail for guessing to pay
+    monkeypatch.setattr(shrink_system, "SLOW_S", 0.0)
+    reruns = Reruns(variants, pool := Eager())
     assert shrink_scenario(scenario, wanted, reruns, whole=False) == alone
     ran = len(pool.ran)
     assert len(alone.scenario.steps) == 1 and ran > alone.tried
