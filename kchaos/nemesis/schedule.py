@@ -44,6 +44,30 @@ class _Fired:
         return self.actives[0] if len(self.actives) == 1 else Together(self.actives)
 
 
+class _Trigger:
+    """Counts the events that a step waits for. It sees every request, so plain values are compared first."""
+
+    def __init__(self, when: Nth) -> None:
+        self._left = when.n
+        self._plain = {key: text for key, text in when.event.items() if text and not set(text) & set("*?[")}
+        self._patterns = {key: text for key, text in when.event.items() if key not in self._plain}
+
+    def could_match(self, fields: Mapping[str, str]) -> bool:
+        return all(
+            value == self._plain[key] if key in self._plain else fnmatchcase(value, self._patterns.get(key, "*"))
+            for key, value in fields.items()
+        )
+
+    def is_due_at(self, event: dict[str, str]) -> bool:
+        """Count an event if it matches, and return whether it is the one waited for."""
+        if not self._plain.items() <= event.items():
+            return False
+        if not all(fnmatchcase(event.get(key, ""), pattern) for key, pattern in self._patterns.items()):
+            return False
+        self._left -= 1
+        return self._left <= 0
+
+
 class Nemesis(Generic[C]):
     """The faults of one run. ``later`` schedules a callback outside any process; ``mark`` writes to the history."""
 
@@ -54,7 +78,7 @@ class Nemesis(Generic[C]):
         self._later = later
         self._mark = mark
         self._timed: dict[int, None] = {}
-        self._waiting: dict[int, tuple[Nth, int]] = {}
+        self._waiting: dict[int, _Trigger] = {}
         self._fired: list[_Fired] = []
         for step in steps:
             self.add(step)
@@ -66,7 +90,7 @@ class Nemesis(Generic[C]):
         if isinstance(step.when, At):
             self._timed[index] = None
         else:
-            self._waiting[index] = (step.when, 0)
+            self._waiting[index] = _Trigger(step.when)
         return index
 
     @property
@@ -81,22 +105,13 @@ class Nemesis(Generic[C]):
 
     def awaits(self, fields: Mapping[str, str]) -> bool:
         """Return whether a waiting trigger could match an event that has these fields among others."""
-        return any(
-            all(fnmatchcase(value, trigger.event.get(key, "*")) for key, value in fields.items())
-            for trigger, _ in self._waiting.values()
-        )
+        return any(one.could_match(fields) for one in self._waiting.values())
 
     def observe(self, event: dict[str, str]) -> None:
         """Count an event for the triggers that match it, and fire those that have reached their n-th event."""
-        due = []
-        for index, (trigger, count) in list(self._waiting.items()):
-            if all(fnmatchcase(event.get(key, ""), pattern) for key, pattern in trigger.event.items()):
-                count += 1
-                if count >= trigger.n:
-                    del self._waiting[index]
-                    due.append(index)
-                else:
-                    self._waiting[index] = (trigger, count)
+        due = [index for index, one in self._waiting.items() if one.is_due_at(event)]
+        for index in due:
+            del self._waiting[index]
         for index in due:
             self.fire(index)
 
