@@ -8,7 +8,7 @@ that recovers loses its NoSchedule taint immediately and its NoExecute taint in 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from functools import partial
 
 from kchaos.models.api.errors import ApiError
@@ -69,7 +69,7 @@ class NodeLifecycleController(Controller):
         self.keep_alive_s = ctx.constants.node_monitor_period_s + 1
         self._scheduled_zones: dict[str, None] = {}
         self._settled = False
-        """Whether the last pass had nothing to do, and no node has changed since."""
+        """Whether the last pass had nothing to do, and no node has changed since in a way that matters to a pass."""
 
     def start(self) -> None:
         """Watch nodes and pods, and check all nodes and their leases every --node-monitor-period."""
@@ -82,12 +82,18 @@ class NodeLifecycleController(Controller):
     # -- events ------------------------------------------------------------------------------------------------------
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
-        self._settled = False
+        self._settled = self._settled and new is not None and self._stays_ready(new)
         if new is None:
             return
         self._queue.add(name(new))
         if any(health.no_execute_swap(new, health.ready_status(new))):
             self._keep_alive()
+
+    def _stays_ready(self, node: Obj) -> bool:
+        """Return whether a pass finds a new version of a node as well as the last pass found the old one."""
+        key = name(node)
+        known = self._known.get(key)
+        return known is not None and self._ready[key] == "True" and health.facts_of(node)[1:] == known[1:]
 
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
         """Mark a pod not ready as soon as it is bound to a node that is not ready (podUpdated)."""
@@ -160,6 +166,10 @@ class NodeLifecycleController(Controller):
             if first_heard[key] > limit or max(record.renewed, health.renew_time(self._lease_of(key))) > now:
                 until = min(until, limit)
         return until
+
+    def hears_all(self, heard: Container[str]) -> bool:
+        """Return whether no node becomes overdue while these renew their leases."""
+        return all(key in heard for key, status in self._ready.items() if status == "True")
 
     def passed_over(self, passes: Sequence[float], last_seen: Mapping[str, tuple[Obj, float]]) -> list[float]:
         """Take the outcome of skipped passes, and return those that find a node overdue.

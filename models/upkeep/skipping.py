@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+import math
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import BY_PLURAL
@@ -32,6 +34,7 @@ ROUTINES = frozenset(
 SHORTEST_S, FEWEST_TIMERS = 2.5, 8
 """A stretch that is shorter and has fewer timers is cheaper the long way."""
 LONGEST_S = 600.0
+ASK_AGAIN_S = 1.0
 EVENTS = ({"resource": "leases"}, {"on": "request", "verb": "get", "resource": "nodes"})
 """What triggers would see of the upkeep."""
 _RENEWAL = Request("update", "leases")
@@ -45,10 +48,56 @@ class Upkeep:
         self._loop = control.world.loop
         self.awaits: Callable[[Mapping[str, str]], bool] | None = None
         """Set by the one observer of requests that can tell whether it waits for events with these fields."""
+        self._waiting = self._may_open = False
+        self._open: Stretch | None = None
+        """A stretch in which the clock has moved on to ``_reached_s``, and which is not yet worked out."""
+        self._reached_s = 0.0
+        self._reminder = Handle(None, (), None, None, 0.0, False)
         self._loop.skip_with(self._skip)
+
+    @contextmanager
+    def waiting(self, for_good: bool = False) -> Iterator[None]:
+        """Let a stretch stay open from one :meth:`run` to the next, for a caller that changes nothing in between.
+
+        Meanwhile Leases and the timers of the upkeep are out of date. If nobody will look at them again, ``for_good``
+        leaves them so.
+        """
+        before, self._waiting = self._waiting, True
+        try:
+            yield
+        finally:
+            self._waiting = before
+        if not (before or for_good):
+            self.catch_up()
+
+    def run(self, until_s: float) -> None:
+        """Advance time, as the world does."""
+        if self._open is not None:
+            self._reached_s = until_s
+            if self._waiting and until_s < self._open.end_s:
+                self._reminder.cancel()
+        self._may_open = self._waiting
+        try:
+            self._loop.run(until_s)
+        finally:
+            self._may_open = False
+        if self._open is not None:  # overdue, so whoever runs the loop next goes back to the beginning of the stretch
+            self._reminder = Handle(self._close, (), None, None, self._open.began_s, False)
+            self._loop.put_back((self._open.began_s, 0, self._reminder))
+
+    def catch_up(self) -> None:
+        """Work out the open stretch, as far as time has come."""
+        if self._open is not None:
+            self._loop.run(self._loop.time())
+
+    def known_idle_until(self) -> float:
+        """Return a time before which surely nothing happens but upkeep, without planning."""
+        return self._open.end_s if self._open is not None else self._loop.next_due()
 
     def idle_until(self, at_most_s: float) -> float:
         """Return a time before which surely nothing happens but upkeep."""
+        if self._open is not None:
+            return min(at_most_s, self._open.end_s)
         stretch, end_s = self._stretch(at_most_s)
         if stretch is None:
             return self._loop.time()
@@ -56,18 +105,31 @@ class Upkeep:
         return end_s
 
     def _skip(self, until_s: float) -> float:
-        stretch, end_s = self._stretch(until_s)
+        if self._control.world.picker is not None:
+            return math.inf
+        stretch, end_s = self._stretch(math.inf if self._may_open else until_s)
         if stretch is not None:
-            stretch.skip()
-        return end_s
+            if end_s > until_s and stretch.in_background:
+                self._open, self._reached_s = stretch, until_s
+            else:
+                _finish(stretch, until_s)
+        return min(end_s, until_s)
+
+    def _close(self) -> None:
+        assert self._open is not None
+        stretch, self._open = self._open, None
+        _finish(stretch, self._reached_s)
 
     def _stretch(self, until_s: float) -> tuple[Stretch | None, float]:
         """Return the stretch that begins now, if it is worth skipping, and its end. It must be skipped or left."""
         timers, end_s = self._loop.take_while(_is_routine, min(until_s, self._loop.next_due() + LONGEST_S))
-        if _pays(timers, end_s) and self._unobserved() and self._servers_in_step():
-            stretch = Stretch(self._control, timers, end_s)
-            if _pays(timers, end_s := stretch.end_s):
-                return stretch, end_s
+        if _pays(timers, end_s) and self._unobserved():
+            if self._servers_in_step(len(timers) * (end_s - timers[0][0])):
+                stretch = Stretch(self._control, timers, end_s)
+                if _pays(timers, end_s := stretch.end_s):
+                    return stretch, end_s
+            else:  # the next renewal shows a server that a watcher has crashed
+                end_s = min(end_s, timers[0][0] + ASK_AGAIN_S)
         for timer in timers:
             self._loop.put_back(timer)
         return None, end_s
@@ -90,20 +152,34 @@ class Upkeep:
             for hook in security.webhooks.hooks(table, leases)
         )
 
-    def _servers_in_step(self) -> bool:
-        """Return whether each running API server is well, and so are those who watch Leases there."""
-        control = self._control
+    def _servers_in_step(self, most_writes: float) -> bool:
+        """Return whether each running API server is well, and so are those who watch Leases there.
+
+        A cache may be frozen, as long as the store's log surely reaches back to it.
+        """
+        control, store = self._control, self._control.store
         for address, api in zip(control.servers, control.apis.values(), strict=True):
             process = control.world.processes[address]
             if process.owner.crashed:
                 continue
             guarded = getattr(process.handler, "__self__", None) is not api
-            lags = api.frozen or api.cache_lag_s != CACHE_LAG_S or api.cache.applied != control.store.revision
+            if api.frozen:
+                lags = api.cache.applied + 1 < store.log_start or len(store.log) + most_writes > 2 * store.retain
+            else:
+                lags = api.cache_lag_s != CACHE_LAG_S or api.cache.applied != store.revision
             if guarded or lags or process.owner.paused or not process.host.on_time:
                 return False
             if any(latency_between(control, address, one.address) is None for one in api.cache.watchers_of("leases")):
                 return False
         return True
+
+
+def _finish(stretch: Stretch, until_s: float) -> None:
+    stretch.end_s = min(stretch.end_s, until_s)
+    if _pays(stretch.timers, stretch.end_s):
+        stretch.skip()
+    else:
+        stretch.leave()
 
 
 def _pays(timers: Sequence[Due], end_s: float) -> bool:

@@ -38,9 +38,13 @@ class Stretch:
         self._control = control
         self._world = control.world
         self._store = control.store
-        self.end_s = end_s
-        self._timers = timers
+        self.began_s, self.end_s = self._world.loop.time(), end_s
+        self.timers = timers
         self._latencies: dict[tuple[str, str], float | None] = {}
+        self._frozen = {
+            address: api for address, api in zip(control.servers, control.apis.values(), strict=True) if api.frozen
+        }
+        self._monitor_hears = True
         self._renewals: dict[str, Renewals] = {}
         """By the key of the Lease."""
         self._reads: list[Reads] = []
@@ -57,6 +61,8 @@ class Stretch:
         for client, (beats, _) in self._cut_off.items():
             if client not in self._timeouts or self._timeouts[client].next_s != beats.next_s:
                 self.end_s = min(self.end_s, beats.next_s)
+        self.in_background = self._keep_alive is None
+        """Whether it has no timer that keeps a run from ending, and will set none."""
         self._end_before_silence()
 
     # -- how far it reaches --------------------------------------------------------------------------------------------
@@ -81,9 +87,9 @@ class Stretch:
         if isinstance(part, PodGarbageCollector) and part.calm():
             self._passes.append(Periodic(timer, part.ctx.constants.pod_gc_period_s))
             return True
-        if isinstance(part, ApiServer):
+        if isinstance(part, ApiServer) and not part.frozen:
             clients = {watcher.address for watcher in part.cache.watchers()}
-            if all(self._latency(_address(timer), one) is not None for one in clients):
+            if all(_arrives(self._control, _address(timer), one) for one in clients):
                 self._bookmarks.append((Periodic(timer, BOOKMARK_S), part))
                 return True
         return False
@@ -95,6 +101,8 @@ class Stretch:
             return cut and self._world.hosts[status.node].on_time
         key = f"{LEASES}/{status.node}"
         node, lease = self._store.get("nodes", status.node), self._store.get("leases", key)
+        if (frozen := self._frozen.get(status.client.server)) is not None:
+            node = frozen.cache.table("nodes").get(status.node)
         latency_s = self._way_to_server(timer, status.client)
         if latency_s is None or node is None or lease is None or not status.only_renews(node, lease, timer[0]):
             return False
@@ -120,16 +128,17 @@ class Stretch:
 
     def _add_monitor(self, timer: Due, controller: NodeLifecycleController) -> bool:
         address = _address(timer)
-        latencies = [
-            self._latency(server, address)
+        servers = [
+            server
             for server, api in zip(self._control.servers, self._control.apis.values(), strict=True)
             for watcher in api.cache.watchers_of("leases")
             if watcher.address == address and controller.ctx.client.is_watching(watcher.key)
         ]
         other = self._monitor is not None or (self._keep_alive is not None and self._keep_alive[1] is not controller)
-        if other or len(latencies) != 1 or latencies[0] is None:
+        if other or len(servers) != 1 or (latency_s := self._latency(servers[0], address)) is None:
             return False
-        self._monitor = Periodic(timer, controller.ctx.constants.node_monitor_period_s), controller, latencies[0]
+        self._monitor_hears = servers[0] not in self._frozen
+        self._monitor = Periodic(timer, controller.ctx.constants.node_monitor_period_s), controller, latency_s
         return True
 
     def _way_to_server(self, timer: Due, client: Client) -> float | None:
@@ -155,15 +164,17 @@ class Stretch:
             heard = {one.holder.node: one.next_s + TURN_S for one in self._of_nodes()}  # type: ignore[union-attr]  # see there
             now = micro(self._world.epoch_s + self._world.loop.time())
             self.end_s = min(self.end_s, max(passes.next_s, controller.calm_until(heard, now)))
+            self.in_background &= controller.hears_all(heard)
 
     def _of_nodes(self) -> list[Renewals]:
-        return [one for one in self._renewals.values() if isinstance(one.holder, NodeStatus)]
+        """Return the renewals that the node controller sees."""
+        return [one for one in self._renewals.values() if self._monitor_hears and isinstance(one.holder, NodeStatus)]
 
     # -- what it leaves behind -----------------------------------------------------------------------------------------
 
     def leave(self) -> None:
         """Skip nothing."""
-        for timer in self._timers:
+        for timer in self.timers:
             self._world.loop.put_back(timer)
 
     def skip(self) -> None:
@@ -198,8 +209,13 @@ class Stretch:
                 server, applied = _address(routine.timer), api.cache.applied + writes.cached_before(routine.turns[-1])
                 batch = [("BOOKMARK", {"metadata": {"resourceVersion": str(applied)}})]
                 for watcher in api.cache.watchers():
-                    if watcher.bookmarks and (receive := self._world.processes[watcher.address].handler) is not None:
-                        receive(server, ("events", watcher.key, batch))
+                    process = self._world.processes[watcher.address]
+                    if not watcher.bookmarks or process.handler is None:
+                        continue
+                    if process.owner.paused:  # the loop holds it
+                        self._world.loop.soon(process.handler, (server, ("events", watcher.key, batch)), process.owner)
+                    else:
+                        process.handler(server, ("events", watcher.key, batch))
 
     def _observe_nodes(self, writes: Writes) -> None:
         if self._monitor is None or not self._monitor[0].turns:
@@ -231,11 +247,16 @@ class Stretch:
 
     def _write_leases(self, count: int) -> None:
         renewed = [one for one in self._renewals.values() if one.turns]
-        self._store.pass_over(count - len(renewed))
-        for one in renewed:
-            lease = one.written(one.turns[-1], self._world.epoch_s)
+        if self._frozen:  # a frozen cache sends each version later, and a fault of watches may count them then
+            turns = [(one, at) for one in renewed for at in one.turns]
+            turns.sort(key=lambda turn: (turn[1] + turn[0].latency_s, turn[1], turn[0].rank))
+        else:
+            turns = [(one, one.turns[-1]) for one in renewed]
+        self._store.pass_over(count - len(turns))
+        for one, at in turns:
+            lease = one.written(at, self._world.epoch_s)
             stored = self._store.put("leases", key_of(lease), lease, one.holder.identity.actor)
-            one.holder.renewed_until(stored, one.answered(one.turns[-1]))
+            one.holder.renewed_until(stored, one.answered(at))
 
     def _charge_clients(self) -> None:
         """Account for the skipped requests in their clients' rate limits and timers."""
@@ -271,7 +292,7 @@ class Stretch:
             if routine.turns and routine.timer[2] not in moved:
                 loop.put_off(routine.timer[2], routine.next_s)
                 moved.add(routine.timer[2])
-        for timer in self._timers:
+        for timer in self.timers:
             if timer[2] not in moved:
                 loop.put_back(timer)
 
@@ -284,6 +305,14 @@ def latency_between(control: ControlPlane, sender: str, receiver: str) -> float 
         if process is None or process.owner.crashed or process.owner.paused:
             return None
     return world.network.plain_latency(sender.partition("/")[0], receiver.partition("/")[0])
+
+
+def _arrives(control: ControlPlane, server: str, receiver: str) -> bool:
+    """Return whether a server's message surely reaches a process, which may be paused."""
+    process = control.world.processes.get(receiver)
+    if process is None or process.owner.crashed:
+        return False
+    return control.world.network.plain_latency(server.partition("/")[0], process.host.name) is not None
 
 
 def _address(timer: Due) -> str:

@@ -70,6 +70,7 @@ def hidden_state(cluster):
 
 def outcome(cluster, scenario, skips, look=None):
     session = Session(*cluster, scenario, look=look)
+    session.closes_at_end = True
     try:
         if not skips:
             session.cluster.upkeep = None
@@ -77,6 +78,7 @@ def outcome(cluster, scenario, skips, look=None):
         session.follow()
         states = [hidden_state(session.cluster)]
         digest = session.finish().run.digest
+        session.cluster.world.run(session.cluster.world.loop.time())  # catches up, if the end was left open
         return (digest, *states, hidden_state(session.cluster)), session.cluster.world.loop.deliveries
     finally:
         session.close()
@@ -124,6 +126,23 @@ def test_faults_that_spare_leases_do_not_keep_upkeep_from_being_skipped(cluster,
 )
 def test_faults_that_hit_leases_see_every_renewal(cluster, fault, target):
     saved(cluster, later(1.0, fault, target, 60.0))
+
+
+@pytest.mark.parametrize("server", ["first", "last"])
+def test_upkeep_is_skipped_behind_a_frozen_cache(cluster, server):
+    frozen = f"master-{0 if server == 'first' else cluster[0].topology.masters - 1}"
+    steps = [later(1.0, "stale-apiserver", frozen, 38.0), later(38.5, "events-missed", "leases", 1.0)]
+    assert saved(cluster, *steps) > 0.6
+
+
+def test_a_kubelet_compares_its_node_with_that_of_a_frozen_cache(cluster):
+    masters = [f"master-{index}" for index in range(cluster[0].topology.masters)]
+    frozen = [later(60.0, "stale-apiserver", master, 45.0) for master in masters]
+    saved(cluster, later(0.0, "node-pause", "node-1", 65.0), *frozen)
+
+
+def test_a_paused_node_gets_its_bookmarks_when_it_resumes(cluster):
+    assert saved(cluster, later(1.0, "node-pause", "node-1", 270.0), later(271.5, "watch-closed", "cluster")) > 0.7
 
 
 def test_a_trigger_counts_every_renewal(cluster):
