@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from kchaos.options.shared import PATH
+from kchaos.options.shared import PATH, fail_on_option
 
 SEVERAL = ("--crds", "--sample", "--role")
 
@@ -67,13 +67,7 @@ class _Command(click.Command):
 @click.option(
     "--webhook", multiple=True, metavar="NAMESPACE/NAME=HOST:PORT", help="Call this Service's webhooks there."
 )
-@click.option(
-    "--fail-on",
-    type=click.Choice(["error", "warning"]),
-    default="error",
-    show_default=True,
-    help="Lowest severity that gives exit code 1.",
-)
+@fail_on_option
 @click.option(
     "-o", "--output", "formats", default="html", show_default=True, metavar="html,json,junit", help="Reports to write."
 )

@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from kchaos.options.application import application_options
-from kchaos.options.shared import PATH, store_options
+from kchaos.options.shared import PATH, fail_on_option, store_options
 from kchaos.reports.formats import FORMATS
 
 formats_option = click.option(
@@ -54,13 +54,7 @@ formats_option = click.option(
 @click.option("--speed", type=float, metavar="1..60", help="With --store etcd: shorten waits by this. Default: 10.")
 @click.option("--shard", metavar="1/4", help="Run this part only; `kchaos report` merges the results of all parts.")
 @click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for all random choices.")
-@click.option(
-    "--fail-on",
-    type=click.Choice(["error", "warning"]),
-    default="error",
-    show_default=True,
-    help="Lowest severity that gives exit code 1.",
-)
+@fail_on_option
 @click.option("--fail-fast", is_flag=True, help="Stop at the first finding that gives exit code 1.")
 @click.option("--watch", is_flag=True, help="Run again whenever an input file is saved, what failed last first.")
 @click.option(

@@ -31,6 +31,13 @@ binary_option = click.option(
 image_option = click.option(
     "--image", metavar="NAME", help="The etcd image to run in containers. Default: the official one."
 )
+fail_on_option = click.option(
+    "--fail-on",
+    type=click.Choice(["error", "warning"]),
+    default="error",
+    show_default=True,
+    help="Lowest severity that gives exit code 1.",
+)
 
 
 def together(*options: Decorator) -> Decorator:
