@@ -49,7 +49,7 @@ def plan(paths: Sequence[str], options: Mapping[str, Any], out: Path) -> tuple[l
         applications, others = find_applications(root, without)
         base = root if len(roots) == 1 else Path()
         found |= {_name(one.place, base): (root, one) for one in applications}
-        left_out += (_name(one, base) for one in others)
+        left_out += (_name(one, base) for one in (others if applications else [root]))
     if not found:
         raise InvalidScenario(
             "no application here: no chart, no kustomization and no manifest of a workload",

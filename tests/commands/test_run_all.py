@@ -50,6 +50,12 @@ def test_each_application_is_run_as_if_alone(tmp_path: Path, cli: Cli) -> None:
     assert "each application has a result.json of its own" in cli("report", ".kchaos/apps/result.json")[2]
 
 
+def test_a_folder_without_an_application_is_named(tmp_path: Path) -> None:
+    write(tmp_path, {"apps/app.yaml": WARNS.read_bytes(), "notes/todo.txt": ""})
+    with running(tmp_path, "run", "--all", "apps", "notes", *SHORT) as run:
+        assert "or no kustomization lists them: notes" in " ".join(run.until("Report: ").split())
+
+
 def test_odd_names_cost_no_report(tmp_path: Path) -> None:
     latin = os.fsdecode(b"caf\xe9") if sys.platform == "linux" else "caf"  # other systems refuse such a name
     write(tmp_path, {f"apps/{name}/app.yaml": WARNS.read_bytes() for name in (latin, "junit.xml")})

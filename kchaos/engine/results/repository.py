@@ -62,7 +62,7 @@ class RepositoryResult(msgspec.Struct, frozen=True, kw_only=True):
     applications: tuple[ApplicationResult, ...]
     """The worst first."""
     left_out: tuple[str, ...] = ()
-    """Folders with Kubernetes objects that belong to no application."""
+    """Folders with Kubernetes objects that belong to no application, and given folders that have none."""
     stopped: str = ""
     """Why the run ended early; empty if it did not."""
     duration_s: float = 0.0
