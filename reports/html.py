@@ -6,6 +6,7 @@ import re
 from functools import partial
 from typing import Any, NamedTuple
 
+from kchaos.engine.lint.large_clusters import NO_REQUESTS
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.timelines import TIMELINES
@@ -82,6 +83,7 @@ def _page(result: Result, share: float) -> str:
         "remarks": [f for f in open_ if f.severity.value == "info"],
         "accepted": [f for f in result.findings if f.accepted and not f.please_report],
         "model_bugs": [f for f in result.findings if f.please_report],
+        "no_requests": any(one.startswith(NO_REQUESTS) for one in result.not_modelled),
         "please_report": PLEASE_REPORT,
         "timelines": dict(list(result.timelines.items())[: limits.diagrams]),
         "load_of_findings": dict(list(result.load_of_findings.items())[: limits.pictured]),

@@ -13,6 +13,7 @@ from rich.markup import escape
 from rich.table import Table
 from rich.text import Text
 
+from kchaos.engine.lint.large_clusters import NO_REQUESTS
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result, WorkloadResult
 from kchaos.models.manifests.controls import replace_controls
@@ -20,7 +21,6 @@ from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change, darkness, load
 from kchaos.reports import headline as summary
-from kchaos.reports.etcd import cluster_summary
 from kchaos.reports.workload_table import COLUMNS, pods, ranked, text, worst
 
 STYLE = {
@@ -50,6 +50,7 @@ CLAIM = 120
 def show(result: Result, console: Console, folder: str = "", quiet: bool = False) -> None:
     """Print the result. Control characters from the user's files are escaped."""
     diff = result.change.diff if result.change is not None else ""
+    result = msgspec.structs.replace(result, timelines={})  # the largest part, and not shown here
     result = msgspec.convert(_escaped(msgspec.to_builtins(result)), Result)
     console.print(Text(summary.headline(result), style=f"bold {STYLE[summary.tone(result)]}"), soft_wrap=True)
     if quiet:
@@ -110,6 +111,8 @@ def _store(result: Result, console: Console) -> None:
     """Print what happened in a run on etcd, and what held."""
     if result.store is None:
         return
+    from kchaos.reports.etcd import cluster_summary  # a simulation need not load it
+
     for rows in (cluster_summary.figures(result.store), cluster_summary.levels(result, result.store)):
         console.print()
         for label, value in rows:
@@ -338,6 +341,8 @@ def _assumptions(result: Result, console: Console) -> None:
         stated = summary.first_few(load.stated(result))
         rate = f"{defaults.get('requests_per_s', 0):g} requests/s"
         rates = f"{stated}; {rate} to each other Service" if stated else f"{rate} to each Service"
+        if any(one.startswith(NO_REQUESTS) for one in result.not_modelled):
+            rates = f"{stated}; no requests to other Services" if stated else "no requests to Services"
         console.print(
             Text(
                 f"\nAssumed (change it in kchaos.yaml): containers serve requests {defaults.get('start_s', 0):g} s "

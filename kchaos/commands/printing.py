@@ -27,7 +27,7 @@ def print_result(result: Result, where: str, as_json: bool, quiet: bool, kept_in
             sys.stdout.buffer.write(result.to_json())
             sys.stdout.buffer.flush()
         else:
-            show(result, Console(), where, quiet)
+            show(result, report_console(), where, quiet)
             if kept_in and not quiet:
                 click.echo(terminal_safe(f"Failures are saved in {kept_in} and tried first next time (commit them)"))
             sys.stdout.flush()
@@ -36,6 +36,11 @@ def print_result(result: Result, where: str, as_json: bool, quiet: bool, kept_in
     except OSError:
         Console(stderr=True).print(terminal_safe(headline(result)), markup=False, highlight=False, soft_wrap=True)
         raise
+
+
+def report_console() -> Console:
+    """Return standard output. Loading rich's emoji, and its highlighting that only a terminal shows, takes 15 ms."""
+    return Console(emoji=False, highlight=Console().color_system is not None)
 
 
 def encodable(text: str) -> str:

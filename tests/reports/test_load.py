@@ -13,6 +13,7 @@ from rich.console import Console
 
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.inputs.settings import load_settings
+from kchaos.engine.lint.large_clusters import NO_REQUESTS
 from kchaos.engine.request import RunOutput
 from kchaos.engine.results.load import LoadCase, LoadResult, load_results, merge_load, reached
 from kchaos.engine.results.merge_shards import merge
@@ -127,6 +128,14 @@ def test_a_spike_reads_well(spike: RunOutput) -> None:
     places = [text.index(one) for one in (*moments, "image and volumes, then 30 s to start", "back within capacity")]
     assert places == sorted(places) and len(spike.result.findings[0].story) < 16
     assert "60 requests/s (spike: 600) to default/web; 10 requests/s to each other Service" in text
+
+
+@pytest.mark.slow
+def test_no_rate_is_named_for_services_without_requests(spike: RunOutput) -> None:
+    large = msgspec.structs.replace(spike.result, not_modelled=(f"{NO_REQUESTS}1): too many nodes",))
+    assert "to default/web; no requests to other Services;" in terminal(large)
+    assert "; no requests to Services;" in terminal(msgspec.structs.replace(large, assumptions={"defaults": {"a": 1}}))
+    assert ">requests_per_s" in html(spike.result) and ">requests_per_s" not in html(large)
 
 
 @pytest.mark.slow
