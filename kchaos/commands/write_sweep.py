@@ -12,6 +12,7 @@ import msgspec
 from rich.console import Console
 
 from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.campaign.midway import Midway
 from kchaos.engine.campaign.stale_sweep import stale, with_masters
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.campaign.write_sweep import CaseResult, Disturb, crash, operations, sweep_writes
@@ -49,14 +50,14 @@ def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool) -> int:
     prepared = prepare(_with_masters(question) if kind == "stale" else question)
     system, booted = prepared.system, prepared.booted
     names = parse_faults(question.faults, catalog()) if question.faults is not None else None
-    variants = Variants(system, booted, question.seed)
+    midway = Midway(Variants(system, booted, question.seed))
     rows: list[dict[str, Any]] = []
     began, ran, cut = time.monotonic(), 0, False
     bar = Console(stderr=True)
     for operation in operations(system, booted, names):
         found: list[CaseResult] = []
         for one in sweep_writes(
-            system, booted, operation, SWEEPS[kind].disturb, question.seed, pool=question.pool, variants=variants
+            system, booted, operation, SWEEPS[kind].disturb, question.seed, pool=question.pool, midway=midway
         ):
             found.append(one)
             ran += 1

@@ -93,6 +93,13 @@ class Nemesis(Generic[C]):
             self._waiting[index] = _Trigger(step.when)
         return index
 
+    def exchange(self, steps: Sequence[Step]) -> None:
+        """Replace the steps that wait for an event, which must be the last ones. The new ones count from now on."""
+        del self._steps[len(self._steps) - len(self._waiting) :]
+        self._waiting.clear()
+        for step in steps:
+            self.add(step)
+
     @property
     def steps(self) -> tuple[Step, ...]:
         """Return all steps, fired or not."""

@@ -11,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Sequence
 from typing import NamedTuple
 
-import msgspec
-
+from kchaos.check.property import Property
 from kchaos.engine.campaign import examples
 from kchaos.engine.campaign.end_state import State, destroyed, destructions, different, end_state
 from kchaos.engine.campaign.examples import CaseKind, Variants
+from kchaos.engine.campaign.midway import Midway, Pause, pauses
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.campaign.trigger_sweep import commit, commits
 from kchaos.engine.simulation.boot import Boot, System
@@ -23,12 +23,17 @@ from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
 from kchaos.history.record import Run
 from kchaos.models.controlplane import MANAGER, SCHEDULER
+from kchaos.properties.catalog import CATALOG
 from kchaos.properties.common import begins_deletion
 from kchaos.properties.user.declared import UNDECIDED
 from kchaos.scenario import Nth, Scenario, Step
 
 IGNORED_ACTORS = ("user", "kubelet", "kube-controller-manager", "")
 """Actors that are not controllers. The manager itself only writes its Lease."""
+AVAILABILITY = "KC2"
+"""How the ids of the properties begin that this sweep does not report."""
+EXCUSES = ("KC201", "KC212")
+"""Those among them that can excuse a violation of another (``blame_preemption``)."""
 _WRITE_NAMES = {"ADDED": "creation", "MODIFIED": "change", "DELETED": "removal"}
 
 
@@ -72,7 +77,10 @@ class Case(NamedTuple):
 
 
 Disturb = Callable[[Boot, Sequence[WritePoint], int], Sequence[Case]]
-"""Returns the cases for one write, given all writes of the operation and that write's index."""
+"""Returns the cases for one write, given all writes of the operation and that write's index.
+
+Their steps wait for some of these writes.
+"""
 
 
 class CaseResult(NamedTuple):
@@ -153,23 +161,30 @@ def sweep_writes(
     seed: int = 0,
     *,
     pool: Pool = IN_PROCESS,
-    variants: Variants | None = None,
+    midway: Midway | None = None,
 ) -> Generator[CaseResult]:
-    """Yield the result of each disturbance of one operation. With the same ``variants``, workers boot only once."""
+    """Yield the result of each disturbance of one operation. With the same ``midway``, workers boot only once."""
     plain = examples.Case(CaseKind.TRIGGERED, Scenario(seed=seed, steps=(operation,)), system.topology.masters)
-    undisturbed = run(system, booted, plain.scenario)
+    undisturbed = run(system, booted, plain.scenario, _judged(system))
     wanted = _Ending(
         end_state(undisturbed.run), destructions(undisturbed.run), frozenset(_safety_violations(undisturbed))
     )
     writes = write_points(undisturbed.run)
-    jobs = ((plain, case, wanted) for index in range(len(writes)) for case in disturb(booted, writes, index))
-    return in_order(pool, _disturbed, variants or Variants(system, booted, seed), jobs)
+    cases = [disturb(booted, writes, index) for index in range(len(writes))]
+    starts = pauses(undisturbed.run, [one.t for one in writes], [len(some) for some in cases], pool.size)
+    jobs = ((plain, case, pause, wanted) for some, pause in zip(cases, starts, strict=True) for case in some)
+    return in_order(pool, _disturbed, midway or Midway(Variants(system, booted, seed)), jobs)
 
 
-def _disturbed(variants: Variants, job: tuple[examples.Case, Case, _Ending]) -> CaseResult:
-    plain, case, wanted = job
-    scenario = msgspec.structs.replace(plain.scenario, steps=(*plain.scenario.steps, *case.steps))
-    found = variants.run(plain._replace(scenario=scenario))
+def _judged(system: System) -> list[Property]:
+    """Return the properties that can change a result."""
+    built_in = [one for one in CATALOG.values() if not one.id.startswith(AVAILABILITY) or one.id in EXCUSES]
+    return [*built_in, *system.properties]
+
+
+def _disturbed(midway: Midway, job: tuple[examples.Case, Case, Pause, _Ending]) -> CaseResult:
+    plain, case, pause, wanted = job
+    found = midway.run(plain, _judged(midway.variants.system(plain.masters)), case.steps, pause)
     fired = all(line["status"] == "bit" for line in found.steps[1:])
     gone = destroyed(wanted.destructions, destructions(found.run))
     bad = tuple(text for what, text in _safety_violations(found).items() if what not in wanted.violations)
@@ -181,5 +196,5 @@ def _safety_violations(outcome: Outcome) -> dict[tuple[str, str, str], str]:
     return {
         (prop.id, v.object, v.root): f"{prop.id} {v.object}: {v.summary}"
         for prop, v in outcome.violations
-        if not prop.id.startswith("KC2") and not v.figures.get(UNDECIDED)
+        if not prop.id.startswith(AVAILABILITY) and not v.figures.get(UNDECIDED)
     }
