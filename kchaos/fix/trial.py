@@ -9,15 +9,16 @@ from typing import NamedTuple
 
 from kchaos.check.property import Severity, Violation
 from kchaos.check.verdict import Finding, fingerprint, fingerprints_of
-from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants, example
+from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants
 from kchaos.engine.campaign.rounds import CampaignRun, campaign
+from kchaos.engine.campaign.runners import Runner
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, sweep
 from kchaos.engine.findings.grouping import accepted, findings_from_examples, findings_from_notes
 from kchaos.engine.findings.order import order
 from kchaos.engine.pipeline import InputNotes, assemble
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.simulation.boot import Boot
-from kchaos.engine.support.pool import in_order
+from kchaos.engine.support.pool import IN_PROCESS
 from kchaos.engine.support.signals import Terminated
 from kchaos.fix.files import Draft
 from kchaos.fix.weakness import Scene, Weakness
@@ -29,6 +30,10 @@ from kchaos.scenario import Scenario
 
 CASES = 3
 """How many cases of a weakness are rerun before level 1: the first ones, one for each fault."""
+WORTH_A_SNAPSHOT = 8
+"""With fewer cases, a copy of their common beginning costs more than it saves."""
+WORTH_WORKERS_S = 1.0
+"""Seconds of work for which cases go to the pool. Each draft needs new workers, or a boot in each of them."""
 
 
 class BudgetSpent(Exception):
@@ -97,6 +102,9 @@ class Lab:
         self.question = question
         self.meter = meter
         self._prepared = prepared
+        self._booted: tuple[str, Prepared] | None = None
+        """The latest boot and its objects. Level 1 follows the last trial of options, on the same objects."""
+        self._boot_s = 0.0
         self._known = (
             {one.fingerprint for one in question.baseline[1].findings} if question.baseline is not None else set()
         )
@@ -123,7 +131,12 @@ class Lab:
             manifests=tuple(one for ident, one in draft.objects.items() if ident not in edited),
             custom=tuple(edited.get(one.id, one) for one in before.custom),
         )
-        return assemble(self.question, after, self._prepared.context)
+        objects = repr([one.obj for one in (*after.manifests, *after.custom)])  # unlike ==, it tells 1 from 1.0
+        if self._booted is None or self._booted[0] != objects:
+            self._booted, began = None, time.monotonic()
+            self._booted = objects, assemble(self.question, after, self._prepared.context)
+            self._boot_s = time.monotonic() - began
+        return self._booted[1]._replace(loaded=after)
 
     def planned(self, prepared: Prepared, faults: str | None = None) -> list[Case]:
         """Return the cases of level 1 for some faults, by default the campaign's. The first has no fault."""
@@ -133,9 +146,14 @@ class Lab:
 
     def cases(self, prepared: Prepared, cases: Sequence[Case]) -> list[Example]:
         """Run some cases."""
-        variants = Variants(prepared.system, prepared.booted, self.question.seed)
+        booted = prepared.booted if len(cases) >= WORTH_A_SNAPSHOT else prepared.booted._replace(beginnings=None)
+        # An example takes about as long as a boot.
+        pool = self.question.pool if self._boot_s * len(cases) >= WORTH_WORKERS_S else IN_PROCESS
+        variants = Variants(prepared.system, booted, self.question.seed)
         out = []
-        with closing(in_order(self.question.pool, _example, variants, enumerate(cases))) as answers:
+        with closing(Runner(pool, variants, self.question.shared_runs)) as runner:
+            runner.begin(0, cases)
+            answers = runner.answers(0, cases)
             for _ in cases:
                 self.meter.check()
                 out.append(next(answers))
@@ -205,10 +223,6 @@ class Lab:
                     continue
                 groups.setdefault((rule, root, violation.object), []).append((one, violation))
         return sorted((_weakness(key, members) for key, members in groups.items()), key=lambda one: one.severity.rank)
-
-
-def _example(variants: Variants, work: tuple[int, Case]) -> Example:
-    return example(variants, *work)[0]
 
 
 def _weakness(key: tuple[str, str, str], members: list[tuple[Example, Violation]]) -> Weakness:
