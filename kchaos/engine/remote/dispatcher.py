@@ -8,6 +8,7 @@ scheduler needs no kchaos. Nothing is installed on the cluster: all goes with th
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 import uuid
 from collections.abc import Callable, Coroutine
@@ -29,6 +30,8 @@ from kchaos.errors import HarnessError
 LOOK_S = 0.25
 """How often the scheduler is asked for its workers."""
 GOODBYE_S = 2.0
+SILENT_S = 30.0
+"""After this long without an answer from any worker, the user is told what the wait is for."""
 LANES = 2
 """Tasks that a worker holds, so that it never waits for the network."""
 SEATS = 3
@@ -59,7 +62,9 @@ class Dispatcher:
     """All its methods run on one event loop. Other threads may read ``size`` and ``usable``."""
 
     def __init__(self, address: str, wait_s: float, say: Callable[[str], None]) -> None:
-        self._address, self._wait_s, self._say = address, wait_s, say
+        self._address, self._say = address, say
+        self._answer_s = self._wait_s = wait_s
+        """The longest waits for the scheduler's answer, and for a worker."""
         self._identity = seat.identity()
         self._backlog = Backlog()
         self._workers: dict[str, _Worker] = {}
@@ -78,26 +83,26 @@ class Dispatcher:
         self._backlog.add(job)
         self._news.set()
 
-    def end(self) -> None:
-        """Make :meth:`run` return soon, also if Dask has swallowed its cancellation."""
+    def end(self, running: asyncio.Task[None]) -> None:
+        """Cancel the task of :meth:`run`. It returns soon also if Dask swallows that."""
         self._ended = True
+        running.cancel()
 
     async def run(self) -> None:
         """Serve until cancelled or ended. Raises HarnessError if the cluster cannot be used, or no longer."""
-        self._client = Client(self._address, asynchronous=True, set_as_default=False, timeout=self._wait_s)
+        self._client = Client(self._address, asynchronous=True, set_as_default=False, timeout=self._answer_s)
         try:
             await self._connect()
             await self._watch()
         finally:
             for serving in self._serving.values():
                 serving.cancel()
-            with suppress(OSError):  # also a timeout; a scheduler drops the tasks of a client that it cannot reach
-                async with asyncio.timeout(GOODBYE_S):
-                    await self._client.close()
+            # Dask's close ignores a cancellation, and so a timeout. A scheduler drops the tasks of a lost client.
+            await asyncio.wait([asyncio.ensure_future(self._client.close())], timeout=GOODBYE_S)
 
     async def _connect(self) -> None:
         try:
-            async with asyncio.timeout(self._wait_s + 1):
+            async with asyncio.timeout(self._answer_s + 1):
                 await self._client
         except Exception as error:  # whatever listens there may answer anything
             raise HarnessError(self._why_not(error)) from None
@@ -114,18 +119,22 @@ class Dispatcher:
         if "Connection refused" in str(error.__cause__) or "ConnectionRefused" in cause:
             cause = "connection refused"
         elif isinstance(error, TimeoutError) or isinstance(error.__cause__, TimeoutError):
-            cause = f"no answer within {self._wait_s:g} s"
+            cause = f"no answer within {self._answer_s:g} s"
         return f"no Dask scheduler answers at {self._address} ({cause})"
 
     # -- the cluster ---------------------------------------------------------------------------------------------------
 
     async def _watch(self) -> None:
         empty_since: float | None = None
+        remark_at = time.monotonic() + SILENT_S
         while not self._ended:
             self._update(await self._addresses())
             refusals = [one for one in self._workers.values() if one.refused]
             if self.size:
                 empty_since = None
+                if not self.usable and time.monotonic() >= remark_at:
+                    remark_at = math.inf
+                    self._say(f"waiting for a worker of {self._address} to answer: all are busy or frozen")
             elif refusals and not self.usable:
                 more = f", like {counted(len(refusals) - 1, 'other')}" if len(refusals) > 1 else ""
                 raise HarnessError(f"worker {refusals[0].address} is refused{more}: {refusals[0].refused}")
@@ -144,8 +153,10 @@ class Dispatcher:
     async def _addresses(self) -> list[str]:
         with suppress(OSError):
             if self._client.status == "running":
-                async with asyncio.timeout(self._wait_s):
-                    return list(await self._client.nthreads())
+                async with asyncio.timeout(self._answer_s):
+                    found = list(await self._client.nthreads())
+                if self._client.status == "running":  # else Dask has given up all tasks, but no worker is to blame
+                    return found
         raise HarnessError(f"the connection to the Dask scheduler at {self._address} was lost")
 
     def _update(self, addresses: list[str]) -> None:

@@ -66,13 +66,13 @@ class DaskPool:
         self._loop: asyncio.AbstractEventLoop
         self._error: BaseException | None = None
         """What has ended the dispatcher."""
-        self._differed = False
+        self._differed = self._left = False
         self.lost = ""
 
     @property
     def size(self) -> int:
         """Return the number of workers."""
-        return 1 if self.lost else max(1, self._dispatcher.size)
+        return 1 if self._left else max(1, self._dispatcher.size)
 
     def connect(self) -> None:
         """Wait for the first usable worker. Raises HarnessError."""
@@ -110,8 +110,7 @@ class DaskPool:
         self._thread = threading.Thread(target=serve, name="kchaos-dask", daemon=True)
         self._thread.start()
         self._stack.callback(self._thread.join, _LEAVE_S)
-        self._stack.callback(self._soon, running.cancel)
-        self._stack.callback(self._dispatcher.end)
+        self._stack.callback(self._soon, self._dispatcher.end, running)
 
     def _soon(self, call: Callable[..., object], *args: Any) -> None:
         with suppress(RuntimeError):  # the loop has ended; waiting for an answer tells why
@@ -123,23 +122,23 @@ class DaskPool:
         if packed is None:
             self._shared.append((shared, packed := Shared(Parcel(shared))))
         sent = Job(packed, work.__qualname__, pickle.dumps((work, job), pickle.HIGHEST_PROTOCOL))
-        if not self.lost:
+        if not self._left:
             self._soon(self._dispatcher.add, sent)
         return _Sent(sent, partial(self._finish, sent, partial(work, shared, job)))
 
     def _finish(self, job: Job, here: Callable[[], A]) -> A:
         """Wait for an answer. A job that fails on a worker runs again here, to raise its error with its traceback."""
-        while job.wanted and not self.lost and self._error is None and not job.done.wait(_LOOK_S):
+        while job.wanted and not self._left and self._error is None and not job.done.wait(_LOOK_S):
             self.hand_out()
         self.hand_out()
         if job.answer is not None and not job.answer.error:
             answer: A = pickle.loads(job.answer.data)
             return answer
-        if job.answer is None and not self.lost and (job.problem or self._error):
+        if job.answer is None and not self._left and (job.problem or self._error):
             if self._error is not None and not isinstance(self._error, HarnessError):
                 raise self._error
             self.lost = job.problem or str(self._error)
-            self._stack.close()
+            self._leave()
             raise ClusterLost(self.lost)
         answer = here()
         if job.answer is not None and not self._differed:
@@ -154,5 +153,10 @@ class DaskPool:
 
     def close(self) -> None:
         """Cancel all tasks and leave the cluster. A worker ends the task that it is in."""
-        self._stack.close()
+        self._leave()
         self._shared.clear()
+
+    def _leave(self) -> None:
+        """End the thread. Jobs that have no answer by now run in this process."""
+        self._left = True
+        self._stack.close()

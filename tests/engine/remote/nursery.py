@@ -24,10 +24,10 @@ from kchaos.engine.remote import seat
 QUIET = {"distributed.worker.profile.enabled": False, "distributed.scheduler.http.routes": []}
 
 
-async def serve(scheduler: str | None) -> None:
+async def serve(scheduler: str | None, answer: int) -> None:
     here = {"host": "127.0.0.1", "dashboard": False, "dashboard_address": "127.0.0.1:0"}
     async with Worker(scheduler, nthreads=2, **here) if scheduler else Scheduler(port=0, **here) as server:
-        os.write(1, json.dumps([os.getpid(), server.address]).encode() + b"\n")
+        os.write(answer, json.dumps([os.getpid(), server.address]).encode() + b"\n")
         await server.finished()
 
 
@@ -37,15 +37,20 @@ def main() -> None:
     children = []
     for line in sys.stdin:
         scheduler, first = json.loads(line)
+        # A pipe for each: a process that dies silently, or fails long after its start, confuses no other start.
+        theirs, answer = os.pipe()
         children.append(os.fork())
         if not children[-1]:
             try:
                 exec(first, {"kchaos": kchaos, "os": os, "seat": seat, "sys": sys})
-                asyncio.run(serve(scheduler))
+                asyncio.run(serve(scheduler, answer))
             except Exception as error:
-                os.write(1, json.dumps([0, repr(error)]).encode() + b"\n")
+                os.write(answer, json.dumps([0, repr(error)]).encode() + b"\n")
             finally:
                 os._exit(0)
+        os.close(answer)
+        with os.fdopen(theirs, "rb") as pipe:
+            os.write(1, pipe.readline() or b'[0, "it died as it started"]\n')
     for child in children:
         with suppress(ProcessLookupError):
             os.kill(child, signal.SIGKILL)

@@ -18,6 +18,7 @@ from pathlib import Path
 
 import dask
 import pytest
+from distributed import Client
 
 from kchaos.engine.remote import backlog, dispatcher
 from kchaos.engine.remote.connection import check_address, connected
@@ -188,6 +189,43 @@ def test_leaving_survives_a_swallowed_cancellation(dask_cluster: Cluster, monkey
     with connected(dask_cluster.address, unexpected):
         until(deaf.is_set)
     assert "kchaos-dask" not in [one.name for one in threading.enumerate()]
+
+
+def test_a_goodbye_that_never_ends_hides_no_error(dask_cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    own = Client.close
+
+    async def close(self: Client) -> None:
+        await own(self)
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        await asyncio.Event().wait()
+
+    dask_cluster.add(NO_KCHAOS)
+    with monkeypatch.context() as patch:
+        patch.setattr(Client, "close", lambda self: close(self) if self.status == "running" else own(self))
+        patch.setattr(dispatcher, "GOODBYE_S", 0.1)
+        with pytest.raises(HarnessError, match="is refused"), connected(dask_cluster.address, unexpected):
+            pass
+
+
+def test_jobs_run_here_once_the_cluster_is_left(dask_cluster: Cluster) -> None:
+    dask_cluster.add()
+    with connected(dask_cluster.address, unexpected) as pool:
+        pass
+    assert pool.submit(call, Counter(), 0).result()[2] == os.getpid()
+
+
+def test_the_wait_for_a_silent_worker_is_explained(dask_cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    def thaw(sentence: str) -> None:
+        said.append(sentence)
+        os.kill(frozen.pid, signal.SIGCONT)
+
+    said: list[str] = []
+    frozen = dask_cluster.add()
+    os.kill(frozen.pid, signal.SIGSTOP)
+    monkeypatch.setattr(dispatcher, "SILENT_S", 0)
+    with connected(dask_cluster.address, thaw):
+        assert said == [f"waiting for a worker of {dask_cluster.address} to answer: all are busy or frozen"]
 
 
 def test_the_scheduler_is_lost(start: Start, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,12 +9,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-import dask
 import pytest
 from hypothesis.stateful import invariant
 
 from kchaos import SecurityMachine
 from kchaos.cli import run_cli
+from kchaos.engine.remote import dispatcher
 from kchaos.engine.remote.connection import connected
 from kchaos.engine.security import search
 from kchaos.errors import HarnessError
@@ -101,23 +101,32 @@ def test_a_worker_is_killed_and_others_join(dask_cluster: Cluster, capfd: Captur
     capfd.readouterr()
     doomed = dask_cluster.add(DIES.format(mark=str(tmp_path / "dead")))
     with ThreadPoolExecutor() as beside:
-        beside.submit(lambda: (until((tmp_path / "dead").exists), dask_cluster.add(), dask_cluster.add()))
+        joining = beside.submit(lambda: (until((tmp_path / "dead").exists), dask_cluster.add(), dask_cluster.add()))
         assert run_cli([*command, "--workers", dask_cluster.address]) == 1
+    joining.result()
     assert files(Path("out")) == alone
     said = [line for line in capfd.readouterr().err.splitlines() if "warning: " in line and "waiting" not in line]
     assert said == [f"warning: worker {doomed.address} was lost; what it had not answered runs again"]
 
 
 @pytest.mark.usefixtures("application")
-def test_without_workers_what_was_found_is_kept(dask_cluster: Cluster, capfd: Capture, tmp_path: Path) -> None:
+def test_without_workers_what_was_found_is_kept(
+    dask_cluster: Cluster, capfd: Capture, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def impatient(self: dispatcher.Dispatcher) -> None:
+        self._wait_s = 0.2  # only for workers: a busy computer may need seconds for the scheduler's answer
+        await watch(self)
+
+    watch = dispatcher.Dispatcher._watch
+    monkeypatch.setattr(dispatcher.Dispatcher, "_watch", impatient)
+    monkeypatch.setattr(dispatcher, "LANES", 1)  # so the first answer is here before the worker dies
     command = [*RUN, "--out", "out", "--workers", dask_cluster.address]
     dask_cluster.add(DIES.format(mark=str(tmp_path / "dead")))
-    with dask.config.set({"kchaos.wait": "2s"}):
-        assert run_cli(command) == 4
-        assert "were lost, and none joined within 2 s" in capfd.readouterr().err.splitlines()[-1]
-        examples = files(Path("out"))["result.json"]["examples"]
-        assert examples["interrupted"] and 0 < examples["run"] < 5
-        assert run_cli(command) == 4
+    assert run_cli(command) == 4
+    assert "were lost, and none joined within 0.2 s" in capfd.readouterr().err.splitlines()[-1]
+    examples = files(Path("out"))["result.json"]["examples"]
+    assert examples["interrupted"] and 0 < examples["run"] < 5
+    assert run_cli(command) == 4
     assert f"start some with `dask worker {dask_cluster.address}`" in capfd.readouterr().err
 
 
