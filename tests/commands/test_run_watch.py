@@ -51,6 +51,7 @@ def test_a_save_and_ctrl_c_cut_a_run_short(tmp_path: Path) -> None:
     with running(tmp_path, *WATCH, "--budget", "60m", "-j2") as watch:
         watch.until("found error KC204")
         write(tmp_path, {"k8s/new.yaml": ""})
-        assert watch.until("found error KC204").startswith("\nChanged: k8s/new.yaml. Running again.\n")
+        assert IDLE not in watch.until("Changed: k8s/new.yaml. Running again.")  # the run may find more until then
+        watch.until("found error KC204")
         code, rest = watch.ctrl_c()
     assert code == 130 and "Traceback" not in rest and not (tmp_path / "k8s/out").exists()

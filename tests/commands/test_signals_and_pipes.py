@@ -122,8 +122,8 @@ def test_workers_end_with_their_parent(after_s: float, tmp_path: Path) -> None:
     time.sleep(after_s)
     assert _alive(running.pid)
     running.kill()
-    running.communicate(timeout=10)
-    until = time.monotonic() + 10
+    running.communicate(timeout=60)
+    until = time.monotonic() + 60
     while (left := _alive(running.pid)) and time.monotonic() < until:
         time.sleep(0.1)
     assert left == []

@@ -39,14 +39,17 @@ class _Listener:
         self._received = received
         self._since = -math.inf
 
-    def interrupted(self, _number: int, _frame: FrameType | None) -> None:
-        self._stop(KeyboardInterrupt())
+    def interrupted(self, _number: int, frame: FrameType | None) -> None:
+        self._stop(KeyboardInterrupt(), frame)
 
-    def terminated(self, _number: int, _frame: FrameType | None) -> None:
-        self._stop(Terminated())
+    def terminated(self, _number: int, frame: FrameType | None) -> None:
+        self._stop(Terminated(), frame)
 
-    def _stop(self, error: KeyboardInterrupt) -> None:
+    def _stop(self, error: KeyboardInterrupt, frame: FrameType | None) -> None:
         if time.monotonic() - self._since < SAME_S:
+            return
+        if frame is not None and frame.f_code.co_name == "__set_name__":
+            _send_again(type(error))  # Python 3.11 would turn it into a RuntimeError, in the middle of an import
             return
         self._since = time.monotonic()
         if self._received is not None and not self._received:
@@ -65,11 +68,13 @@ class _Listener:
             sys.__unraisablehook__(unraisable)
         elif not sys.is_finalizing():
             self._since = -math.inf
-            again = threading.Timer(
-                RESEND_S, _send, [signal.SIGTERM if issubclass(unraisable.exc_type, Terminated) else signal.SIGINT]
-            )
-            again.daemon = True
-            again.start()
+            _send_again(unraisable.exc_type)
+
+
+def _send_again(error: type[KeyboardInterrupt]) -> None:
+    again = threading.Timer(RESEND_S, _send, [signal.SIGTERM if issubclass(error, Terminated) else signal.SIGINT])
+    again.daemon = True
+    again.start()
 
 
 def _send(number: signal.Signals) -> None:

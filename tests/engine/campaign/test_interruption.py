@@ -60,7 +60,9 @@ class Destroyed:
         time.sleep(0)
 
 class Watched:
-    pass
+    def __set_name__(self, owner, name):
+        os.kill(os.getpid(), int(sys.argv[1]))
+        time.sleep(0)
 
 def gone(_reference):
     os.kill(os.getpid(), int(sys.argv[1]))
@@ -70,6 +72,9 @@ with handling_signals():
     try:
         if sys.argv[2] == "destructor":
             Destroyed()
+        elif sys.argv[2] == "class":
+            class Owner:
+                field = Watched()
         else:
             watched = Watched()
             reference = weakref.ref(watched, gone)
@@ -82,10 +87,10 @@ with handling_signals():
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="signals are POSIX")
-@pytest.mark.parametrize("where", ["destructor", "weak reference"])
+@pytest.mark.parametrize("where", ["destructor", "weak reference", "class"])
 @pytest.mark.parametrize(("number", "name"), [(signal.SIGINT, "KeyboardInterrupt"), (signal.SIGTERM, "Terminated")])
 def test_signal_in_a_destructor_is_not_lost(number: signal.Signals, name: str, where: str) -> None:
-    """Python ignores exceptions in destructors, where connections are often closed."""
+    """Python ignores exceptions in destructors, where connections are often closed. In a new class it may wrap them."""
     command = [sys.executable, "-c", LOST, str(int(number)), where]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, encoding="utf-8", timeout=30, check=False)
     assert (done.stdout.split(), done.stderr, done.returncode) == (["lost", name], "", 0)
