@@ -22,6 +22,8 @@ class Remedy(NamedTuple):
     keywords: tuple[str, ...] = ()
 
 
+ADD_PDB = "add a PodDisruptionBudget"
+"""Begins the last clause of an advice. That clause is replaced if the files have a budget that is refused."""
 _TOPOLOGY = "--topology with the output of kubectl get nodes -o yaml"
 TABLE: tuple[Remedy, ...] = (
     # a pod can't be scheduled
@@ -152,7 +154,8 @@ TABLE: tuple[Remedy, ...] = (
     # a rollout stops all pods
     Remedy(
         "Recreate",
-        "strategy Recreate stops all pods before it creates new ones: use RollingUpdate with maxUnavailable: 0",
+        "strategy Recreate stops all pods before it creates new ones: use RollingUpdate with maxUnavailable: 0, "
+        "if an old and a new pod may run at once; otherwise set the allowed downtime in kchaos.yaml (outage_s)",
     ),
     Remedy("all at once", "{setting} lets a rollout stop {whom}: set maxUnavailable: 0 and maxSurge: 1"),
     Remedy(
@@ -220,8 +223,7 @@ TABLE: tuple[Remedy, ...] = (
     ),
     Remedy(
         "no PDB",
-        "add a PodDisruptionBudget (apiVersion: policy/v1) with maxUnavailable: 1 for its pods: "
-        "it makes the second drain wait",
+        f"{ADD_PDB} (apiVersion: policy/v1) with maxUnavailable: 1 for its pods: it makes the second drain wait",
     ),
     Remedy("PDB too loose", "PDB {name} allows several evictions at once: set maxUnavailable: 1"),
     # requests are lost in planned operations

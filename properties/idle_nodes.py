@@ -10,6 +10,7 @@ import msgspec
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Property, Severity, Violation
 from kchaos.history.record import Mark, Run
 from kchaos.models.nodescaling.idle import SAFE_TO_EVICT, SAFE_VOLUMES
+from kchaos.properties.advice_texts import ADD_PDB
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import Handlers
 
@@ -20,7 +21,7 @@ OBSTACLES = {
         "give the pods exactly one PDB that leaves room, such as maxUnavailable: 1, and keep them all ready",
     ),
     "bare pod": ("no controller would recreate this pod", f'use a Deployment, or annotate it {SAFE_TO_EVICT}: "true"'),
-    "system pod": ("its pod is in kube-system and has no PDB", "add a PodDisruptionBudget with maxUnavailable: 1"),
+    "system pod": ("its pod is in kube-system and has no PDB", f"{ADD_PDB} with maxUnavailable: 1"),
     "local storage": (
         "its pod has an emptyDir or hostPath volume ({})",
         f'if that data may be lost, annotate the pod template {SAFE_VOLUMES}: "{{}}"',
@@ -98,7 +99,7 @@ def _outage(one: Violation, drains: Sequence[_Drain], run: Run) -> Violation:
     what = one.root.partition(" ")[0]
     if what not in ("outage", "quorum"):
         return one
-    advice = "add a PodDisruptionBudget with maxUnavailable: 1, which the node autoscaler respects"
+    advice = f"{ADD_PDB} with maxUnavailable: 1, which the node autoscaler respects"
     return msgspec.structs.replace(one, root=f"{what} {one.object} drain", earlier=(), advice=advice)
 
 

@@ -27,6 +27,7 @@ from kchaos.engine.findings.grouping import (
     unknowns,
 )
 from kchaos.engine.findings.order import order
+from kchaos.engine.findings.refused_budgets import naming_refused_budgets
 from kchaos.engine.findings.replays import MAX_STORIES, SUFFIX, Stories, build_stories, name_of, named
 from kchaos.engine.findings.sensitivity import SHARE, Flips, flips, tries_of
 from kchaos.engine.findings.shrink import TRIES
@@ -273,7 +274,8 @@ def _conclude(
     except KeyboardInterrupt as stop:
         stopped = stop
     stories = _explain(request, variants, shown, found, interrupted=done.interrupted or stopped is not None)
-    result = msgspec.structs.replace(result, findings=tuple(stories.findings), scenarios=_scenarios(stories))
+    findings = naming_refused_budgets(stories.findings, prepared.loaded, prepared.booted)
+    result = msgspec.structs.replace(result, findings=findings, scenarios=_scenarios(stories))
     stopped = stopped or stories.stopped
     try:
         rates = prepared.system.settings.get("rates", {})
@@ -314,7 +316,7 @@ def _build_result(
         ),
         earlier,
     )
-    findings = tuple(one.finding for one in shown)
+    findings = naming_refused_budgets((one.finding for one in shown), loaded, booted)
     unknown, reasons = _unknown_reasons(request, loaded, booted, done, notes, findings)
     if undecided := undecided_in(findings):
         unknown, reasons = True, [*reasons, *undecided]

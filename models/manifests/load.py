@@ -93,6 +93,8 @@ class Loaded(NamedTuple):
     kustomizations: tuple[str, ...]
     encrypted: tuple[str, ...]
     stand_ins: StandIns
+    budgets: tuple[Obj, ...] = ()
+    """All PodDisruptionBudgets as they are written, even those that cannot be read."""
 
 
 def load(
@@ -133,6 +135,7 @@ class _Loader:
         self._notes: list[Note] = []
         self._found: dict[str, Manifest] = {}
         self._custom: list[Manifest] = []
+        self._budgets: list[Obj] = []
         self._podless: dict[str, list[Manifest]] = {}
         self._kustomizations: list[str] = []
         self._files: dict[str, None] = {}
@@ -159,7 +162,8 @@ class _Loader:
             )
             self._note("KC301", "info", file, 0, summary, f"`{command}` shows it")
         files = tuple(self._kustomizations), tuple(self._encrypted_files)
-        return Loaded(tuple(manifests), tuple(self._notes), custom, *files, self._stand_ins or StandIns())
+        stand_ins = self._stand_ins or StandIns()
+        return Loaded(tuple(manifests), tuple(self._notes), custom, *files, stand_ins, tuple(self._budgets))
 
     def _note(self, rule: str, level: str, file: str, line: int, message: str, hint: str = "", obj: str = "") -> None:
         self._notes.append(Note(rule, level, file, line, replace_controls(message), replace_controls(hint), obj))
@@ -295,6 +299,8 @@ class _Loader:
             obj = as_decrypted(obj)
         meta = obj.get("metadata")
         label = f"{kind} {get(obj, 'metadata', 'name', default='') or '(no name)'}"
+        if kind == "PodDisruptionBudget" and isinstance(meta, dict) and not is_custom(api_version, kind):
+            self._budgets.append(with_namespace(obj, self._space or meta.get("namespace") or self._home))
         gone = REMOVED.get((api_version, kind))
         resource = by_kind(api_version, kind)
         if resource is None and gone is not None:
@@ -429,15 +435,8 @@ class _Loader:
             near = closest(unicodedata.normalize("NFKC", kind).lower(), kinds, cutoff=0.7)
             hint = f"did you mean {kinds[near]}?" if near else "`kubectl api-resources` lists what exists"
         at = line_of(node, "kind" if known is None else "apiVersion")
-        self._note(
-            "KC303",
-            "error",
-            file,
-            at,
-            f"{api_version} has no kind {kind}: the API server refuses it",
-            hint,
-            self._ident(obj),
-        )
+        summary = f"{api_version} has no kind {kind}: the API server refuses it"
+        self._note("KC303", "error", file, at, summary, hint, self._ident(obj))
 
     def _with_pods_flag(self, one: Manifest) -> Manifest:
         """Return a custom resource with ``pods`` set."""

@@ -1,0 +1,52 @@
+"""Corrects the advice to add a PodDisruptionBudget where the files have one that the cluster refuses.
+
+Properties cannot know that: a refused object is no part of any run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+import msgspec
+
+from kchaos.check.verdict import Finding
+from kchaos.engine.simulation.boot import Boot
+from kchaos.models.api.pods import labels, namespace
+from kchaos.models.api.selectors import compile_selector
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.apiserver.store import key_of
+from kchaos.models.manifests.controls import replace_controls
+from kchaos.models.manifests.load import Loaded
+from kchaos.properties.advice_texts import ADD_PDB
+
+VERSION = "policy/v1"
+
+
+def naming_refused_budgets(findings: Iterable[Finding], loaded: Loaded, booted: Boot) -> tuple[Finding, ...]:
+    """Return the findings, with the advice to repair a workload's refused budget in place of that to add one."""
+    stored = booted.image.store.tables.get("poddisruptionbudgets", {})
+    refused = [one for one in loaded.budgets if _is_installed(one) and key_of(one) not in stored]
+    workloads = {one.id: one.obj for one in loaded.manifests} if refused else {}
+    return tuple(_corrected(one, workloads.get(one.object), refused) for one in findings)
+
+
+def _is_installed(budget: Obj) -> bool:
+    return bool(get(budget, "metadata", "name")) and not get(budget, "metadata", "annotations", "helm.sh/hook")
+
+
+def _corrected(finding: Finding, workload: Obj | None, refused: Iterable[Obj]) -> Finding:
+    before, adds, _ = finding.advice.partition(ADD_PDB)
+    budget = next((one for one in refused if _selects(one, workload)), None) if adds and workload else None
+    if budget is None:
+        return finding
+    change = "correct it" if budget["apiVersion"] == VERSION else f"write apiVersion: {VERSION} in it"
+    advice = f"its PodDisruptionBudget {budget['metadata']['name']} is refused, and so protects nothing: {change}"
+    return msgspec.structs.replace(finding, advice=before + replace_controls(advice))
+
+
+def _selects(budget: Obj, workload: Obj) -> bool:
+    try:
+        fits = compile_selector(get(budget, "spec", "selector"))
+        return namespace(budget) == namespace(workload) and fits(labels(get(workload, "spec", "template") or workload))
+    except (AttributeError, KeyError, TypeError, ValueError):  # it may be refused for this very selector
+        return False

@@ -1,0 +1,70 @@
+"""A workload whose budget the cluster refuses is told to repair that one, not to add another."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.findings.refused_budgets import naming_refused_budgets
+from kchaos.engine.pipeline import execute, prepare
+from kchaos.engine.request import RunRequest
+from kchaos.models.api.tree import Obj, put
+from kchaos.models.manifests.load import Text
+from kchaos.properties.advice_texts import ADD_PDB, remedy
+from tests.properties.advice_setups import app, budget
+
+WEB = app("StatefulSet", 3, serviceName="web")
+RIGHT = budget(maxUnavailable=1)
+OLD = {**RIGHT, "apiVersion": "policy/v1beta1"}
+REFUSED = f"its PodDisruptionBudget {RIGHT['metadata']['name']} is refused, and so protects nothing: "
+NEW_VERSION = REFUSED + "write apiVersion: policy/v1 in it"
+
+
+def request(pdb: Obj, namespace: str = "", **more: Any) -> RunRequest:
+    text = Text("app.json", json.dumps({"apiVersion": "v1", "kind": "List", "items": [pdb, WEB]}).encode())
+    return RunRequest([text._replace(namespace=namespace)], lambda objects: nodes_from_counts(3, 3, objects), **more)
+
+
+def test_following_the_advice_removes_the_finding() -> None:
+    def advice(pdb: Obj) -> list[str]:
+        result = execute(request(pdb, faults="drain", budget=BudgetOption(8))).result
+        return [one.advice for one in result.findings if one.id == "KC202"]
+
+    assert advice(OLD) == [NEW_VERSION]
+    assert advice(RIGHT) == []
+
+
+@pytest.mark.parametrize(
+    ("pdb", "namespace", "expected"),
+    [
+        (OLD, "shop", NEW_VERSION),
+        (put(RIGHT, 2, "spec", "minAvailable"), "", REFUSED + "correct it"),
+        (put(RIGHT, ["one"], "spec", "maxUnavailable"), "", REFUSED + "correct it"),
+        (put(OLD, {"app": "other"}, "spec", "selector", "matchLabels"), "", remedy("no PDB")),
+        (put(OLD, "other", "metadata", "namespace"), "", remedy("no PDB")),
+        (put(OLD, "app=web", "spec", "selector"), "", remedy("no PDB")),
+        (put(OLD, "web", "metadata"), "", remedy("no PDB")),
+        (put(RIGHT, {"helm.sh/hook": "test"}, "metadata", "annotations"), "", remedy("no PDB")),
+    ],
+    ids=["kustomized", "invalid", "unreadable", "other pods", "other namespace", "bad selector", "no name", "hook"],
+)
+def test_only_a_refused_budget_of_the_workload_is_named(pdb: Obj, namespace: str, expected: str) -> None:
+    prepared = prepare(request(pdb, namespace))
+    finding = Finding(
+        id="KC202",
+        property="no-outage",
+        severity=Severity.INFO,
+        summary="",
+        object=f"StatefulSet/{namespace or 'default'}/web",
+        fingerprint="",
+        advice=f"first; {remedy('no PDB')}",
+    )
+    assert ADD_PDB in finding.advice
+    (found,) = naming_refused_budgets([finding], prepared.loaded, prepared.booted)
+    assert found.advice == f"first; {expected}"
