@@ -19,6 +19,7 @@ import socket
 import struct
 import sys
 from collections.abc import Mapping
+from functools import partial
 
 HOST = "127.0.0.1"
 _GRANTED, _REFUSED, _FORBIDDEN = (b"\x05" + code + b"\x00\x01" + bytes(6) for code in (b"\x00", b"\x05", b"\x02"))
@@ -137,8 +138,7 @@ async def serve() -> None:
     opened = asyncio.Event()
     ports = {}
     for source, routes in config.items():
-        # mypy cannot infer a lambda with a default argument
-        server = await loop.create_server(lambda routes=routes: _Client(routes, opened), HOST, 0)  # type: ignore[misc]
+        server = await loop.create_server(partial(_Client, routes, opened), HOST, 0)
         ports[source] = server.sockets[0].getsockname()[1]
     sys.stdout.write(json.dumps(ports) + "\n")
     sys.stdout.flush()

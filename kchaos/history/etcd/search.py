@@ -364,8 +364,7 @@ class Search:
             as_of = (position >> 1) - (not position & 1)  # a change reads the state before itself
             for seen in operation.seen:
                 if seen[0] == key:
-                    # mypy loses the length of a NamedTuple in tuple()
-                    return self._ahead(place, tuple(seen), puts, first, as_of, False)  # type: ignore[arg-type]
+                    return self._ahead(place, seen[:], puts, first, as_of, False)
             for one, mod in operation.compares if operation.succeeded else ():
                 if one == key:
                     return self._ahead(place, (key, None, mod, 0, 0), puts, first, as_of, True)
