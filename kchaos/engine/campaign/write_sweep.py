@@ -165,7 +165,7 @@ def sweep_writes(
 ) -> Generator[CaseResult]:
     """Yield the result of each disturbance of one operation. With the same ``midway``, workers boot only once."""
     plain = examples.Case(CaseKind.TRIGGERED, Scenario(seed=seed, steps=(operation,)), system.topology.masters)
-    undisturbed = run(system, booted, plain.scenario, _judged(system))
+    undisturbed = run(system, booted, plain.scenario, judged_by(system))
     wanted = _Ending(
         end_state(undisturbed.run), destructions(undisturbed.run), frozenset(_safety_violations(undisturbed))
     )
@@ -176,7 +176,7 @@ def sweep_writes(
     return in_order(pool, _disturbed, midway or Midway(Variants(system, booted, seed)), jobs)
 
 
-def _judged(system: System) -> list[Property]:
+def judged_by(system: System) -> list[Property]:
     """Return the properties that can change a result."""
     built_in = [one for one in CATALOG.values() if not one.id.startswith(AVAILABILITY) or one.id in EXCUSES]
     return [*built_in, *system.properties]
@@ -184,7 +184,7 @@ def _judged(system: System) -> list[Property]:
 
 def _disturbed(midway: Midway, job: tuple[examples.Case, Case, Pause, _Ending]) -> CaseResult:
     plain, case, pause, wanted = job
-    found = midway.run(plain, _judged(midway.variants.system(plain.masters)), case.steps, pause)
+    found = midway.run(plain, judged_by(midway.variants.system(plain.masters)), case.steps, pause)
     fired = all(line["status"] == "bit" for line in found.steps[1:])
     gone = destroyed(wanted.destructions, destructions(found.run))
     bad = tuple(text for what, text in _safety_violations(found).items() if what not in wanted.violations)

@@ -9,14 +9,16 @@ from pathlib import Path
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.campaign.write_sweep import sweep_writes
+from kchaos.engine.campaign.write_sweep import AVAILABILITY, judged_by, sweep_writes
 from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.session import run
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.informer import Informer
 from kchaos.models.client.informer import Key as InformerKey
-from kchaos.scenario import Step
+from kchaos.scenario import Scenario, Step
+from tests.properties.advice_setups import IMPORTANT, LARGE, REPORT, Side
 from tests.random_scenarios import STATEFUL, TEXT
-from tests.support import SITUATIONS, system_of
+from tests.support import SITUATIONS, step, system_of
 
 
 @functools.cache
@@ -66,6 +68,23 @@ def test_an_edge_triggered_controller_is_found(monkeypatch: pytest.MonkeyPatch) 
         for one in different
         for role in one.differences
     )
+
+
+def test_fewer_properties_report_the_same_violations_of_safety() -> None:
+    """A preempted workload does not recover, but KC212 excuses that."""
+    system = Side((IMPORTANT, REPORT, LARGE), nodes=2).system()
+    image, scenario = boot(system), Scenario(steps=(step("rollout", "Deployment/default/report"),))
+    chosen = judged_by(system)
+    too_few = [one for one in chosen if not one.id.startswith(AVAILABILITY)]
+    every, fewer, unexcused = (
+        [
+            (prop.id, one)
+            for prop, one in run(system, image, scenario, properties).violations
+            if not prop.id.startswith(AVAILABILITY)
+        ]
+        for properties in (None, chosen, too_few)
+    )
+    assert fewer == every != unexcused
 
 
 @pytest.mark.slow
