@@ -5,7 +5,7 @@ Source: staging/src/k8s.io/apiserver/pkg/registry/generic/registry/store.go.
 
 from __future__ import annotations
 
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any
 
 from kchaos.models.api.decode import decode_error, without_null_items
@@ -362,16 +362,16 @@ class Registry:
         if request.options.get("dry_run"):
             return dict(_DONE)
         kept = [c for c in get(pod, "status", "conditions", default=()) if c["type"] != "PodScheduled"]
-        scheduled = {
-            "type": "PodScheduled",
-            "status": "True",
-            "lastProbeTime": None,
-            "lastTransitionTime": stamp(self._rt.wall()),
-        }
-        status = {**pod["status"], "conditions": [*kept, scheduled]}
+        status = {**pod["status"], "conditions": [*kept, _scheduled(stamp(self._rt.wall()))]}
         bound = {**pod, "spec": {**pod["spec"], "nodeName": node}, "status": status}
         self._store.put("pods", self._key(resource, request), bound, request.identity.actor)
         return dict(_DONE)
+
+
+@lru_cache(maxsize=64)
+def _scheduled(at: str) -> Obj:
+    """Return the condition that all pods share which are bound in one second."""
+    return {"type": "PodScheduled", "status": "True", "lastProbeTime": None, "lastTransitionTime": at}
 
 
 def _decoded(request: Request, current: Obj, patched: Obj) -> Obj:

@@ -7,6 +7,7 @@ kubelet restart; both stop when the host loses power. Registration, node status 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
+from functools import lru_cache
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, name, namespace, terminating, uid
@@ -32,6 +33,12 @@ VOLUME_POLL_S = 1.0
 EXPIRED = Termination("DeadlineExceeded", "Pod was active on the node longer than the specified deadline", False)
 
 
+@lru_cache(maxsize=1024)
+def _since(at: str, **condition: str) -> Obj:
+    """Return a condition with its times. Pods share it, so it is in the processor's cache when a controller reads."""
+    return {"lastProbeTime": None, **condition, "lastTransitionTime": at}
+
+
 def _with_conditions(stored: Iterable[Obj], ours: list[Obj], now: str) -> list[Obj]:
     """Set several conditions in one pass, as ``set_condition`` does one. Unchanged ones are shared with ``stored``."""
     by_type = {one["type"]: one for one in ours}
@@ -43,10 +50,10 @@ def _with_conditions(stored: Iterable[Obj], ours: list[Obj], now: str) -> list[O
             continue
         missing.pop(old["type"], None)
         since = old["status"] == one["status"] and old.get("lastTransitionTime")
-        new = {"lastProbeTime": None, **one, "lastTransitionTime": since or now}
-        out.append(old if new == old else new)
+        new = _since(since or now, **one)
+        out.append(old if new is old or new == old else new)
     for one in missing.values():
-        out.append({"lastProbeTime": None, **one, "lastTransitionTime": now})
+        out.append(_since(now, **one))
     return out
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass, field, fields
+from functools import lru_cache
 from operator import attrgetter
 
 from kchaos.models.api.pods import controller_of, is_true
@@ -286,29 +287,27 @@ class PodState:
     def _container_status(c: Container, epoch_s: float) -> Obj:
         last = c.last
         if c.state == "running":
-            state: Obj = {"running": {"startedAt": stamp(epoch_s + c.begun_s)}}
-        elif c.found is not None and (c.state == "terminated" or c.reason in _NORMAL_WAITING):
-            state = {"terminated": c.found}
-        elif c.state == "terminated":
-            state = {"terminated": ended_state(c, epoch_s)}
+            out = _shared_status(c.name, c.image, c.ready, c.started, c.restarts, stamp(epoch_s + c.begun_s), "")
         else:
-            state = {"waiting": {"reason": c.reason}}
-            last = c.found or last
-        out: Obj = {
-            "name": c.name,
-            "image": c.image,
-            "ready": c.ready,
-            "started": c.started,
-            "restartCount": c.restarts,
-            "state": state,
-        }
-        if last is not None:
-            out["lastState"] = {"terminated": last}
-        return out
+            out = _shared_status(c.name, c.image, c.ready, c.started, c.restarts, "", c.reason)
+            if c.found is not None and (c.state == "terminated" or c.reason in _NORMAL_WAITING):
+                out = {**out, "state": {"terminated": c.found}}
+            elif c.state == "terminated":
+                out = {**out, "state": {"terminated": ended_state(c, epoch_s)}}
+            else:
+                last = c.found or last
+        return out if last is None else {**out, "lastState": {"terminated": last}}
 
 
 _CONTAINER_FIELDS = attrgetter(*(one.name for one in fields(Container)))
 _POD_FIELDS = attrgetter(*(one.name for one in fields(PodState)))
+
+
+@lru_cache(maxsize=1024)
+def _shared_status(name: str, image: str, ready: bool, started: bool, restarts: int, since: str, reason: str) -> Obj:
+    """Return the status of a container that runs since a time, or else waits for a reason. Replicas share it."""
+    state = {"running": {"startedAt": since}} if since else {"waiting": {"reason": reason}}
+    return {"name": name, "image": image, "ready": ready, "started": started, "restartCount": restarts, "state": state}
 
 
 def _condition(kind: str, why_not: Obj | None) -> Obj:
