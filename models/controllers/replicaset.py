@@ -7,7 +7,7 @@ its selector.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from functools import partial
 
 from kchaos.models.api.errors import ApiError
@@ -145,11 +145,12 @@ class ReplicaSetController(Controller):
         fits = self.selector(owner)
         pods, orphans = self._controlled_by(owner, fits), self._pods.by("orphan", namespace(owner))
         counts: Counts | None = None
+        owned_pods: Collection[Obj]
         if pods.tagged(FOREIGN) or any(active(pod) and fits(labels(pod)) for pod in orphans):
             live = [pod for pod in (*self._pods.by("controller", uid(owner)), *orphans) if active(pod)]
             owned_pods = await claim(self.api, self.resource, owner, "pods", live, fits)
         else:
-            owned_pods = list(pods.tagged(ACTIVE).values())
+            owned_pods = pods.tagged(ACTIVE).values()  # no copy: only this set's next sync updates it
             counts = len(pods.tagged(LABELLED)), len(pods.tagged(READY))
         failure: ApiError | None = None
         if ready_to_act and not terminating(owner):
@@ -170,7 +171,7 @@ class ReplicaSetController(Controller):
         known[1].update()
         return known[1]
 
-    async def _manage(self, key: str, owner: Obj, owned_pods: list[Obj]) -> ApiError | None:
+    async def _manage(self, key: str, owner: Obj, owned_pods: Collection[Obj]) -> ApiError | None:
         missing = owner["spec"].get("replicas", 1) - len(owned_pods)
         if missing > 0:
             return await self._create(key, owner, min(missing, BURST))
@@ -202,9 +203,9 @@ class ReplicaSetController(Controller):
             return None
         return error
 
-    async def _delete(self, key: str, owner: Obj, owned_pods: list[Obj], count: int) -> ApiError | None:
+    async def _delete(self, key: str, owner: Obj, owned_pods: Collection[Obj], count: int) -> ApiError | None:
         victims = (
-            rank(owned_pods, self._related(owner), self.rt.wall())[:count]
+            rank(list(owned_pods), self._related(owner), self.rt.wall())[:count]
             if count < len(owned_pods)
             else list(owned_pods)
         )
@@ -244,7 +245,7 @@ class ReplicaSetController(Controller):
     # -- status ------------------------------------------------------------------------------------------------------
 
     async def _write_status(
-        self, key: str, owned_pods: list[Obj], failure: ApiError | None, counts: Counts | None
+        self, key: str, owned_pods: Collection[Obj], failure: ApiError | None, counts: Counts | None
     ) -> None:
         owner = self._sets.get(key)
         if owner is None:
@@ -272,7 +273,12 @@ class ReplicaSetController(Controller):
 
 
 def decide_status(
-    owner: Obj, owned_pods: list[Obj], failure: ApiError | None, wall_s: float, now: str, counted: Counts | None = None
+    owner: Obj,
+    owned_pods: Collection[Obj],
+    failure: ApiError | None,
+    wall_s: float,
+    now: str,
+    counted: Counts | None = None,
 ) -> Obj:
     """Return the status of a set with the given active pods (replica_set_utils.go: calculateStatus)."""
     template = owner["spec"]["template"].get("metadata", {}).get("labels") or {}

@@ -21,7 +21,7 @@ def grouped(groups: Iterable[tuple[V, NodeSet]]) -> Grouped[V]:
     out: Grouped[V] = {}
     for value, nodes in groups:
         if nodes:
-            out[value] = out.get(value, 0) | nodes
+            out[value] = out[value] | nodes if value in out else nodes
     return out
 
 
@@ -36,7 +36,8 @@ def summed(one: Grouped[N], other: Grouped[N]) -> Grouped[N]:
     for first, nodes in one.items():
         for second, members in other.items():
             if both := nodes & members:
-                out[first + second] = out.get(first + second, 0) | both
+                total = first + second
+                out[total] = out[total] | both if total in out else both
     return out
 
 
