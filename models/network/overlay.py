@@ -9,7 +9,8 @@ kernel works with exactly these entries.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from functools import cache
 from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj
@@ -51,6 +52,16 @@ def new_lease(node: str, index: int) -> Lease:
         f"192.168.{index // 250}.{index % 250 + 1}",
         f"02:00:00:{index >> 16:02x}:{index >> 8 & 255:02x}:{index & 255:02x}",
     )
+
+
+@cache
+def _usual_addresses() -> frozenset[tuple[str, ...]]:
+    return frozenset(new_lease("", index)[1:] for index in range(250))
+
+
+def are_usual(leases: Collection[Lease]) -> bool:
+    """Return whether all leases are different ones of :func:`new_lease`, and lie in ``NETWORK``."""
+    return len({one[1:] for one in leases} & _usual_addresses()) == len(leases)
 
 
 def leased(node: Obj, lease: Lease) -> Obj:

@@ -17,8 +17,10 @@ from kchaos.models.network.overlay import (
     NETWORK,
     Lease,
     Peers,
+    are_usual,
     base_tables,
     lease_of,
+    new_lease,
     peers_of,
     with_peers,
     wrong_peers,
@@ -32,6 +34,7 @@ MAX_RECORDED_NODES = 20
 """Broken paths between nodes are recorded only for clusters of up to this size."""
 CLIENT_HOST = 254
 """The last octet of the address of the pods that send requests."""
+ANY_TWO = (new_lease("one", 0), new_lease("other", 1))
 Later = Callable[[float, Callable[[], None]], None]
 Mark = Callable[..., None]
 
@@ -91,6 +94,8 @@ class NodeNetwork:
         self._all_due = False
         self._fabric: Fabric | None = None
         self._paths: dict[tuple[str, str], str] = {}
+        self._usual: bool | None = None
+        """Whether all nodes have leases as they were handed out; None until somebody asks."""
         self.changes = 0
         """How often the paths may have changed."""
         for node in store.table("nodes").values():
@@ -174,7 +179,7 @@ class NodeNetwork:
         self._changed()
 
     def _clear_cache(self) -> None:
-        self._fabric = None
+        self._fabric = self._usual = None
         self._paths.clear()
         self.changes += 1
 
@@ -241,18 +246,24 @@ class NodeNetwork:
         key = (node, target)
         found = self._paths.get(key)
         if found is None:
-            if not all(one in self.peers and one in self.home for one in key):
-                found = ""  # outside this network (a manually created endpoint)
-            elif self._is_intact(node) and self._is_intact(target) and not {key, (target, node)} & self._cut:
-                found = healthy(tuple(self.home.values()), tuple(self.leases.values()), node, target)
-            else:
-                found = reason_of(self.verdict(node, target))
-            self._paths[key] = found
+            found = self._paths[key] = self._trace(node, target)
         return found
 
-    def _is_intact(self, name: str) -> bool:
-        """Return whether a node's entries match the leases and it drops no overlay packets."""
-        return self.peers.in_sync(name) and name not in self.drops_overlay
+    def _trace(self, node: str, target: str) -> str:
+        if not all(one in self.peers and one in self.home for one in (node, target)):
+            return ""  # outside this network (a manually created endpoint)
+        if not (self.peers.in_sync(node) and self.peers.in_sync(target)):
+            return reason_of(self.verdict(node, target))
+        cut = self._cut & {(node, target), (target, node)}
+        dropping = frozenset(self.drops_overlay.keys() & {node, target})
+        if self._usual is None:
+            self._usual = self.home == self.leases and are_usual(self.leases.values())
+        if self._usual and node != target:  # packets meet no third node, and only a failure names the two
+            pair = (self.home[node], self.home[target]) if cut or dropping else ANY_TWO
+            return in_sync_path(pair, pair, pair[0].node, pair[1].node, cut, dropping)
+        if cut or dropping:
+            return reason_of(self.verdict(node, target))
+        return in_sync_path(tuple(self.home.values()), tuple(self.leases.values()), node, target, cut, dropping)
 
 
 def _only_status(event: Event) -> bool:
@@ -271,13 +282,21 @@ def reason_of(verdict: Verdict) -> str:
 
 
 @lru_cache(maxsize=16384)
-def healthy(home: tuple[Lease, ...], leases: tuple[Lease, ...], node: str, target: str) -> str:
+def in_sync_path(
+    home: tuple[Lease, ...],
+    leases: tuple[Lease, ...],
+    node: str,
+    target: str,
+    cut: frozenset[tuple[str, str]],
+    dropping: frozenset[str],
+) -> str:
     """Trace between two nodes with correct entries. The result is the same in every example, so it is cached."""
     nodes: dict[str, NodeTables] = {}
     for one in home:
         if one.node in (node, target):
             tables = with_peers(base_tables(one), peers_of(leases, one.node))
-            nodes[one.node] = tables._replace(ports=ALL_PORTS, rules=with_masquerade(frame(), NETWORK, one.subnet))
+            rules = with_masquerade(frame(), NETWORK, one.subnet)
+            nodes[one.node] = tables._replace(ports=ALL_PORTS, drops_overlay=one.node in dropping, rules=rules)
     address = nodes[node].subnet.value + CLIENT_HOST
     to = text_of(nodes[target].subnet.value + CLIENT_HOST - 1)
-    return reason_of(probe(Fabric(nodes), Client("pod", text_of(address), node, address), "tcp", f"{to}:1")[0])
+    return reason_of(probe(Fabric(nodes, cut=cut), Client("pod", text_of(address), node, address), "tcp", f"{to}:1")[0])
