@@ -7,6 +7,7 @@ Each example starts its components from the image, as after a restart, and conti
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from typing import TypeVar
 
 from kchaos import __version__
@@ -369,7 +370,15 @@ class Cluster:
 
     def run_for(self, seconds: float) -> None:
         """Advance virtual time."""
-        self.world.run(self.world.loop.time() + seconds)
+        self.run_to(self.world.loop.time() + seconds)
+
+    def run_to(self, until_s: float) -> None:
+        """Advance virtual time to a moment."""
+        (self.upkeep or self.world).run(until_s)
+
+    def waiting(self, for_good: bool = False) -> AbstractContextManager[None]:
+        """Promise to do nothing but advance time and ask whether it is quiet; see :meth:`Upkeep.waiting`."""
+        return self.upkeep.waiting(for_good) if self.upkeep is not None else nullcontext()
 
     def disturbed(self, for_s: float = 0.0) -> None:
         """Keep the cluster from counting as quiet until the control plane has had time to notice a disturbance.
@@ -396,10 +405,9 @@ class Cluster:
         """Return a time before which :meth:`quiet` is surely false. Few long runs skip more upkeep than many short."""
         if self.upkeep is None:
             return 0.0
-        loop = self.world.loop
         until = max(self.last_change_s + for_s, self._notice_s)
-        if (waited_for := min(loop.last_foreground() - SOON_S, at_most_s)) > max(until, loop.time() + STEP_S):
-            until = max(until, self.idle_until(waited_for))  # anything else might cancel that timer
+        if (idle := self.upkeep.known_idle_until()) > until:  # anything but upkeep might cancel the last timer
+            until = max(until, min(idle, self.world.loop.last_foreground() - SOON_S))
         return min(until, at_most_s) - MARGIN_S
 
     def still(self, for_s: float) -> bool:
@@ -409,13 +417,14 @@ class Cluster:
     def run_until_quiet(self, at_most_s: float, for_s: float = 15.0, step_s: float = STEP_S) -> bool:
         """Advance until the cluster settles, for at most ``at_most_s`` and any overtime. Return whether it did."""
         asked = self.world.loop.time() + at_most_s
-        while self.world.loop.time() < (end := max(asked, min(self.overtime_until_s, asked + MAX_OVERTIME_S))):
-            at, busy = self.world.loop.time() + step_s, self.busy_until(for_s, asked)
-            while at < busy:
-                at += step_s
-            self.world.run(min(end, at))
-            if self.at_rest(for_s):
-                return True
+        with self.waiting():
+            while self.world.loop.time() < (end := max(asked, min(self.overtime_until_s, asked + MAX_OVERTIME_S))):
+                at, busy = self.world.loop.time() + step_s, self.busy_until(for_s, asked)
+                while at < busy:
+                    at += step_s
+                self.run_to(min(end, at))
+                if self.at_rest(for_s):
+                    return True
         return False
 
     def at_rest(self, for_s: float) -> bool:

@@ -41,6 +41,9 @@ class LeaderElector:
         self._id = rt.host
         self._started, self._stopped = started, stopped
         self.renew_s = renew_s
+        self.lease_key = f"kube-system/{name}"
+        self._get = Request("get", "leases", "kube-system", name, identity=identity)
+        self._update = Request("update", "leases", "kube-system", name, identity=identity)
         self._seen: Obj | None = None
         self._seen_rv = ""
         self._seen_at = 0.0
@@ -129,18 +132,13 @@ class LeaderElector:
         return RETRY_S * (1 + 1.2 * self._rt.random("leader-election").random())
 
     def _read(self) -> None:
-        self.client.call(Request("get", "leases", "kube-system", self._name, identity=self.identity), self._on_read)
+        self.client.call(self._get, self._on_read)
 
     # -- skipped turns (kchaos.models.upkeep) --------------------------------------------------------------------------
 
-    @property
-    def lease_key(self) -> str:
-        """Return the key of the Lease."""
-        return f"kube-system/{self._name}"
-
     def request(self) -> Request:
         """Return what a turn asks to be allowed."""
-        return Request("update" if self.leading else "get", "leases", "kube-system", self._name, identity=self.identity)
+        return self._update if self.leading else self._get
 
     def holds(self, lease: Obj) -> bool:
         """Return whether it leads, and knows this version of the Lease."""

@@ -63,6 +63,8 @@ class NodeLifecycleController(Controller):
         self._zones: dict[str, _Zone] = {}
         self._retry: dict[str, None] = {}
         self._all_down = False
+        self._states: dict[str, list[int]] = {}
+        """The numbers of ready and unready nodes in each zone, from which the rates were last set."""
         self._queue = ctx.queue("node-taints", self._taint_no_schedule)
         self._bound = ctx.queue("node-pods", self._pod_bound)
         self.keep_alive_timer: Timer | None = None
@@ -297,7 +299,9 @@ class NodeLifecycleController(Controller):
 
         If all zones are fully down, nothing is evicted, because the controller itself is probably cut off.
         """
-        now = self.rt.now()
+        if states == self._states and not any(zone.queue for zone in self._zones.values()):
+            return
+        self._states, now = states, self.rt.now()
         new = {key: health.zone_state(up, down, self.ctx.constants) for key, (up, down) in states.items()}
         for key in new:
             self._zones.setdefault(key, _Zone(self.ctx.constants.eviction_rate, now))

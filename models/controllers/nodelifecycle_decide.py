@@ -164,13 +164,13 @@ class Health(NamedTuple):
 
 def renew_time(lease: Obj | None) -> str:
     """Return when a lease was renewed, as a timestamp; empty if there is none."""
-    return str(get(lease, "spec", "renewTime", default="")) if lease is not None else ""
+    return str((lease.get("spec") or {}).get("renewTime") or "") if lease is not None else ""
 
 
 def observed(before: Health | None, node: Obj, lease: Obj | None, now_s: float) -> Health:
     """Return the updated record. Only a heartbeat that changed between passes counts (tryUpdateNodeHealth)."""
     found = condition(node, "Ready")
-    heartbeat = str((found or {}).get("lastHeartbeatTime") or "") if found is not None else "none"
+    heartbeat = str(found.get("lastHeartbeatTime") or "") if found is not None else "none"
     renewed = renew_time(lease)
     if before is None:
         return Health(heartbeat, renewed, now_s)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.pods import condition, name, set_condition
+from kchaos.models.api.pods import condition, is_true, name, set_condition
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.times import micro, stamp
@@ -66,6 +66,8 @@ class NodeStatus:
         )
         self._renewed_s = rt.now()
         self._served = False
+        self._compared: tuple[Obj | None, bool, bool] = None, False, False
+        """The last stored Node that was compared, whether it is ready, and whether it has disk pressure."""
 
     def register_as(self, node: Obj) -> None:
         """Replace the Node to create, except for its conditions. From now on, correct what clients change in it."""
@@ -135,12 +137,9 @@ class NodeStatus:
             self.rt.launch(self._write_node(node), f"node status {self.node}")
 
     def _differs(self, node: Obj) -> bool:
-        ready = pressed = False
-        for one in get(node, "status", "conditions", default=()):
-            if one["type"] == "Ready":
-                ready = one["status"] == "True"
-            elif one["type"] == "DiskPressure":
-                pressed = one["status"] == "True"
+        if node is not self._compared[0]:
+            self._compared = node, is_true(node, "Ready"), is_true(node, "DiskPressure")
+        _, ready, pressed = self._compared
         return not ready or pressed != self._under_pressure() or bool(self._served and self._corrections(node))
 
     def set_pressure(self, status: str, reason: str, message: str) -> None:

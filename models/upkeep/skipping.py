@@ -20,19 +20,18 @@ from kchaos.models.upkeep.routines import TURN_S
 from kchaos.models.upkeep.stretch import Stretch, latency_between
 from kchaos.sim.loop import Due, Handle
 
-ROUTINES = frozenset(
-    {
-        NodeStatus.start_heartbeats,
-        LeaderElector.acquire_or_renew,
-        Client.expire_requests,
-        NodeLifecycleController.monitor_nodes,
-        NodeLifecycleController.end_keep_alive,
-        PodGarbageCollector.collect_garbage,
-        ApiServer.send_bookmarks,
-    }
-)
-SHORTEST_S, FEWEST_TIMERS = 2.5, 8
-"""A stretch that is shorter and has fewer timers is cheaper the long way."""
+ROUTINES: Mapping[object, tuple[float, float]] = {
+    NodeStatus.start_heartbeats: (1.0, 0.2),
+    LeaderElector.acquire_or_renew: (0.0, 0.4),
+    Client.expire_requests: (0.0, 0.0),
+    NodeLifecycleController.monitor_nodes: (0.0, 0.2),
+    NodeLifecycleController.end_keep_alive: (0.0, 0.0),
+    PodGarbageCollector.collect_garbage: (0.0, 0.0),
+    ApiServer.send_bookmarks: (3.0, 0.1),
+}
+"""The timers, each with about how many requests' time it saves to skip it: once, and for each further second."""
+STRETCH_COST = 3.0
+"""What any stretch costs, in the same unit."""
 LONGEST_S = 600.0
 ASK_AGAIN_S = 1.0
 EVENTS = ({"resource": "leases"}, {"on": "request", "verb": "get", "resource": "nodes"})
@@ -183,8 +182,15 @@ def _finish(stretch: Stretch, until_s: float) -> None:
 
 
 def _pays(timers: Sequence[Due], end_s: float) -> bool:
-    many = len(timers) >= FEWEST_TIMERS and timers[FEWEST_TIMERS - 1][0] + TURN_S < end_s
-    return many or (bool(timers) and end_s - timers[0][0] >= SHORTEST_S)
+    """Return whether it is cheaper to skip the turns before a time than to take them."""
+    saved = 0.0
+    for at_s, _, handle in timers:
+        if at_s + TURN_S >= end_s:
+            break
+        once, each_s = ROUTINES[handle.callback.__func__]  # type: ignore[union-attr]  # only methods are taken
+        if (saved := saved + once + each_s * (end_s - at_s)) >= STRETCH_COST:
+            return True
+    return False
 
 
 def _is_routine(handle: Handle) -> bool:

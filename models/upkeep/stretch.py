@@ -40,7 +40,6 @@ class Stretch:
         self._store = control.store
         self.began_s, self.end_s = self._world.loop.time(), end_s
         self.timers = timers
-        self._latencies: dict[tuple[str, str], float | None] = {}
         self._frozen = {
             address: api for address, api in zip(control.servers, control.apis.values(), strict=True) if api.frozen
         }
@@ -77,7 +76,7 @@ class Stretch:
             return self._add_heartbeats(timer, part)
         if isinstance(part, LeaderElector):
             return self._add_elector(timer, part)
-        if not self._world.hosts[_address(timer).partition("/")[0]].on_time:
+        if not self._world.processes[_address(timer)].host.on_time:
             return False
         if isinstance(part, NodeLifecycleController) and timer[2] is part.keep_alive_timer:
             first, self._keep_alive = self._keep_alive is None, self._keep_alive or (KeepAlive(timer), part)
@@ -88,8 +87,8 @@ class Stretch:
             self._passes.append(Periodic(timer, part.ctx.constants.pod_gc_period_s))
             return True
         if isinstance(part, ApiServer) and not part.frozen:
-            clients = {watcher.address for watcher in part.cache.watchers()}
-            if all(_arrives(self._control, _address(timer), one) for one in clients):
+            server, clients = _address(timer), {watcher.address for watcher in part.cache.watchers()}
+            if all(latency_between(self._control, server, one, may_be_paused=True) is not None for one in clients):
                 self._bookmarks.append((Periodic(timer, BOOKMARK_S), part))
                 return True
         return False
@@ -135,7 +134,7 @@ class Stretch:
             if watcher.address == address and controller.ctx.client.is_watching(watcher.key)
         ]
         other = self._monitor is not None or (self._keep_alive is not None and self._keep_alive[1] is not controller)
-        if other or len(servers) != 1 or (latency_s := self._latency(servers[0], address)) is None:
+        if other or len(servers) != 1 or (latency_s := latency_between(self._control, servers[0], address)) is None:
             return False
         self._monitor_hears = servers[0] not in self._frozen
         self._monitor = Periodic(timer, controller.ctx.constants.node_monitor_period_s), controller, latency_s
@@ -143,15 +142,9 @@ class Stretch:
 
     def _way_to_server(self, timer: Due, client: Client) -> float | None:
         address = _address(timer)
-        if not client.idle or not self._world.hosts[address.partition("/")[0]].on_time:
+        if not client.idle or not self._world.processes[address].host.on_time:
             return None
-        return self._latency(address, client.server)
-
-    def _latency(self, one: str, other: str) -> float | None:
-        """Return how long a message between two processes takes, or None if the receiver or the way is not well."""
-        if (one, other) not in self._latencies:
-            self._latencies[one, other] = latency_between(self._control, one, other)
-        return self._latencies[one, other]
+        return latency_between(self._control, address, client.server)
 
     def _end_before_silence(self) -> None:
         """End before the node controller or a candidate can miss the renewals of somebody who makes none."""
@@ -297,22 +290,18 @@ class Stretch:
                 loop.put_back(timer)
 
 
-def latency_between(control: ControlPlane, sender: str, receiver: str) -> float | None:
-    """Return how long a message between two processes takes, or None if one of them or the way is not well."""
+def latency_between(control: ControlPlane, sender: str, receiver: str, may_be_paused: bool = False) -> float | None:
+    """Return how long a message between two processes takes, or None if one of them or the way is not well.
+
+    ``may_be_paused`` is about the receiver.
+    """
     world = control.world
-    for address in (sender, receiver):
-        process = world.processes.get(address)
-        if process is None or process.owner.crashed or process.owner.paused:
-            return None
-    return world.network.plain_latency(sender.partition("/")[0], receiver.partition("/")[0])
-
-
-def _arrives(control: ControlPlane, server: str, receiver: str) -> bool:
-    """Return whether a server's message surely reaches a process, which may be paused."""
-    process = control.world.processes.get(receiver)
-    if process is None or process.owner.crashed:
-        return False
-    return control.world.network.plain_latency(server.partition("/")[0], process.host.name) is not None
+    one, other = world.processes.get(sender), world.processes.get(receiver)
+    if one is None or other is None or one.owner.crashed or one.owner.paused or other.owner.crashed:
+        return None
+    if other.owner.paused and not may_be_paused:
+        return None
+    return world.network.plain_latency(one.host.name, other.host.name)
 
 
 def _address(timer: Due) -> str:

@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import random
+from contextlib import closing
 
 import msgspec
 import pytest
 
+from kchaos.engine.campaign.stale_sweep import leader
 from kchaos.engine.simulation.boot import boot
-from kchaos.engine.simulation.session import Session
+from kchaos.engine.simulation.session import Session, run
 from kchaos.engine.simulation.system import build
+from kchaos.models.api.tree import put
 from kchaos.models.apiserver.store import Store
+from kchaos.models.cluster import STEP_S
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
+from kchaos.models.controllers.nodelifecycle_decide import UNREACHABLE
+from kchaos.models.upkeep.stretch import Stretch
 from kchaos.scenario import At, Nth, Scenario, Step
 from tests.random_scenarios import TEXT, scenarios
 from tests.support import step, system_of
@@ -68,13 +74,17 @@ def hidden_state(cluster):
     }
 
 
+def take_long_way(cluster):
+    cluster.upkeep = None
+    cluster.world.loop.skip_with(None)
+
+
 def outcome(cluster, scenario, skips, look=None):
     session = Session(*cluster, scenario, look=look)
     session.closes_at_end = True
     try:
         if not skips:
-            session.cluster.upkeep = None
-            session.cluster.world.loop.skip_with(None)
+            take_long_way(session.cluster)
         session.follow()
         states = [hidden_state(session.cluster)]
         digest = session.finish().run.digest
@@ -141,8 +151,13 @@ def test_a_kubelet_compares_its_node_with_that_of_a_frozen_cache(cluster):
     saved(cluster, later(0.0, "node-pause", "node-1", 65.0), *frozen)
 
 
-def test_a_paused_node_gets_its_bookmarks_when_it_resumes(cluster):
-    assert saved(cluster, later(1.0, "node-pause", "node-1", 270.0), later(271.5, "watch-closed", "cluster")) > 0.7
+def test_the_node_controller_misses_heartbeats_behind_a_frozen_cache(cluster):
+    saved(cluster, later(1.0, "stale-apiserver", leader(cluster[1], "kube-controller-manager"), 70.0))
+
+
+@pytest.mark.parametrize("for_s", [None, 129.0])
+def test_a_paused_node_gets_its_bookmarks_when_it_resumes(cluster, for_s):
+    assert saved(cluster, later(1.0, "node-pause", "node-1", for_s), later(130.0, "drain", "node-2")) > 0.6
 
 
 def test_a_trigger_counts_every_renewal(cluster):
@@ -171,6 +186,50 @@ def test_checks_of_the_cluster_are_made_at_the_same_times(cluster):
         return seen
 
     assert times(True) == times(False)
+
+
+def test_one_stretch_spans_the_questions_whether_the_cluster_is_quiet(cluster, monkeypatch):
+    skipped, skip = [], Stretch.skip
+    monkeypatch.setattr(Stretch, "skip", lambda one: skipped.append(one.end_s - one.began_s) or skip(one))
+    run(*cluster, Scenario(steps=()))
+    assert len(skipped) == 1  # the one after healing is never worked out
+    assert skipped[0] > STEP_S
+
+
+def power_off(cluster):
+    cluster.world.power_off("node-1")  # unannounced, so only the node controller keeps the run from ending
+
+
+def taint(cluster):
+    node = put(
+        cluster.control.store.get("nodes", "node-1"), [{"key": UNREACHABLE, "effect": "NoExecute"}], "spec", "taints"
+    )
+    cluster.control.write({("nodes", "node-1"): node})
+
+
+@pytest.mark.parametrize("change", [power_off, taint])
+def test_waiting_ends_at_the_same_time_and_leaves_no_stretch_open(cluster, change):
+    def rested(skips):
+        with closing(Session(*cluster, Scenario())) as session:
+            if not skips:
+                take_long_way(session.cluster)
+            session.rest(13.0)
+            before = hidden_state(session.cluster)
+            change(session.cluster)
+            session.cluster.run_until_quiet(100.0, 55.0)
+            return before, session.cluster.world.loop.time(), hidden_state(session.cluster)
+
+    assert rested(True) == rested(False)
+
+
+def test_checks_of_the_cluster_see_the_same_leases(cluster):
+    def renewed(skips):
+        seen = []
+        scenario = Scenario(steps=(step("pod-kill", "Deployment/default/api"),))
+        outcome(cluster, scenario, skips, lambda one, _: seen.append(hidden_state(one)["leases"]) or ())
+        return seen
+
+    assert renewed(True) == renewed(False)
 
 
 def compare_drawn(cluster, count, seed):

@@ -135,6 +135,8 @@ class Session:
         self._loop = self.cluster.world.loop
         self._load = self.cluster.addon(UnderLoad)
         self._start_s = self._loop.time()
+        self.closes_at_end = False
+        """Set by a caller that does nothing with the cluster after :meth:`finish`."""
         if late:
             self._attach_late(late)
         self._nemesis: Nemesis[Cluster] = Nemesis(
@@ -258,20 +260,21 @@ class Session:
             if self._look is not None:  # nothing is recorded during upkeep, so there is nothing to look at
                 idle = self.cluster.idle_until(self._start_s + to_s) - self._start_s
                 at = min(to_s, (math.floor(max(self.t, idle) / CHECK_INTERVAL_S) + 1) * CHECK_INTERVAL_S)
-            self.cluster.world.run(self._start_s + at)
+            self.cluster.run_to(self._start_s + at)
             self.t = at
             self._check_if_changed()
 
     def rest(self, at_most_s: float) -> None:
         """Advance time until the cluster settles, for at most ``at_most_s``."""
         end = self.t + at_most_s
-        while self.t < end:
-            busy = self.cluster.busy_until(QUIET_S, self._start_s + end) - self._start_s
-            self.advance(min(end, (math.floor(max(self.t, busy) / STEP_S) + 1) * STEP_S))
-            if self.cluster.quiet(QUIET_S):
-                self.advance(min(end, self.t + SOON_S))  # a timer that is due soon may start new work
+        with self.cluster.waiting():
+            while self.t < end:
+                busy = self.cluster.busy_until(QUIET_S, self._start_s + end) - self._start_s
+                self.advance(min(end, (math.floor(max(self.t, busy) / STEP_S) + 1) * STEP_S))
                 if self.cluster.quiet(QUIET_S):
-                    return
+                    self.advance(min(end, self.t + SOON_S))  # a timer that is due soon may start new work
+                    if self.cluster.quiet(QUIET_S):
+                        return
 
     def inject(self, step: Step) -> int:
         """Add a step that fires now or at its event, and return its index.
@@ -345,10 +348,11 @@ class Session:
         cluster = self.cluster
         cluster.recorder.mark("phase", name="settle")
         settle_under_load(cluster, scenario.budget.settle_s, QUIET_S)
-        cluster.run_until_quiet(scenario.budget.settle_s, QUIET_S)
-        if not self._recovered():  # a back-off may still expire: kubelets retry within five minutes
-            cluster.last_change_s = self._loop.time()  # count from healing, which a waiting kubelet misses
-            cluster.run_until_quiet(scenario.budget.settle_s, BACKOFF_S)
+        with cluster.waiting(for_good=self.closes_at_end):
+            cluster.run_until_quiet(scenario.budget.settle_s, QUIET_S)
+            if not self._recovered():  # a back-off may still expire: kubelets retry within five minutes
+                cluster.last_change_s = self._loop.time()  # count from healing, which a waiting kubelet misses
+                cluster.run_until_quiet(scenario.budget.settle_s, BACKOFF_S)
         cluster.finish_traffic()
         cluster.audit_network()
 
@@ -421,6 +425,8 @@ class Session:
     def _check(self, at_end: bool) -> None:
         """Call ``look`` and record violations of properties that have none yet."""
         reported = {prop.id for prop, _ in self._monitors.violations}
+        if self._look is not None and self.cluster.upkeep is not None:
+            self.cluster.upkeep.catch_up()
         for prop, violation in self._look(self.cluster, at_end) if self._look is not None else ():
             if prop.id not in reported:
                 self._monitors.violations.append((prop, violation))
@@ -479,6 +485,7 @@ def run(
 
 
 def _run(session: Session) -> Outcome:
+    session.closes_at_end = True
     try:
         session.follow()
         return session.finish()
