@@ -9,44 +9,15 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from kchaos.fix.documents import Reader, Root, roots
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.yaml_edits import EditRefused, Splice, YamlEditor
-from kchaos.fix.yaml_style import style_of
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
-from kchaos.models.manifests.yamltree import Document, parse
 from kchaos.models.scaled_objects import is_scaled_object
 from kchaos.models.vertical_autoscalers import is_vertical_autoscaler
 
 BOM = "\ufeff"
-
-
-class _Root(NamedTuple):
-    """A top-level value of a file, usually a Kubernetes object, with its YAML node."""
-
-    value: Any
-    node: Any
-
-
-def roots(text: str) -> list[_Root]:
-    """Return a file's top-level values in order, with Lists unpacked. Raises EditRefused if it can't be parsed."""
-    out: list[_Root] = []
-    for item in parse(text):
-        if isinstance(item, Document):
-            _unfold(item.value, item.node, out)
-        elif item.fatal:
-            raise EditRefused(f"the file can't be read beyond line {item.line}")
-    return out
-
-
-def _unfold(value: Any, node: Any, out: list[_Root]) -> None:
-    items = value.get("items") if isinstance(value, dict) and str(value.get("kind")).endswith("List") else None
-    below = next((v for k, v in node.value if k.value == "items"), None) if isinstance(items, list) and items else None
-    if below is None or items is None:
-        out.append(_Root(value, node))
-        return
-    for one, its_node in zip(items, below.value, strict=True):
-        _unfold(one, its_node, out)
 
 
 def editable(loaded: Loaded) -> list[Manifest]:
@@ -58,6 +29,8 @@ def editable(loaded: Loaded) -> list[Manifest]:
 class Draft(NamedTuple):
     """Objects by id and file texts by name, with the edits applied so far. Immutable."""
 
+    reader: Reader
+    """Shared by all drafts of the same files."""
     objects: Mapping[str, Manifest]
     texts: Mapping[str, str]
     """Only files that can be edited, without their byte order marks."""
@@ -96,7 +69,8 @@ class Draft(NamedTuple):
                 ordinals[one.id] = place
         objects = {one.id: one for one in manifests}
         copies = _copies({ident: (objects[ident].file, place) for ident, place in ordinals.items()}, roots_by_file)
-        return cls(objects, found, ordinals, copies, tuple(read_only), (), namespace)
+        reader = Reader(sum(map(len, roots_by_file.values())))
+        return cls(reader, objects, found, ordinals, copies, tuple(read_only), (), namespace)
 
     def with_edits(self, edits: Sequence[Edit]) -> Draft:
         """Return the draft with more edits applied in order. Raises EditRefused."""
@@ -133,7 +107,7 @@ class Draft(NamedTuple):
                 raise EditRefused(f"{added.id} already exists")
             objects[added.id] = added
             if written:
-                ordinals[added.id] = len(roots(texts[manifest.file])) - 1
+                ordinals[added.id] = len(self.reader.values(texts[manifest.file])) - 1
         else:
             objects[edit.object] = manifest._replace(obj=edit.on(manifest.obj))
         return self._replace(objects=objects, texts=texts, ordinals=ordinals, edits=(*self.edits, edit))
@@ -162,16 +136,14 @@ class Draft(NamedTuple):
         texts = dict(self.texts)
         places = [at, *(self.copies.get(edit.object, ()) if edit.op is not Op.ADD else ())]
         for file, place in sorted(places, reverse=True):  # a removal moves only what follows it
-            texts[file] = _edited_text(file, texts[file], place, edit)
+            texts[file] = _edited_text(self.reader, file, texts[file], place, edit)
         return texts
 
 
-def _edited_text(file: str, text: str, place: int, edit: Edit) -> str:
+def _edited_text(reader: Reader, file: str, text: str, place: int, edit: Edit) -> str:
     """Return a file's text with an edit applied, after parsing it again to check that nothing else changed."""
-    before = roots(text)
-    editor = YamlEditor(text, style_of([one.node for one in before], text))
-    after = _splice(editor, before[place].node, edit).on(text)
-    values = [one.value for one in before]
+    after = _splice(YamlEditor(text, reader.style(text)), reader.node(text, place), edit).on(text)
+    values = reader.values(text)
     if edit.op is Op.ADD:
         values.append(edit.value)
     elif edit.op is Op.DELETE:
@@ -179,7 +151,8 @@ def _edited_text(file: str, text: str, place: int, edit: Edit) -> str:
     else:
         values[place] = edit.on(values[place])
     try:
-        same = _same([one.value for one in roots(after)], values)
+        found = reader.values(after)
+        same = len(found) == len(values) and all(map(_same, found, values))
     except EditRefused:
         same = False
     if not same:
@@ -190,7 +163,7 @@ def _edited_text(file: str, text: str, place: int, edit: Edit) -> str:
 
 
 def _copies(
-    declared: Mapping[str, tuple[str, int]], roots_by_file: Mapping[str, Sequence[_Root]]
+    declared: Mapping[str, tuple[str, int]], roots_by_file: Mapping[str, Sequence[Root]]
 ) -> dict[str, tuple[tuple[str, int], ...]]:
     """Return the positions of identical declarations, by object id."""
     places: dict[str, list[tuple[str, int]]] = {}
@@ -205,7 +178,7 @@ def _copies(
     return out
 
 
-def _readable(text: str) -> list[_Root]:
+def _readable(text: str) -> list[Root]:
     """Return a file's top-level values, or none if it can't be parsed."""
     try:
         return roots(text)
@@ -233,7 +206,7 @@ def _splice(editor: YamlEditor, node: Any, edit: Edit) -> Splice:
 
 def _same(found: Any, wanted: Any) -> bool:
     """Return whether two trees are equal; ``1`` and ``true`` differ."""
-    return _as_json(found) == _as_json(wanted)
+    return found is wanted or _as_json(found) == _as_json(wanted)
 
 
 def _decoded(data: bytes) -> str | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import yaml
@@ -27,8 +27,23 @@ class Style(NamedTuple):
     newline: str = "\n"
 
 
-def style_of(nodes: Iterable[Any], text: str) -> Style:
-    """Detect a file's style from the nodes of its documents; the first occurrence decides."""
+class Habits(NamedTuple):
+    """What some documents show of a :class:`Style`. None if they have no example."""
+
+    step: int | None
+    dash: int | None
+    flow: bool
+
+
+def style_of(parts: Sequence[Habits], text: str) -> Style:
+    """Return a file's style, given the habits of its parts; the first occurrence decides."""
+    step = next((one.step for one in parts if one.step is not None), 2)
+    dash = next((one.dash for one in parts if one.dash is not None), 2)
+    return Style(step or 2, max(0, dash), any(one.flow for one in parts), "\r\n" if "\r\n" in text else "\n")
+
+
+def habits_of(nodes: Iterable[Any]) -> Habits:
+    """Detect the habits in the nodes of some documents."""
     step = dash = None
     flow = False
     for node in _walk(nodes):
@@ -43,7 +58,7 @@ def style_of(nodes: Iterable[Any], text: str) -> Style:
                     step = below
         elif not isinstance(node, yaml.ScalarNode):
             flow = flow or bool(node.flow_style and node.value)
-    return Style(step or 2, 2 if dash is None else max(0, dash), flow, "\r\n" if "\r\n" in text else "\n")
+    return Habits(step, dash, flow)
 
 
 def _walk(nodes: Iterable[Any]) -> Iterator[Any]:

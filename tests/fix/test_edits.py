@@ -10,8 +10,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from kchaos.fix import documents
+from kchaos.fix.documents import roots
 from kchaos.fix.edits import Edit, Op, at
-from kchaos.fix.files import BOM, Draft, encoded, roots
+from kchaos.fix.files import BOM, Draft, encoded
 from kchaos.fix.yaml_edits import EditRefused
 from kchaos.models.manifests.load import Manifest, Text, load
 from tests.fix.written import Written, paths, written
@@ -287,3 +289,31 @@ def test_items_of_lists_are_objects_too() -> None:
 def test_invalid_input_is_refused(edit: Edit, says: str) -> None:
     with pytest.raises(EditRefused, match=says):
         apply_edits(of_web("  a: 1\n  b: 2\n  list: [1]\n"), edit)
+
+
+def _outcome(text: str, edits: list[Edit]) -> str:
+    try:
+        return draft_of(text)[0].with_edits(edits).texts["a.yaml"]
+    except EditRefused as why:
+        return str(why)
+
+
+@given(
+    edited(), st.sampled_from(["", "---\n", "# é😀\n--- # c\n", "%YAML 1.1\n---\n", "---\n...\n---\n"]), st.booleans()
+)
+def test_reading_by_documents_equals_reading_the_whole(case: tuple[Written, Edit], head: str, delete: bool) -> None:
+    one, edit = case
+    edits = [edit, Edit(Op.SET, edit.object, ("more",), {"a": [{"b": 1}]}), *[Edit(Op.DELETE, edit.object)] * delete]
+    by_documents = _outcome(head + one.text, edits)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(documents, "starts", lambda _: [0])
+        assert by_documents == _outcome(head + one.text, edits)
+
+
+def test_an_edit_parses_only_its_own_document(monkeypatch: pytest.MonkeyPatch) -> None:
+    text = "".join(f"---\napiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: o{n}\n" for n in range(20))
+    draft, names = draft_of(text)
+    parsed: list[int] = []
+    monkeypatch.setattr(documents, "roots", lambda text: parsed.append(text.count("kind")) or roots(text))
+    draft.with_edits([Edit(Op.SET, name, ("data",), {"a": "b"}) for name in names])
+    assert sum(parsed) == 3 * len(names)
