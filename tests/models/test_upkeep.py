@@ -216,7 +216,7 @@ def test_waiting_ends_at_the_same_time_and_leaves_no_stretch_open(cluster, chang
             session.rest(13.0)
             before = hidden_state(session.cluster)
             change(session.cluster)
-            session.cluster.run_until_quiet(100.0, 55.0)
+            session.cluster.run_until_quiet(100.0, 50.0)
             return before, session.cluster.world.loop.time(), hidden_state(session.cluster)
 
     assert rested(True) == rested(False)
