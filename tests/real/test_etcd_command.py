@@ -315,8 +315,12 @@ def test_a_disk_that_fills_up_in_the_middle_is_no_finding(faults: str, place: Pa
     with small_disk(place / "tmp", 200):
         with start("--members", "1", "--budget", "60s", "--faults", faults) as process:
             in_chaos(process, 1)
-            fill(place / "tmp" / "filler")
-            _, errors = process.communicate(timeout=180)
+            until = time.monotonic() + 180
+            while process.poll() is None:  # once is not enough: a restart of etcd can give space back
+                assert time.monotonic() < until
+                fill(place / "tmp" / "filler")
+                time.sleep(0.1)
+            _, errors = process.communicate()
         (place / "tmp" / "filler").unlink()
         assert left(place) == []
     assert process.returncode == 4 and "Traceback" not in errors
