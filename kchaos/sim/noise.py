@@ -59,10 +59,6 @@ class _Recorder:
         self._count: dict[str, int] = {}
         self._made: list[Deviation] = []
 
-    def _next(self, node: str) -> int:
-        nth = self._count[node] = self._count.get(node, 0) + 1
-        return nth
-
     def made(self) -> Deviations:
         return Deviations(tuple(self._made))
 
@@ -74,7 +70,7 @@ class _SeededPicker(_Recorder):
         self._streams: dict[str, random.Random] = {}
 
     def hold_s(self, node: str) -> float:
-        nth = self._next(node)
+        nth = self._count[node] = self._count.get(node, 0) + 1
         stream = self._streams.get(node)
         if stream is None:
             stream = self._streams[node] = random.Random(f"{self._noise.seed}/{node}/noise")
@@ -91,7 +87,7 @@ class _DeviationsPicker(_Recorder):
         self._picks = {(one.node, one.nth): one for one in noise.of}
 
     def hold_s(self, node: str) -> float:
-        nth = self._next(node)
+        nth = self._count[node] = self._count.get(node, 0) + 1
         found = self._picks.get((node, nth))
         if found is None:
             return 0.0

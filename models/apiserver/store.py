@@ -6,6 +6,7 @@ https://etcd.io/docs/v3.6/learning/api_guarantees/.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import NamedTuple, Protocol
 
@@ -34,7 +35,7 @@ class StoreView(Protocol):
 
     revision: int
 
-    def table(self, resource: str) -> dict[Key, Obj]:
+    def table(self, resource: str, /) -> dict[Key, Obj]:
         """Return the objects of a kind by key; for reading only."""
 
     def get(self, resource: str, key: Key) -> Obj | None:
@@ -67,7 +68,9 @@ class Store:
 
     def __init__(self, retain: int = 50_000) -> None:
         self.revision = 1
-        self._tables: dict[str, dict[Key, Obj]] = {}
+        self._tables: defaultdict[str, dict[Key, Obj]] = defaultdict(dict)
+        self.table: Callable[[str], dict[Key, Obj]] = self._tables.__getitem__  # not a method: no call is more frequent
+        """Returns the live objects of a kind by key; for reading only."""
         self.log: list[Event] = []
         self.log_start = 2
         self.retain = retain
@@ -83,16 +86,9 @@ class Store:
         """Stop calling ``callback``."""
         self._subscribers = [one for one in self._subscribers if one != callback]
 
-    def table(self, resource: str) -> dict[Key, Obj]:
-        """Return the live objects of a kind by key; for reading only."""
-        try:
-            return self._tables[resource]
-        except KeyError:
-            return self._tables.setdefault(resource, {})
-
     def get(self, resource: str, key: Key) -> Obj | None:
         """Return the object, or None."""
-        return self.table(resource).get(key)
+        return self._tables[resource].get(key)
 
     def is_stale(self, resource: str, key: Key) -> bool:
         """Return whether an object lies under an old key, so that even an update without a change must write it."""
@@ -100,7 +96,7 @@ class Store:
 
     def put(self, resource: str, key: Key, obj: Obj, actor: str) -> Obj:
         """Store ``obj`` with a new resourceVersion, and return the stored object."""
-        table = self.table(resource)
+        table = self._tables[resource]
         prev = table.get(key)
         self.revision += 1
         stored = table[key] = obj.copy()
@@ -160,7 +156,7 @@ class Store:
         store = cls()
         store.revision = image.revision
         store.log_start = image.revision + 1
-        store._tables = {name: dict(table) for name, table in image.tables.items()}
+        store._tables.update({name: dict(table) for name, table in image.tables.items()})
         return store
 
 

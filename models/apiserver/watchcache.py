@@ -177,7 +177,8 @@ class WatchCache:
         touched: dict[Watcher, None] = {}
         for event in self._store.since(self.applied):
             self.applied = event.rv
-            resource = event.resource
+            if not (resource := event.resource):  # it was passed over
+                continue
             self._latest[resource] = event.rv
             if resource in self._tables:
                 if event.type == "DELETED":
