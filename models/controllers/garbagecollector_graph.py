@@ -43,6 +43,9 @@ class Work(NamedTuple):
     orphan: list[str]
 
 
+NO_WORK = Work([], [])
+
+
 class OwnerGraph:
     """All objects of the watched kinds, and their dependents."""
 
@@ -75,9 +78,11 @@ class OwnerGraph:
             assert old is not None
             return self._removed(old)
         key = uid(new)
+        self.places[key] = Place(resource, key_of(new))
+        if old is None and not new["metadata"].get("ownerReferences") and not terminating(new):
+            return NO_WORK  # most objects that a new manager finds
         attempt: dict[str, None] = {}
         orphan: list[str] = []
-        self.places[key] = Place(resource, key_of(new))
         before, after = refs_of(old), refs_of(new)
         if before is not after and before != after:
             for owner, ref in after.items():

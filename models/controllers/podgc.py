@@ -25,14 +25,23 @@ class PodGarbageCollector(Controller):
         self._pods.add_index("node", lambda pod: (pod["spec"]["nodeName"],) if pod["spec"].get("nodeName") else ())
         self._missing: dict[str, float] = {}
         self._busy = False
+        self._suspect = True
+        """False while no pod is terminating or on a missing node, so that a pass need not go through them."""
 
     def start(self) -> None:
         """Run a pass now and then every 20 s."""
         self._nodes.add_handler(self._node_changed)
+        self._pods.add_handler(self._pod_changed)
         self.collect_garbage()
+
+    def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
+        if new is not None and not self._suspect:
+            node_name = new["spec"].get("nodeName")
+            self._suspect = terminating(new) or bool(node_name and node_name not in self._nodes.items)
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
         """Keep the run alive until the next pass if that pass will have work to do."""
+        self._suspect |= new is None
         taints = get(new, "spec", "taints", default=()) if new is not None else ()
         if (new is None and old is not None and self._pods.by("node", name(old))) or any(
             t["key"] == OUT_OF_SERVICE for t in taints
@@ -56,6 +65,8 @@ class PodGarbageCollector(Controller):
         """Return the pods to delete with the reason, and the missing nodes that pods are bound to."""
         out: list[tuple[Obj, str]] = []
         unknown: dict[str, None] = {}
+        if not self._suspect:
+            return out, unknown
         for pod in self._pods.values():
             node_name = pod["spec"].get("nodeName")
             if not node_name:
@@ -71,6 +82,7 @@ class PodGarbageCollector(Controller):
                 out_of_service = any(t["key"] == OUT_OF_SERVICE for t in node["spec"].get("taints") or ())
                 if out_of_service:
                     out.append((pod, ""))
+        self._suspect = bool(unknown) or any(map(terminating, self._pods.items.values()))
         return out, unknown
 
     def _doomed(self) -> list[tuple[Obj, str]]:

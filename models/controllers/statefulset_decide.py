@@ -83,6 +83,11 @@ class _Set(NamedTuple):
     """Whether updating a Parallel set waits for each pod's minReadySeconds. True since 1.34 (kubernetes#119234)."""
 
 
+def _matured(state: _Set, pod: Obj) -> bool:
+    """Return whether a ready pod has been so for minReadySeconds."""
+    return not state.min_ready_s or available(pod, state.min_ready_s, state.wall_s)
+
+
 def _sorted_out(owner: Obj, pods: list[Obj], wall_s: float) -> _Set:
     want, start = int(owner["spec"].get("replicas", 1)), start_of(owner)
     replicas: list[Obj | None] = [None] * min(want, len(pods) + MAX_CREATIONS)
@@ -141,9 +146,7 @@ def _serve(state: _Set) -> tuple[list[Action], bool]:
             if state.monotonic:
                 return actions, False
             continue
-        if state.monotonic and (
-            terminating(pod) or not _running_ready(pod) or not available(pod, state.min_ready_s, state.wall_s)
-        ):
+        if state.monotonic and not (_healthy(pod) and _matured(state, pod)):
             if phase(pod) == "Pending":
                 actions.append(Repair(pod))
             return actions, False
@@ -170,7 +173,7 @@ def _condemn(state: _Set) -> tuple[list[Action], bool]:
             if state.monotonic:
                 return actions, False
             continue
-        unready = not _running_ready(pod) or not available(pod, state.min_ready_s, state.wall_s)
+        unready = not _running_ready(pod) or not _matured(state, pod)
         if state.monotonic and unready and name(pod) != state.first_unhealthy:
             return actions, False
         actions.append(Delete(pod))
@@ -191,7 +194,7 @@ def _roll(state: _Set, update: str) -> list[Action]:
             return []
         if labels(pod).get(LABEL) != update and not terminating(pod):
             return [Delete(pod)]
-        if not _healthy(pod) or (state.patient and not available(pod, state.min_ready_s, state.wall_s)):
+        if not _healthy(pod) or (state.patient and not _matured(state, pod)):
             return []
     return []
 
@@ -202,7 +205,7 @@ def _status(state: _Set, pods: list[Obj], current: str, update: str, collisions:
         counts["replicas"] += 1
         if _running_ready(pod):
             counts["readyReplicas"] += 1
-            if available(pod, state.min_ready_s, state.wall_s):
+            if _matured(state, pod):
                 counts["availableReplicas"] += 1
         if not terminating(pod):
             revision = labels(pod).get(LABEL)

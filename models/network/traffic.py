@@ -19,7 +19,6 @@ Each request opens a new connection, except with UDP or if kchaos.yaml specifies
 
 from __future__ import annotations
 
-import operator
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -62,15 +61,17 @@ class Interval(NamedTuple):
 
 
 class _Written(NamedTuple):
-    """A Service's entry on each running node, and the distinct backends and pods that they name."""
+    """A Service's distinct entries on the running nodes, and the backends and pods that they name."""
 
-    entries: list[Entry | None]
+    distinct: list[Entry | None]
     backends: tuple[Backend, ...]
     pods: tuple[str, ...]
     homes: tuple[str, ...]
     """The nodes of the backends."""
     plain: bool
-    """Whether every node has backends, and opens a connection for each request."""
+    """Whether every node has backends, over TCP or SCTP."""
+    all_well: TrafficOutcome
+    """The outcome if every backend responds to every node."""
 
 
 class Traffic:
@@ -119,8 +120,9 @@ class Traffic:
         """A node's rules or the set of running nodes has changed."""
         self._compared: dict[str, Rules] = {}
         """The rules of each running node at the last check."""
-        self._written: dict[str, _Written] = {}
+        self._entries: dict[str, list[Entry | None]] = {}
         """The same by Service."""
+        self._written: dict[str, _Written] = {}
         self._served: dict[str, tuple[str, ...]] = {}
         """The Services whose rules name a pod."""
         self._all = True
@@ -156,15 +158,18 @@ class Traffic:
     def recompute(self) -> None:
         """Close the intervals of the Services whose outcome has changed."""
         # Always recheck headless Services: their pods change while the DNS response is cached.
-        concerned = self._touched() | dict.fromkeys(self._names.entries)
-        if not (concerned or self.rules_changed or self._all) and len(self._open) == len(self.services):
+        concerned = self._touched()
+        if self._names.entries:
+            concerned |= dict.fromkeys(self._names.entries)
+        everything = self._all or len(self._open) != len(self.services)
+        if not (concerned or self.rules_changed or everything):
             return
         now, tables = self._now(), self._rules()
         self._forget_ways(tables)
         if self.rules_changed:
             self.rules_changed = False
             concerned |= self._compare(tables)
-        for service, rate in self.services.items():
+        for service in self.services if everything else filter(concerned.__contains__, self.services):
             found = self._open.get(service)
             if found is not None and service not in concerned and not self._all:
                 continue
@@ -173,7 +178,7 @@ class Traffic:
                 if found[1] == fate:
                     continue
                 if now > found[0]:
-                    self._closed(service, Interval(found[0], now, found[1], rate))
+                    self._closed(service, Interval(found[0], now, found[1], self.services[service]))
             self._open[service] = (now, fate)
         self._all = False
         self._ends = {}
@@ -183,7 +188,7 @@ class Traffic:
         state = (list(tables), self._links())
         if state != self._ways_hold_for:
             self._ways, self._ways_hold_for = {}, state
-        for node in [node for node in self._ways if node not in tables]:
+        for node in self._ways.keys() - tables.keys():
             del self._ways[node]
 
     def _touched(self) -> dict[str, None]:
@@ -205,27 +210,28 @@ class Traffic:
             changed = set(self.services)
         else:
             for node, table in tables.items():
-                old = self._compared[node]
-                if len(old) != len(table) or not all(map(operator.is_, old.values(), table.values())):
+                if (old := self._compared[node]) != table:
                     self._compared[node] = dict(table)
-                    changed.update(
-                        service for service in {**old, **table} if old.get(service) is not table.get(service)
-                    )
-        found = {service: None for service in self.services if service in changed}
+                    changed.update([service for service, entry in table.items() if old.get(service) is not entry])
+                    changed.update(old.keys() - table.keys())
+        found = dict.fromkeys(filter(changed.__contains__, self.services))
         for service in found:
             self._read(service, [table.get(service) for table in tables.values()])
         return found
 
     def _read(self, service: str, entries: list[Entry | None]) -> None:
-        distinct = {id(entry): entry for entry in entries}.values()  # most nodes have the same one
+        self._entries[service] = entries
+        distinct = list(dict(zip(map(id, entries), entries, strict=True)).values())  # most nodes have the same one
+        known = self._written.get(service)
+        if known is not None and known.distinct == distinct:  # one more node has got rules that others have
+            return
         backends = tuple({backend: None for entry in distinct if entry is not None for _, backend in entry.spread})
         pods = tuple(sorted({backend.pod for backend in backends}))
-        plain = service not in self._long_lived and all(
-            entry is not None and entry.spread and entry.use[0][0].protocol != "udp" for entry in distinct
-        )
-        before = self._written[service].pods if service in self._written else ()
+        plain = all(entry is not None and entry.spread and entry.use[0][0].protocol != "udp" for entry in distinct)
+        before = known.pods if known is not None else ()
         homes = tuple({backend.node: None for backend in backends})
-        self._written[service] = _Written(entries, backends, pods, homes, plain)
+        all_well = TrafficOutcome({}, len({backend.pod or backend.address for backend in backends}))
+        self._written[service] = _Written(distinct, backends, pods, homes, plain, all_well)
         if pods != before:
             for pod in before:
                 if others := tuple(one for one in self._served.pop(pod) if one != service):
@@ -250,11 +256,12 @@ class Traffic:
         lost: dict[str, float] = {}
         if not tables:
             return TrafficOutcome(lost, 0)
-        unresolved = 0.0 if service in self._long_lived else self.unresolved()  # long-lived connections need no lookup
+        kept = service in self._long_lived
+        unresolved = 0.0 if kept else self.unresolved()  # long-lived connections need no lookup
         written = self._current(service, tables)
         homes = [cut_off for node in written.homes if (cut_off := self._cut_off(node, tables))] if written else None
-        if written and written.plain and not (unresolved or homes or any(map(self._end, written.backends))):
-            return TrafficOutcome(lost, len({backend.pod or backend.address for backend in written.backends}))
+        if written and written.plain and not (kept or unresolved or homes or any(map(self._end, written.backends))):
+            return written.all_well
         if unresolved:
             lost["dns"] = unresolved
         share = (1.0 - unresolved) / len(tables)
@@ -269,7 +276,7 @@ class Traffic:
             entry = named or table.get(service)
             sent: Sequence[tuple[float, Backend]] = entry.spread if entry is not None else ()
             left = 0.0 if sent else 1.0
-            if entry is not None and (service in self._long_lived or entry.use[0][0].protocol == "udp"):
+            if entry is not None and (kept or entry.use[0][0].protocol == "udp"):
                 sent = self._update_flows(service, node, entry, tables)
                 left = max(0.0, 1.0 - sum(weight for weight, _ in sent))
             if left > 1e-9:
@@ -306,7 +313,7 @@ class Traffic:
         if written is None or service in self.reached or service in self._names.entries:
             return None
         # A machine can crash or boot unannounced.
-        return written if written.entries == [table.get(service) for table in tables.values()] else None
+        return written if self._entries[service] == [table.get(service) for table in tables.values()] else None
 
     def _check(self, backend: Backend, source: str, tables: Mapping[str, Rules]) -> str:
         return self._cut_off(backend.node, tables).get(source) or self._end(backend)

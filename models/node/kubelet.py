@@ -160,8 +160,13 @@ class Kubelet:
             self._gone(state)  # deleted before its end was reported
         elif terminating(new) and (not state.stopping or grace_s(new) < state.grace_s):
             self.runtime.stop(state)
-        elif key in self._dirty or self._unreported_status(state) is not None:
+        elif key in self._dirty or not (self._is_echo(state) or self._unreported_status(state) is None):
             self._changed(state)
+
+    def _is_echo(self, state: PodState) -> bool:
+        """Return whether a pod has the status that was just sent, and nothing has happened that would change it."""
+        sent, state.sent = state.sent, None
+        return sent is not None and sent[0] is state.pod.get("status") and sent[1] == state.facts(self.runtime.epoch_s)
 
     def _add_pod(self, pod: Obj) -> None:
         key, pod_key = uid(pod), key_of(pod)
@@ -372,6 +377,8 @@ class Kubelet:
         if status is None:
             self._writing.pop(state.uid, None)
             return
+        if self.complete_status is None and not state.pod["spec"].get("readinessGates"):
+            state.sent = (status, state.facts(self.runtime.epoch_s))
         self.client.call(self._status_request(state, status), lambda obj, error: self._sent(state, obj, error))
 
     def _status_request(self, state: PodState, status: Obj | None = None) -> Request:

@@ -102,6 +102,8 @@ class PodState:
     """The pod waits for a manual start (``manual_start``)."""
     held_epoch: int = 0
     """Counts changes of ``held``: timers of an earlier one are stale."""
+    sent: tuple[Obj, tuple[object, ...]] | None = None
+    """The status on its way to the API server, and the :meth:`facts` that it was made from."""
 
     @classmethod
     def of(cls, pod: Obj, key: str, assumptions: Assumptions) -> PodState:
@@ -242,6 +244,10 @@ class PodState:
 
     # -- status --------------------------------------------------------------------------------------------------------
 
+    def facts(self, epoch_s: float) -> tuple[object, ...]:
+        """Return all that can change and that :meth:`status` depends on, except readiness gates."""
+        return epoch_s, _STATUS_FIELDS(self), *map(_CONTAINER_FIELDS, self.containers)
+
     def status(self, epoch_s: float, host_ip: str) -> Obj:
         """Return the status to report; ``epoch_s`` is the wall clock at virtual time 0 as the node sees it."""
         phase = self.phase()
@@ -301,6 +307,7 @@ class PodState:
 
 _CONTAINER_FIELDS = attrgetter(*(one.name for one in fields(Container)))
 _POD_FIELDS = attrgetter(*(one.name for one in fields(PodState)))
+_STATUS_FIELDS = attrgetter(*(one.name for one in fields(PodState) if one.name not in ("pod", "containers", "sent")))
 
 
 @lru_cache(maxsize=1024)
