@@ -17,7 +17,6 @@ from kchaos.check.property import Severity
 from kchaos.commands.application import application
 from kchaos.commands.file_types import refuse_case
 from kchaos.commands.printing import print_result, warn
-from kchaos.commands.report import read_result
 from kchaos.commands.run_files import add_to_corpus, check_writable, corpus_folder, write_result
 from kchaos.commands.run_progress import ProgressListener
 from kchaos.engine.campaign.rounds import BudgetOption
@@ -103,12 +102,19 @@ def read_job(paths: tuple[str, ...], options: Mapping[str, Any], pool: Pool) -> 
         shared_runs=not options["no_shared_runs"],
         pool=pool,
         corpus=kept,
+        keeps_corpus=corpus is not None,
         triggers=options["sweep"] == "triggers",
         shard=Shard.parse(options["shard"]),
-        baseline=(str(options["baseline"]), read_result(options["baseline"])) if options["baseline"] else None,
+        baseline=_baseline(options["baseline"]) if options["baseline"] else None,
     )
     out = output_folder(paths, options)
     return Job(question, out, parse(options["formats"]), corpus, problems, options["fix"], options["quiet"])
+
+
+def _baseline(file: Path) -> tuple[str, Result]:
+    from kchaos.commands.report import read_result
+
+    return str(file), read_result(file)
 
 
 def search(job: Job, errors: Console, name: str = "") -> Searched:

@@ -443,6 +443,7 @@ def _explain(
         until=lambda: until is not None and time.monotonic() >= until,
         pool=request.pool,
         smaller=request.smaller and not found.done.stopped_early,
+        kept=request.keeps_corpus,
     )
 
 

@@ -49,6 +49,8 @@ class RunRequest(NamedTuple):
     """Replay the corpus and nothing else."""
     smaller: bool = True
     """Also shrink the cluster of failures saved to the corpus. This costs extra runs."""
+    keeps_corpus: bool = True
+    """Whether those failures are saved at all. It never changes the result."""
     shard: Shard = Shard()
     """The part of the campaign to run."""
     properties: Sequence[Declared] = ()

@@ -75,6 +75,10 @@ def named(scenario: Scenario, finding: Finding) -> Scenario:
     return msgspec.structs.replace(scenario, name=f"{finding.id} {finding.property}: {finding.summary}"[:200])
 
 
+def _shrinks(finding: Finding, one: Example | None) -> bool:
+    return one is not None and len(one.steps) > 1 and finding.severity is not Severity.INFO
+
+
 class _Explainer:
     def __init__(self, reruns: Reruns, tries: int, until: Callable[[], bool]) -> None:
         self._reruns = reruns
@@ -98,7 +102,7 @@ class _Explainer:
         wanted = self._wanted(finding, outcome)
         if wanted is not None:
             self._shown[finding.fingerprint] = wanted.with_reason(outcome.violations)
-        if wanted is None or len(one.steps) <= 1 or self._left <= 0 or self._until():
+        if wanted is None or not _shrinks(finding, one) or self._left <= 0 or self._until():
             return finding, scenario, outcome
         tries = min(TRIES, self._left)
         found = shrink_scenario(scenario, wanted, self._reruns, tries=tries, whole=False, stop=self._until)
@@ -175,13 +179,15 @@ def build_stories(
     interrupted: bool = False,
     until: Callable[[], bool] = lambda: False,
     smaller: bool = True,
+    kept: bool = True,
     pool: Pool = IN_PROCESS,
 ) -> Stories:
     """Shrink the findings and build their stories.
 
     ``known`` holds the fingerprint prefixes already in the corpus. Shrinking stops when ``until`` returns true.
-    ``smaller`` also shrinks the cluster of corpus entries. If ``interrupted``, nothing is shrunk and stories are built
-    only for :data:`PATIENCE_S`. A new interruption stops at once; each finding keeps its original scenario.
+    ``smaller`` also shrinks the cluster of corpus entries; unless they are ``kept``, only where that takes tries from a
+    later story. If ``interrupted``, nothing is shrunk and stories are built only for :data:`PATIENCE_S`. A new
+    interruption stops at once; each finding keeps its original scenario.
     """
     begun = time.monotonic()
     reruns = Reruns(variants, IN_PROCESS if interrupted else pool)
@@ -193,7 +199,8 @@ def build_stories(
         explainer.stopped = stop
     submitted = {one.number: reruns.of(one.case) for one in told}
     stories = Stories([], {}, {}, {})
-    for finding, one in shown:
+    last_shrunk = max((place for place, (finding, one) in enumerate(shown) if _shrinks(finding, one)), default=0)
+    for place, (finding, one) in enumerate(shown):
         if one is None or len(stories.replays) + len(stories.scenarios) >= MAX_STORIES:
             stories.findings.append(finding)
             continue
@@ -214,5 +221,6 @@ def build_stories(
         )
         if finding.fails(fail_on) and one.steps and new and len(stories.corpus) < MAX_CORPUS_ENTRIES:
             scenario = replay.scenario if replay is not None else stories.scenarios[name]
-            stories.corpus[name] = explainer.for_corpus(finding, scenario) if smaller else scenario
+            matters = smaller and (kept or place < last_shrunk)
+            stories.corpus[name] = explainer.for_corpus(finding, scenario) if matters else scenario
     return stories._replace(stopped=explainer.stopped)

@@ -9,8 +9,11 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.examples import Case, Variants, example
+from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.findings import sensitivity, shrink_system
+from kchaos.engine.findings.grouping import findings_from_examples
 from kchaos.engine.findings.known_runs import KnownRun
+from kchaos.engine.findings.replays import build_stories
 from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.sensitivity import DecidingScenario, flips
 from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
@@ -72,6 +75,22 @@ def test_shrinking_ends_when_its_virtual_time_is_spent(failure: Outcome, runs: l
     found = shrink_scenario(failure.scenario, goal(failure), steps=False, virtual_s=1.0)
     assert not found.finished
     assert [one.scenario for one in runs] == [found.scenario]
+
+
+def test_a_corpus_that_is_not_kept_is_shrunk_only_if_it_costs_a_story_tries(
+    failure: Outcome, runs: list[Outcome]
+) -> None:
+    variants, case = Variants(*booted_system(failure.scenario), 0), Case.of(failure.scenario)
+    one, _ = example(variants, 0, case)
+    first = findings_from_examples(CampaignRun((one,), (1, 1), (0, 0), interrupted=False), {}, ())[0]
+    twice = msgspec.structs.replace(case.scenario, steps=case.scenario.steps * 2)
+    later = first._replace(example=example(variants, 1, case._replace(scenario=twice))[0])
+    build_stories(variants, [first], fail_on=Severity.WARNING, kept=False)
+    assert not runs
+    short, long = (
+        build_stories(variants, [first, later], fail_on=Severity.WARNING, tries=2, kept=kept) for kept in (False, True)
+    )
+    assert runs and short.findings == long.findings
 
 
 def test_known_violations_save_a_run(failure: Outcome, runs: list[Outcome]) -> None:
