@@ -7,8 +7,8 @@ import gc
 import io
 import sys
 
-INTERRUPTED = 130
-"""The exit code that a shell reports after Ctrl-C."""
+INTERRUPTED, TERMINATED = 130, 143
+"""The exit codes that a shell reports after Ctrl-C and SIGTERM."""
 PLAIN = {
     "→": "->",
     "←": "<-",
@@ -71,12 +71,15 @@ def main() -> None:
     """Load the command line, run it and exit."""
     try:
         configure_streams()
-        from kchaos.cli import main as command
+        from kchaos.engine.support.signals import handling_signals
 
+        with handling_signals():  # Python's own handler loses a Ctrl-C in importlib's callbacks
+            from kchaos.cli import main as command
         command()
-    except KeyboardInterrupt:  # outside the command's signal handling: nothing has started, or all is printed
-        sys.stderr.write("interrupted\n")
-        sys.exit(INTERRUPTED)
+    except KeyboardInterrupt as stop:  # outside the command's signal handling: nothing has started, or all is printed
+        terminated = type(stop) is not KeyboardInterrupt  # the module of Terminated may not have loaded
+        sys.stderr.write("terminated\n" if terminated else "interrupted\n")
+        sys.exit(TERMINATED if terminated else INTERRUPTED)
     finally:
         # If Ctrl-C came inside an exec(), as dataclasses use at import, CPython counts it as unhandled and ends by
         # SIGINT instead of with our exit code. Another exec() clears that flag.

@@ -79,11 +79,12 @@ def _check_store_options(options: Mapping[str, Any]) -> None:
         for name in ("backend", "members", "binary", "image", "speed"):
             if options[name] is not None:
                 raise InvalidScenario(f"--{name} is for a run on a real etcd", hint="add --store etcd")
-        if options["faults"]:
+        named = [one.strip() for one in options["faults"].split(",")] if options["faults"] else []
+        if not all(one in catalog() for one in named):  # etcd's faults are slow to load
             from kchaos.models.faults.etcd import KLASS, own_kinds
 
             for name in (KLASS, *(kind.name for kind in own_kinds())):
-                if name in map(str.strip, options["faults"].split(",")):
+                if name in named:
                     raise InvalidScenario(f"--faults {name} needs a real etcd", hint="add --store etcd")
         return
     for name in ("sweep", "corpus", "jobs", "workers", "autoscale", "no_shared_runs", *_NEED_FINDINGS):

@@ -10,12 +10,14 @@ import functools
 import re
 import sys
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from kchaos.errors import InvalidScenario
 from kchaos.hints import closest
-from kchaos.properties.user.reads import ExpressionError, Reads, reads_of
 from kchaos.properties.user.state import MAPS, ROWS, State, Undecided, Value
+
+if TYPE_CHECKING:
+    from kchaos.properties.user.reads import Reads
 
 PHASE = "phase"
 INSTALL = f"{sys.executable} -m pip install 'kchaos[cel]'"
@@ -53,6 +55,8 @@ def _environment() -> Any:
 @functools.lru_cache(maxsize=256)
 def compiled(source: str) -> Compiled:
     """Compile a boolean expression. Raises InvalidScenario, without a location."""
+    from kchaos.properties.user.reads import ExpressionError, reads_of  # most runs have no expression
+
     source = source.rstrip()
     if not source:
         raise InvalidScenario(
