@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 import pytest
@@ -10,15 +11,16 @@ from kchaos.check.property import Severity
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings import Accept, Settings
-from kchaos.engine.pipeline import execute
+from kchaos.engine.pipeline import execute, prepare
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.files import Draft
 from kchaos.fix.search import net_edits
 from kchaos.fix.suggest import FixLocations, suggest
-from kchaos.fix.trial import Attempt, Lab
+from kchaos.fix.trial import Attempt, Lab, Meter
 from kchaos.models.manifests.load import Text
+from tests.engine.campaign.wide_applications import service, text_of, workload
 from tests.support import SITUATIONS, loaded
 
 RACE = (SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8")
@@ -251,3 +253,27 @@ def test_an_edit_of_an_added_object_joins_its_addition() -> None:
     ]
     (joined,) = net_edits(edits, Draft.of(loaded(ALONE).manifests, [], ()))
     assert joined.op is Op.ADD and joined.value["spec"] == {"maxUnavailable": 1}
+
+
+def test_only_equal_objects_share_a_boot(race: tuple[RunRequest, RunOutput]) -> None:
+    question, answer = race
+    lab, draft = (
+        Lab(question, answer.prepared, Meter(None, math.inf)),
+        Draft.of(answer.prepared.loaded.manifests, [], ()),
+    )
+    name = next(iter(answer.prepared.booted.workloads))
+    five, again, six = (lab.boot(draft.with_edits([Edit(Op.SET, name, ("spec", "replicas"), n)])) for n in (5, 5, 6))
+    assert again.booted is five.booted
+    assert (five.booted.workloads[name].replicas, six.booted.workloads[name].replicas) == (5, 6)
+
+
+@pytest.mark.slow
+def test_cases_that_share_a_run_show_the_same_weaknesses() -> None:
+    names = [f"web-{n}" for n in range(6)]
+    text = text_of([*(workload(one, replicas=1, strategy={"type": "Recreate"}) for one in names), *map(service, names)])
+    question = RunRequest([Text("a.yaml", text.encode())], lambda some: nodes_from_counts(3, 1, some), faults="rollout")
+    prepared = prepare(question)
+    labs = [Lab(question._replace(shared_runs=one), prepared, Meter(None, math.inf)) for one in (True, False)]
+    shared, alone = (lab.cases(prepared, lab.planned(prepared)) for lab in labs)
+    assert any(one.shared for one in shared) and not any(one.shared for one in alone)
+    assert labs[0].weaknesses(shared) == labs[1].weaknesses(alone) != []
