@@ -19,6 +19,8 @@ from kchaos.models.api.workloads import workload_id
 MAX_LAG_S = 5.0
 """After this long a component has seen a change (schedule noise holds a message for two seconds at most)."""
 
+_JUDGED = tuple(plural for plural in BY_PLURAL if plural not in ("leases", "events"))
+
 Obj = dict[str, Any]
 Check = Callable[[Context, Write], Iterable[Violation]]
 End = Callable[[Context, float], Iterable[Violation]]
@@ -116,7 +118,7 @@ class _Stateless(BaseMonitor):
         self._end = end
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
-        bound = {check: partial(check, self.context) for check in self._checks.values()}
+        bound = {check: partial(check, self.context) for check in dict.fromkeys(self._checks.values())}
         return {resource: bound[check] for resource, check in self._checks.items()}
 
     def finish(self, t: float) -> Iterable[Violation]:
@@ -130,7 +132,7 @@ def stateless(checks: Mapping[str, Check] | None = None, end: End | None = None)
 
 def everywhere(check: _Handler) -> dict[str, _Handler]:
     """Map every resource except leases and events to ``check``."""
-    return {plural: check for plural in BY_PLURAL if plural not in ("leases", "events")}
+    return dict.fromkeys(_JUDGED, check)
 
 
 def declare(
