@@ -13,6 +13,7 @@ previous state. A file without the end line was truncated.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import cached_property
 from itertools import chain
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -81,10 +82,16 @@ class Header(msgspec.Struct, frozen=True, kw_only=True):
 class Run:
     """A finished run; the only thing that properties and reports read."""
 
-    def __init__(self, header: Header, entries: list[Entry], digest: str) -> None:
+    def __init__(self, header: Header, entries: list[Entry], digest: str | None = None) -> None:
         self.header = header
         self.entries = entries
-        self.digest = digest
+        if digest is not None:
+            self.digest = digest
+
+    @cached_property
+    def digest(self) -> str:
+        """Return the hash of the history. Unless it was given, it is worked out when first asked for."""
+        return digest_of(self.header, self.entries)
 
     def marks(self, what: str) -> Iterator[Mark]:
         """Yield the marks of one kind, in order."""

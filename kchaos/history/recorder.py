@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from kchaos.history.record import Entry, Header, Mark, Run, Write, digest_of
+from kchaos.history.record import Entry, Header, Mark, Run, Write
 
 
 class Recorder:
@@ -55,5 +55,5 @@ class Recorder:
         return Run(self._header, list(self.entries), "")
 
     def finish(self) -> Run:
-        """Return the finished run with its digest."""
-        return Run(self._header, self.entries, digest_of(self._header, self.entries))
+        """Return the finished run."""
+        return Run(self._header, list(self.entries))

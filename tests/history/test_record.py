@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 import re
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Header, Mark, Run, Write, digest_of, load
+from kchaos.history.recorder import Recorder
 
 
 def sample() -> Run:
@@ -64,3 +66,11 @@ def test_unknown_versions_are_refused(tmp_path: Path, version: object) -> None:
     path.write_text(text, encoding="utf-8")
     with pytest.raises(InvalidScenario, match=re.escape(f"version {version}")):
         load(path)
+
+
+def test_a_digest_that_is_asked_for_late_is_that_of_the_finished_run() -> None:
+    recorder = Recorder(Header(), lambda: 0.0)
+    recorder.mark("phase", name="final")
+    wanted, run = digest_of(recorder.header, recorder.entries), recorder.finish()
+    recorder.mark("late")
+    assert pickle.loads(pickle.dumps(run)).digest == run.digest == wanted
