@@ -45,7 +45,7 @@ class Places:
     def __init__(self) -> None:
         self._order: list[NodeInfo] = []
         self.everywhere: NodeSet = 0
-        self._domains: dict[tuple[str | None, NodeSet], Domains] = {}
+        self._domains: dict[tuple[str | None, NodeSet | None], Domains] = {}
 
     def reset(self, order: list[NodeInfo]) -> None:
         """Start again after nodes or their labels have changed."""
@@ -57,11 +57,12 @@ class Places:
 
     def domains(self, label: str | None, counted: NodeSet) -> Domains:
         """Return the domains of a label."""
-        found = self._domains.get((label, counted))
+        key = (label, None if counted == self.everywhere else counted)  # hashing thousands of bits is slow
+        found = self._domains.get(key)
         if found is None:
             if len(self._domains) >= LIMIT:
                 self.reset(self._order)
-            found = self._domains[label, counted] = Domains(self._order, label, counted)
+            found = self._domains[key] = Domains(self._order, label, counted)
         return found
 
     def labelled(self, label: str) -> NodeSet:

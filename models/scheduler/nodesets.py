@@ -14,6 +14,8 @@ V = TypeVar("V")
 N = TypeVar("N", int, float)
 Grouped = dict[V, NodeSet]
 """Nodes by a value, such as their score. No node is in two groups, and no group is empty."""
+FEW = 6
+"""So many nodes are passed over faster one by one than by halving the set."""
 
 
 def grouped(groups: Iterable[tuple[V, NodeSet]]) -> Grouped[V]:
@@ -57,13 +59,17 @@ def nth(nodes: NodeSet, start: int, rank: int) -> int:
         nodes, index = ahead, start
     else:
         rank, index = rank - count, 0
-    while rank:
+    while rank > FEW:
+        if not nodes & (nodes + 1):  # no gaps, as when all nodes fit
+            return index + rank
         half = nodes.bit_length() // 2
         lower = nodes & ((1 << half) - 1)
         if rank < (count := lower.bit_count()):
             nodes = lower
         else:
             nodes, index, rank = nodes >> half, index + half, rank - count
+    for _ in range(rank):
+        nodes &= nodes - 1
     return index + (nodes & -nodes).bit_length() - 1
 
 
