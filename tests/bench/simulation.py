@@ -82,10 +82,15 @@ def loop() -> list[Figure]:
     ]
 
 
-def many_pods(pods: int = 10_000, nodes: int = 1000) -> list[Figure]:
-    """One Deployment from apply to all Ready; and what the last thousand pods cost compared with the second."""
+def started(nodes: int) -> Cluster:
+    """Return a cluster whose nodes have registered."""
     cluster = Cluster(spread_over_zones(nodes, 3))
     cluster.run_for(10.0)
+    return cluster
+
+
+def until_ready(cluster: Cluster, pods: int) -> None:
+    """Apply one Deployment, and run until all its pods are Ready."""
     container = {"name": "c", "image": "web:1", "resources": {"requests": {"cpu": "100m", "memory": "64Mi"}}}
     template = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [container]}}
     body = {
@@ -94,12 +99,17 @@ def many_pods(pods: int = 10_000, nodes: int = 1000) -> list[Figure]:
         "metadata": {"name": "web", "namespace": "default"},
         "spec": {"replicas": pods, "selector": {"matchLabels": {"app": "web"}}, "template": template},
     }
-    begun = time.perf_counter()
     cluster.execute(Request("create", "deployments", "default", body=body, identity=USER))
     while cluster.control.store.get("deployments", "default/web").get("status", {}).get("readyReplicas", 0) < pods:
         cluster.run_for(0.5)
-        if time.perf_counter() - begun > 300:
-            break
+        assert cluster.world.loop.time() < 300, "the pods do not become Ready"
+
+
+def many_pods(pods: int = 10_000, nodes: int = 1000) -> list[Figure]:
+    """One Deployment from apply to all Ready."""
+    cluster = started(nodes)
+    begun = time.perf_counter()
+    until_ready(cluster, pods)
     wall = time.perf_counter() - begun
     cluster.close()
     megabytes = peak_mb()
@@ -111,8 +121,7 @@ def many_pods(pods: int = 10_000, nodes: int = 1000) -> list[Figure]:
 
 def marginal() -> list[Figure]:
     """Compare the CPU time of pods 9,000 to 10,000 with that of pods 1,000 to 2,000."""
-    cluster = Cluster(spread_over_zones(1000, 3))
-    cluster.run_for(10.0)
+    cluster = started(1000)
     template = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "c", "image": "web:1"}]}}
     body = {
         "apiVersion": "apps/v1",
