@@ -34,6 +34,8 @@ STRETCH_COST = 3.0
 """What any stretch costs, in the same unit."""
 LONGEST_S = 600.0
 ASK_AGAIN_S = 1.0
+BURST_S = 0.05
+"""Other work comes in bursts, in which it is not worth looking for a stretch."""
 EVENTS = ({"resource": "leases"}, {"on": "request", "verb": "get", "resource": "nodes"})
 """What triggers would see of the upkeep."""
 _RENEWAL = Request("update", "leases")
@@ -122,6 +124,8 @@ class Upkeep:
     def _stretch(self, until_s: float) -> tuple[Stretch | None, float]:
         """Return the stretch that begins now, if it is worth skipping, and its end. It must be skipped or left."""
         timers, end_s = self._loop.take_while(_is_routine, min(until_s, self._loop.next_due() + LONGEST_S))
+        if not timers:
+            return None, end_s + BURST_S
         if _pays(timers, end_s) and self._unobserved():
             if self._servers_in_step(len(timers) * (end_s - timers[0][0])):
                 stretch = Stretch(self._control, timers, end_s)
