@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from kchaos.check.property import Severity
-from kchaos.engine.campaign.examples import Case
+from kchaos.engine.campaign.examples import Case, Example
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.suggested_change import MinimumResult
 from kchaos.engine.support.signals import Terminated
@@ -243,11 +243,10 @@ class Search:
             untried = [edit for edit in untried if edit not in group]
             fewer = [edit for edit in kept if edit not in group]
             try:
-                missed = self._failing_with(fewer, [name for edit in group for name in self._subjects(edit)])
+                needed = self._needed(group, fewer)
             except EditRefused:
                 alone += group if len(group) > 1 else []
                 continue  # other edits depend on these
-            needed = [edit for edit in group if any(name in missed for name in self._subjects(edit))]
             kept = [edit for edit in kept if edit not in group or edit in needed]
             # one may seem needed only because another was dropped: a webhook blocks its own pods
             alone += needed if len(needed) > 1 else []
@@ -271,16 +270,31 @@ class Search:
                 busy |= dict.fromkeys(self._subjects(edit))
         return out
 
-    def _failing_with(self, edits: Sequence[Edit], names: Sequence[str]) -> list[str]:
-        """Return the objects, and the workloads behind them, that fail with only these edits but not with all."""
-        prepared = self._lab.boot(self._base.draft.with_edits(edits))
+    def _needed(self, group: Sequence[Edit], others: Sequence[Edit]) -> list[Edit]:
+        """Return the edits of a group whose objects, or the workloads behind them, fail with only the other edits.
+
+        One failure shows that an edit is needed, so the cases that it was chosen for run first.
+        """
+        prepared = self._lab.boot(self._base.draft.with_edits(others))
         self._tried += 1
         scene = self._lab.scene(self._base.draft, self._base.prepared.booted)
-        weak = [*self._base.weak, *(pick.weakness for pick in self._best_picks)]
+        names = [name for edit in group for name in self._subjects(edit)]
+        own = [pick.weakness for pick in self._best_picks if any(edit in pick.option.edits for edit in group)]
+        weak = [*own, *self._base.weak, *(pick.weakness for pick in self._best_picks)]
         cases = _cases([one for one in weak if any(name in names for name in (one.object, *scene.subjects(one)))])
         known = {one.key for one in self._best.weak}
-        remaining = [one for one in self._lab.weaknesses(self._lab.cases(prepared, cases)) if one.key not in known]
-        return [name for one in remaining for name in (one.object, *scene.subjects(one))]
+        missed: set[str] = set()
+
+        def needed() -> list[Edit]:
+            return [edit for edit in group if not missed.isdisjoint(self._subjects(edit))]
+
+        def settled(example: Example) -> bool:
+            remaining = [one for one in self._lab.weaknesses([example]) if one.key not in known]
+            missed.update(name for one in remaining for name in (one.object, *scene.subjects(one)))
+            return len(needed()) == len(group)
+
+        self._lab.cases(prepared, cases, settled)
+        return needed()
 
 
 def _without_load(weak: Sequence[Weakness]) -> list[Weakness]:

@@ -32,7 +32,7 @@ CASES = 3
 """How many cases of a weakness are rerun before level 1: the first ones, one for each fault."""
 WORTH_A_SNAPSHOT = 8
 """With fewer cases, a copy of their common beginning costs more than it saves."""
-WORTH_WORKERS_S = 1.0
+WORTH_WORKERS_S = 2.0
 """Seconds of work for which cases go to the pool. Each draft needs new workers, or a boot in each of them."""
 
 
@@ -133,9 +133,9 @@ class Lab:
         )
         objects = repr([one.obj for one in (*after.manifests, *after.custom)])  # unlike ==, it tells 1 from 1.0
         if self._booted is None or self._booted[0] != objects:
-            self._booted, began = None, time.monotonic()
+            self._booted, began = None, time.process_time()
             self._booted = objects, assemble(self.question, after, self._prepared.context)
-            self._boot_s = time.monotonic() - began
+            self._boot_s = time.process_time() - began
         return self._booted[1]._replace(loaded=after)
 
     def planned(self, prepared: Prepared, faults: str | None = None) -> list[Case]:
@@ -144,8 +144,10 @@ class Lab:
         plan = sweep(prepared.system, prepared.booted, parse_faults(faults or self.question.faults, catalog()), seed)
         return [Case(CaseKind.LEVEL1, Scenario(seed=seed, steps=steps), masters) for steps in plan.level1]
 
-    def cases(self, prepared: Prepared, cases: Sequence[Case]) -> list[Example]:
-        """Run some cases."""
+    def cases(
+        self, prepared: Prepared, cases: Sequence[Case], enough: Callable[[Example], bool] = lambda one: False
+    ) -> list[Example]:
+        """Run some cases, up to the first example after which the caller has seen ``enough``."""
         booted = prepared.booted if len(cases) >= WORTH_A_SNAPSHOT else prepared.booted._replace(beginnings=None)
         # An example takes about as long as a boot.
         pool = self.question.pool if self._boot_s * len(cases) >= WORTH_WORKERS_S else IN_PROCESS
@@ -158,6 +160,8 @@ class Lab:
                 self.meter.check()
                 out.append(next(answers))
                 self.meter.ran(out[-1])
+                if enough(out[-1]):
+                    break
         return out
 
     def level1(self, draft: Draft) -> Attempt:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from typing import Any
 
+import msgspec
 import pytest
 
 from kchaos.check.property import Severity
@@ -277,3 +278,16 @@ def test_cases_that_share_a_run_show_the_same_weaknesses() -> None:
     shared, alone = (lab.cases(prepared, lab.planned(prepared)) for lab in labs)
     assert any(one.shared for one in shared) and not any(one.shared for one in alone)
     assert labs[0].weaknesses(shared) == labs[1].weaknesses(alone) != []
+
+
+@pytest.mark.slow
+def test_the_first_failure_shows_that_an_edit_is_needed(monkeypatch: pytest.MonkeyPatch) -> None:
+    alone = campaign_of(ALONE, "rollout,drain,node-pause", budget=BudgetOption(9))
+    short, cases = change_of(*alone), Lab.cases
+
+    def all_of(self: Lab, prepared: Any, some: Any, enough: Any = bool) -> Any:
+        return cases(self, prepared, some, lambda one: enough(one) and False)
+
+    monkeypatch.setattr(Lab, "cases", all_of)
+    long = change_of(*alone)
+    assert short.examples < long.examples and msgspec.structs.replace(short, examples=long.examples) == long
