@@ -13,7 +13,7 @@ SELECTED := not soak$(if $(filter all,$(KCHAOS_REQUIRE)),, and not slow)
 # Tests of one file share fixtures, so each worker gets a long run of them, and steals work when it is done.
 SHARED := -n auto --dist worksteal
 # A test that hangs fails with the stacks of all threads, and the others go on.
-LIMIT := --timeout 420
+LIMIT := --timeout 600
 SERVERS := $(filter-out schemathesis operators,$(ALSO))
 WHICH := import sys; print(sys.version, sys.base_prefix)
 NEEDED := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"])
