@@ -26,7 +26,7 @@ from kchaos.history import record
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
-from kchaos.models.manifests.load import INSTALL_HOOKS
+from kchaos.models.manifests.hooks import is_installed
 from kchaos.reports.rbac.least_privilege import Answer, document, lines
 
 MAX_SUBJECTS = 10
@@ -109,7 +109,7 @@ def _ordinary(active: list[Subject], masters: set[Subject], policy: Policy, file
 
 def _simulated(inputs: Inputs, read: Read, options: Mapping[str, Any]) -> Answer:
     policy, settings = read.policy, settings_for(options["config"], inputs.paths)
-    objects = [one.obj for one in read.manifests if not one.hook or any(when in one.hook for when in INSTALL_HOOKS)]
+    objects = [one.obj for one in read.manifests if is_installed(one.obj)]
     usages = {one.subject: one for one in stated_calls(policy, objects, settings)}
     own = {id(obj) for obj in objects}
     running = {one.account: None for one in policy.workloads if id(one.obj) in own}

@@ -16,7 +16,7 @@ from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
 from kchaos.models.api.schema import QUOTE_IT, schema_errors
-from kchaos.models.api.tree import Obj, as_mapping, drop, get, put
+from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import (
     folders,
@@ -28,6 +28,7 @@ from kchaos.models.manifests.custom_resources import (
 )
 from kchaos.models.manifests.edits import with_namespace, without_field
 from kchaos.models.manifests.encrypted import SOPS, as_decrypted, encryption_tool, is_opaque
+from kchaos.models.manifests.hooks import hook_of, is_installed
 from kchaos.models.manifests.lookalikes import in_row, instead_of, name_of, odd_values
 from kchaos.models.manifests.non_objects import SKIPPED_KUSTOMIZATION, explain_non_object
 from kchaos.models.manifests.notes import Note
@@ -38,7 +39,6 @@ from kchaos.models.manifests.stand_ins import StandIns, without_values_in_keys
 from kchaos.models.manifests.text import decode, unwrap
 from kchaos.models.manifests.yamltree import Document, line_of, parse, text_of
 
-INSTALL_HOOKS = ("pre-install", "post-install", "crd-install")
 _LIST_KINDS = frozenset(one.kind + "List" for one in RESOURCES) | {"List"}
 
 
@@ -342,8 +342,8 @@ class _Loader:
         for one in reversed(found):  # all of them unknown fields
             obj = without_field(obj, one.path)
         obj = without_values_in_keys(without_null_items(obj))
-        hook = str(as_mapping(get(obj, "metadata", "annotations")).get("helm.sh/hook") or "")
-        if hook and not self.all_hooks and not any(part.strip() in INSTALL_HOOKS for part in hook.split(",")):
+        hook = hook_of(obj)
+        if not self.all_hooks and not is_installed(obj):
             self._note(
                 "KC313",
                 "info",

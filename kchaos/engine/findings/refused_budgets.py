@@ -11,11 +11,12 @@ import msgspec
 
 from kchaos.check.verdict import Finding
 from kchaos.engine.simulation.boot import Boot
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import labels, namespace
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.apiserver.store import key_of
 from kchaos.models.manifests.controls import replace_controls
+from kchaos.models.manifests.hooks import is_installed
 from kchaos.models.manifests.load import Loaded
 from kchaos.properties.advice_texts import ADD_PDB
 
@@ -24,14 +25,12 @@ VERSION = "policy/v1"
 
 def naming_refused_budgets(findings: Iterable[Finding], loaded: Loaded, booted: Boot) -> tuple[Finding, ...]:
     """Return the findings, with the advice to repair a workload's refused budget in place of that to add one."""
-    stored = booted.image.store.tables.get("poddisruptionbudgets", {})
-    refused = [one for one in loaded.budgets if _is_installed(one) and key_of(one) not in stored]
+    # Not what is stored: the garbage collector may have removed a budget that was accepted.
+    accepted = {one.id for one in loaded.manifests} - {object_id(one.obj) for one in booted.refused}
+    written = (one for one in loaded.budgets if get(one, "metadata", "name") and is_installed(one))
+    refused = [one for one in written if object_id(one) not in accepted]
     workloads = {one.id: one.obj for one in loaded.manifests} if refused else {}
     return tuple(_corrected(one, workloads.get(one.object), refused) for one in findings)
-
-
-def _is_installed(budget: Obj) -> bool:
-    return bool(get(budget, "metadata", "name")) and not get(budget, "metadata", "annotations", "helm.sh/hook")
 
 
 def _corrected(finding: Finding, workload: Obj | None, refused: Iterable[Obj]) -> Finding:

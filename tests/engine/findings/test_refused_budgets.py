@@ -22,6 +22,7 @@ from tests.properties.advice_setups import app, budget
 WEB = app("StatefulSet", 3, serviceName="web")
 RIGHT = budget(maxUnavailable=1)
 OLD = {**RIGHT, "apiVersion": "policy/v1beta1"}
+GONE = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "gone", "uid": "1234"}
 REFUSED = f"its PodDisruptionBudget {RIGHT['metadata']['name']} is refused, and so protects nothing: "
 NEW_VERSION = REFUSED + "write apiVersion: policy/v1 in it"
 
@@ -51,8 +52,13 @@ def test_following_the_advice_removes_the_finding() -> None:
         (put(OLD, "app=web", "spec", "selector"), "", remedy("no PDB")),
         (put(OLD, "web", "metadata"), "", remedy("no PDB")),
         (put(RIGHT, {"helm.sh/hook": "test"}, "metadata", "annotations"), "", remedy("no PDB")),
+        (put(OLD, {"helm.sh/hook": "pre-install"}, "metadata", "annotations"), "", NEW_VERSION),
+        (put(RIGHT, [GONE], "metadata", "ownerReferences"), "", remedy("no PDB")),
     ],
-    ids=["kustomized", "invalid", "unreadable", "other pods", "other namespace", "bad selector", "no name", "hook"],
+    ids=[
+        *("kustomized", "invalid", "unreadable", "other pods", "other namespace", "bad selector", "no name"),
+        *("test hook", "install hook", "collected"),
+    ],
 )
 def test_only_a_refused_budget_of_the_workload_is_named(pdb: Obj, namespace: str, expected: str) -> None:
     prepared = prepare(request(pdb, namespace))
