@@ -48,7 +48,10 @@ def fix(tree: Path, applications: Sequence[Path], until: float | None = None) ->
 
 
 def shrink(tree: Path, applications: Sequence[Path], until: float | None = None) -> Measured:
-    """Shrink the scenario with most steps among the findings of a default run, which is not counted."""
+    """Shrink the scenario with most steps among the findings of a default run, which is not counted.
+
+    Two commits may choose different scenarios. The findings then say so, and the times cannot be compared.
+    """
     found = Measured([], {})
     for folder in applications:
         with tempfile.TemporaryDirectory() as out:
@@ -58,7 +61,8 @@ def shrink(tree: Path, applications: Sequence[Path], until: float | None = None)
             ran = python(tree, ("-m", "kchaos", "shrink", str(longest), f"--output={small}"), until, codes=(0, 1))
             if not small.exists():
                 raise subprocess.CalledProcessError(1, "shrink", "".join(line for _, line in ran.lines))
-            _add(found, f"{folder.name}: shrink", ran.cpu_s, [longest.name, *_steps(small)])
+            given = f"the input, whose times compare only if it is the same: {', '.join(_steps(longest))}"
+            _add(found, f"{folder.name}: shrink", ran.cpu_s, [longest.name, given, *_steps(small)])
     return found
 
 
