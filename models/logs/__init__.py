@@ -1,0 +1,1 @@
+"""What the components of a cluster write to their logs. Nothing here changes a cluster."""
