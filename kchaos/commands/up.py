@@ -21,12 +21,14 @@ from kchaos.engine.support.workers import gc_paused
 from kchaos.errors import InvalidScenario
 
 if TYPE_CHECKING:
-    from kchaos.engine.up.options import Ready
+    from kchaos.engine.up.options import Attachment, Ready
 
 LAYOUT = ("nodes", "zones", "node_size", "autoscale", "node_delay", "topology")
 OF_ETCD = ("backend", "members", "binary", "image")
 FILES = ("config", "topology", "replay", "kubeconfig", "token_file", "audit_policy_file", "encryption_provider_config")
 SETTINGS = "kchaos.yaml"
+EXTRAS: dict[str, str] = {}
+"""The printed line of each field that an attachment adds to --json, with {} for its value."""
 
 
 def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
@@ -71,6 +73,7 @@ def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
         encryption=options["encryption_provider_config"],
         audit_log=options["audit_log_path"],
         audit_policy=options["audit_policy_file"],
+        attachments=_attachments(options),
     )
     logging.basicConfig(format="%(message)s", stream=sys.stderr)
     serving.up(chosen, Listener(partial(_print_json if options["as_json"] else _print, options), _warn))
@@ -114,6 +117,12 @@ def _check_audit_log(paths: Sequence[str], options: Mapping[str, Any]) -> None:
                 raise InvalidScenario(f"the audit log would be appended to {other}, and damage it", hint=hint)
 
 
+def _attachments(options: Mapping[str, Any]) -> list[Attachment]:
+    """Return what is served around the cluster."""
+    found: list[Attachment] = []
+    return found
+
+
 def _etcd(options: Mapping[str, Any]) -> EtcdOptions | None:
     if options["store"] != "etcd":
         return None
@@ -130,7 +139,7 @@ def _warn(text: str) -> None:
 
 def _print_json(_options: Mapping[str, Any], ready: Ready) -> None:
     moment = {"moment": ready.moment} if ready.moment else {}
-    click.echo(json.dumps({"url": ready.url, "kubeconfig": str(ready.kubeconfig), **moment}))
+    click.echo(json.dumps({"url": ready.url, "kubeconfig": str(ready.kubeconfig), **moment, **ready.extras}))
 
 
 def _print(options: Mapping[str, Any], ready: Ready) -> None:
@@ -150,6 +159,7 @@ def _print(options: Mapping[str, Any], ready: Ready) -> None:
     lines = [
         f"Ready at {ready.url}: {', '.join(facts)}.",
         *([f"The moment: {ready.moment}"] if ready.moment else []),
+        *(line.format(ready.extras[name]) for name, line in EXTRAS.items() if name in ready.extras),
         f"The kubeconfig is {ready.kubeconfig}. In another terminal:",
         "",
         f"  export KUBECONFIG={shlex.quote(str(ready.kubeconfig))}",

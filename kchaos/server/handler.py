@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 
 from kchaos.models.api.errors import ApiError, bad_request
 from kchaos.models.api.gotext import quote
@@ -26,8 +26,10 @@ from kchaos.server.watches import Watches
 
 OwnRoutes = Callable[[str, str, Credential, bytes], Awaitable[Obj]]
 """Answers a method, path, credential and body below /kchaos/. It authenticates the caller itself."""
+Page = Callable[[Caller], Awaitable[None]]
+"""Answers a request below /kchaos/ in any format. It authenticates the caller itself."""
 
-_OWN = "/kchaos/"
+OWN = "/kchaos/"
 _DURATION_PART = re.compile(r"([0-9]{1,18}\.?[0-9]*|\.[0-9]+)([^0-9.]*)")
 _UNITS_S = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
 
@@ -43,7 +45,9 @@ class Handler:
         routes: OwnRoutes | None,
         limits: Limits,
         audit: Log | None = None,
+        pages: Mapping[str, Page] | None = None,
     ) -> None:
+        self._pages = pages
         self._audit = audit
         self._backend = backend
         self._anonymous = anonymous
@@ -57,7 +61,7 @@ class Handler:
         caller = Caller(self._backend, exchange)
         try:
             route = parse_route(exchange.method, exchange.path, exchange.query)
-            if self._audit is not None and not exchange.path.startswith(_OWN):
+            if self._audit is not None and not exchange.path.startswith(OWN):
                 exchange.trail = trail_of(self._audit, exchange, route)
                 exchange.on_start = exchange.trail.started if _runs_long(route) else None
             if caller.credential is None and not self._anonymous:
@@ -76,7 +80,11 @@ class Handler:
     def _answer(self, caller: Caller, route: Route | None) -> Awaitable[None]:
         if route is not None:
             return self._resources.answer(caller, route)
-        if self._routes is not None and caller.exchange.path.startswith(_OWN):
+        path = caller.exchange.path
+        for prefix, page in (self._pages or {}).items():
+            if f"{path}/".startswith(f"{prefix}/"):
+                return _as_task(page, caller)
+        if self._routes is not None and path.startswith(OWN):
             return self._own(caller, self._routes)
         return self._paths.answer(caller)
 
@@ -93,6 +101,11 @@ class Handler:
         await become_task()
         answer = await routes(exchange.method, exchange.path, caller.credential, exchange.body)
         await send_object(exchange, 200, Form(), answer)
+
+
+async def _as_task(page: Page, caller: Caller) -> None:
+    await become_task()
+    await page(caller)
 
 
 def _runs_long(route: Route | None) -> bool:

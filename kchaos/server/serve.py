@@ -6,13 +6,14 @@ import asyncio
 import ipaddress
 import socket
 import sys
+from collections.abc import Mapping
 from dataclasses import replace
 
 from kchaos.models.audit.events import Log
 from kchaos.pki.served import Pki
 from kchaos.server.backend import Backend
 from kchaos.server.connection import TOLD_TO_WAIT, Connection, Site
-from kchaos.server.handler import Handler, OwnRoutes
+from kchaos.server.handler import Handler, OwnRoutes, Page
 from kchaos.server.limits import Limits
 from kchaos.server.tls import server_context
 
@@ -68,8 +69,9 @@ async def start(
     limits: Limits | None = None,
     audit: Log | None = None,
     anonymous: bool | None = None,
+    pages: Mapping[str, Page] | None = None,
 ) -> Server:
-    """Serve on a bound socket. ``routes`` answers the paths below /kchaos/.
+    """Serve on a bound socket. ``pages`` answer the paths below their prefixes, ``routes`` the others below /kchaos/.
 
     Unless ``anonymous`` says otherwise, requests without a credential get 401 on any address but loopback. Plain
     HTTP, for want of ``pki``, is for loopback alone: elsewhere it raises ValueError.
@@ -80,7 +82,7 @@ async def start(
         raise ValueError(f"{host} is not a loopback address, so it cannot be served without TLS")
     limits = _within_open_files(limits or Limits())
     address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-    handler = Handler(backend, address, loopback if anonymous is None else anonymous, routes, limits, audit)
+    handler = Handler(backend, address, loopback if anonymous is None else anonymous, routes, limits, audit, pages)
     site = Site(handler.handle, limits, pki.recogniser() if pki else None)
     listener = await asyncio.get_running_loop().create_server(
         lambda: Connection(site),

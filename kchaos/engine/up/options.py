@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from typing import NamedTuple
 
 from kchaos.engine.on_etcd.options import EtcdOptions
 from kchaos.engine.up.application import Application
+from kchaos.engine.up.stage import Stage
 from kchaos.engine.up.webhook_hosts import Reach
 from kchaos.models.api.request import Identity
+
+Attachment = Callable[[Stage], AbstractAsyncContextManager[Mapping[str, str]]]
+"""Entered before the nodes start and the files are applied, and left at the end. It yields its part of ``extras``."""
 
 
 class UpOptions(NamedTuple):
@@ -39,6 +44,7 @@ class UpOptions(NamedTuple):
     encryption: Path | None = None
     audit_log: Path | None = None
     audit_policy: Path | None = None
+    attachments: Sequence[Attachment] = ()
 
 
 class Ready(NamedTuple):
@@ -51,6 +57,8 @@ class Ready(NamedTuple):
     applied: int
     moment: str
     """Where a replay has stopped, in words."""
+    extras: Mapping[str, str] = {}
+    """What the attachments tell, such as their addresses, by the names of the fields in --json."""
 
 
 class Listener(NamedTuple):

@@ -7,8 +7,9 @@ import gc
 import secrets
 import socket
 import threading
-from contextlib import ExitStack, closing, suppress
-from typing import TYPE_CHECKING, Any, NoReturn
+from collections.abc import AsyncIterator, Mapping
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, closing, suppress
+from typing import NoReturn
 
 from kchaos.engine.support.signals import cancel_on_signal, handling_signals
 from kchaos.engine.up import kubeconfig, state
@@ -21,9 +22,9 @@ from kchaos.engine.up.listener import listen, names_of
 from kchaos.engine.up.live import Live, Trust
 from kchaos.engine.up.options import Listener, Ready, UpOptions
 from kchaos.engine.up.saver import Saver
+from kchaos.engine.up.stage import Stage
 from kchaos.engine.up.webhooks import HttpsCaller
 from kchaos.errors import InvalidScenario, Location
-from kchaos.models.api.tree import Obj
 from kchaos.models.audit.events import Log
 from kchaos.models.image import Image
 from kchaos.models.served import joining
@@ -31,20 +32,17 @@ from kchaos.models.served.cluster import ServedCluster
 from kchaos.pki.served import Pki, given_pki, has_authority, make_pki, stored_pki
 from kchaos.server.serve import new_loop, start
 
-if TYPE_CHECKING:
-    from kchaos.engine.up.faults import Faults
-
 
 def up(options: UpOptions, listener: Listener) -> NoReturn:
     """Serve a cluster until a signal comes, and raise that signal's KeyboardInterrupt. Raises KchaosError."""
     with ExitStack() as outermost, ExitStack() as stack:
-        run = _Run(options, listener, stack)
+        run = Run(options, listener, stack)
         early: list[KeyboardInterrupt] = []
         outermost.enter_context(handling_signals(early))  # a second Ctrl-C must not cut the cleaning short
-        raise run.live.loop.run_until_complete(run.serve(early))
+        raise run.loop.run_until_complete(run.serve(early))
 
 
-class _Run:
+class Run:
     """One start. What must be undone is on ``stack``."""
 
     def __init__(self, options: UpOptions, listener: Listener, stack: ExitStack) -> None:
@@ -61,7 +59,7 @@ class _Run:
         self._pki = self._certificates(names)
         self._key = self._saved.signing_key if self._saved is not None else secrets.token_bytes(32)
         self._booted = booted = self._boot()
-        loop = booted.loop or stack.enter_context(closing(new_loop()))
+        self.loop = loop = booted.loop or stack.enter_context(closing(new_loop()))
         self.live = Live(
             booted.control,
             booted.cluster,
@@ -78,7 +76,7 @@ class _Run:
         self._keys.attach(self.live)
         self._served = self._extend()
         booted.attach(self.live)
-        self._faults: Faults | None = None
+        self.stage = Stage(self.live, booted, self._url, self._kubeconfig.path, self._pki, listener.warn)
 
     def _open_audit_log(self) -> Log | None:
         options = self._options
@@ -153,31 +151,42 @@ class _Run:
         """Serve until a signal comes, and return it. ``early`` has one that came before the loop listened."""
         task = asyncio.current_task()
         assert task is not None
-        with cancel_on_signal(task) as received, suppress(asyncio.CancelledError), closing(self.live):
+        with cancel_on_signal(task) as received, suppress(asyncio.CancelledError):
             if early:
                 return early[0]
+            async with self.serving():
+                self._tidy_up()
+                gc.freeze()  # what exists by now stays, and need not be looked at again
+                await (self._saving.run() if self._saving is not None else asyncio.Event().wait())
+        return received[0]
+
+    @asynccontextmanager
+    async def serving(self) -> AsyncIterator[Stage]:
+        """Start the cluster and its attachments, and answer clients until the block ends."""
+        options, stage = self._options, self.stage
+        async with AsyncExitStack() as stack:
+            stack.callback(self.live.close)
+            extras: dict[str, str] = {}
+            for attachment in options.attachments:
+                extras |= await stack.enter_async_context(attachment(stage))
             self.live.start()
             if self._served is not None and not self._booted.moment and not await until_ready(self.live, self._served):
                 self._listener.warn("not all nodes and controllers are ready; `kubectl get nodes,events` may say why")
-            await set_gates(self.live, self._options.gates, self._application, self._listener.warn)
+            await set_gates(self.live, options.gates, self._application, self._listener.warn)
             applied = await self._apply()
-            saver = self._saver()
+            self._saving = self._saver()
             server = await start(
                 self.live.backend,
                 self._socket,
                 self._pki,
-                self._route,
+                lambda *request: stage.faults.answer(*request),
                 audit=self._audit,
-                anonymous=self._options.anonymous,
+                anonymous=options.anonymous,
+                pages=stage.routes,
             )
-            try:
-                self._announce(applied)
-                self._tidy_up()
-                gc.freeze()  # what exists by now stays, and need not be looked at again
-                await (saver.run() if saver is not None else asyncio.Event().wait())
-            finally:
-                await server.close()
-        return received[0]
+            stack.push_async_callback(server.close)
+            self._announce(applied, extras)
+            yield stage
 
     async def _apply(self) -> int:
         if self._application is None or self._application.system is None:
@@ -202,25 +211,19 @@ class _Run:
         saver.save(final=False)
         return saver
 
-    def _announce(self, applied: int) -> None:
+    def _announce(self, applied: int, extras: Mapping[str, str]) -> None:
         found = self._kubeconfig
         found.write(self._pki.kubeconfig(self._url, kubeconfig.NAME))
         found.keep = self._folder is not None and self._options.kubeconfig is not None
         nodes = tuple(self.live.cluster.node_names()) if self.live.cluster is not None else ()
-        self._listener.ready(Ready(self._url, found.path, nodes, self._saved is not None, applied, self._booted.moment))
+        restored = self._saved is not None
+        self._listener.ready(Ready(self._url, found.path, nodes, restored, applied, self._booted.moment, extras))
 
     def _tidy_up(self) -> None:
         """Clean up after killed runs, where it delays neither the start nor the clients."""
         thread = threading.Thread(target=remove_leftovers, args=(self._listener.warn,), name="leftovers")
         thread.start()
         self._stack.callback(thread.join)
-
-    async def _route(self, method: str, path: str, credential: Any, body: bytes) -> Obj:
-        if self._faults is None:
-            from kchaos.engine.up.faults import Faults  # the catalog takes long to import
-
-            self._faults = Faults(self.live, self._booted)
-        return await self._faults.answer(method, path, credential, body)
 
 
 def _check_fits(options: UpOptions, saved: state.Saved, where: Location) -> None:
