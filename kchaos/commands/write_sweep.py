@@ -128,6 +128,7 @@ def _row(do: str, target: str, found: list[CaseResult]) -> dict[str, Any]:
         "cases": len(found),
         "came_about": sum(one.fired for one in found),
         "equal": sum(one.same for one in found),
+        "freed": sum(one.freed for one in found),
         "findings": [
             {
                 "case": one.case.words,
@@ -147,6 +148,7 @@ def _show(row: dict[str, Any], noun: str) -> None:
         replace_controls(
             f"  {row['operation']} of {row['target']}: {row['came_about']}/{row['cases']} {noun}, "
             f"{row['equal']} equal end states"
+            + (f"; {row['freed']} finished it, though it is stuck when undisturbed" if row["freed"] else "")
         )
     )
     for one in row["findings"][:SHOWN]:

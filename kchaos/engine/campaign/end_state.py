@@ -86,6 +86,20 @@ def different(wanted: State, got: State) -> tuple[str, ...]:
     return tuple(f"{role} ({_difference(wanted.get(role, ()), got.get(role, ()))})" for role in roles)
 
 
+def unfinished(state: State) -> set[str]:
+    """Return the roles of the Deployments and StatefulSets whose pods are not all new and ready."""
+    return {
+        role
+        for role, shapes in state.items()
+        if role.startswith(("deployments ", "statefulsets ")) and not _is_finished(msgspec.json.decode(shapes[0]))
+    }
+
+
+def _is_finished(shape: Obj) -> bool:
+    counts = (shape["status"].get(name, 0) for name in ("replicas", "updatedReplicas", "readyReplicas"))
+    return bool(shape["observed"]) and all(count == shape["replicas"] for count in counts)
+
+
 def _difference(wanted: Sequence[str], got: Sequence[str]) -> str:
     """Describe the difference in count, or else the fields of the first object that differs."""
     if len(wanted) != len(got):

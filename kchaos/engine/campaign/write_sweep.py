@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from kchaos.check.property import Property
 from kchaos.engine.campaign import examples
-from kchaos.engine.campaign.end_state import State, destroyed, destructions, different, end_state
+from kchaos.engine.campaign.end_state import State, destroyed, destructions, different, end_state, unfinished
 from kchaos.engine.campaign.examples import CaseKind, Variants
 from kchaos.engine.campaign.midway import Midway, Pause, pauses
 from kchaos.engine.campaign.sweep import sweep
@@ -95,6 +95,8 @@ class CaseResult(NamedTuple):
     differences: tuple[str, ...]
     destroyed: tuple[str, ...]
     violations: tuple[str, ...]
+    freed: bool = False
+    """Whether an operation finished that is stuck when undisturbed. A pod that is made twice may get a better node."""
 
     @property
     def same(self) -> bool:
@@ -104,7 +106,7 @@ class CaseResult(NamedTuple):
     @property
     def wrong(self) -> bool:
         """Return whether there is anything to report."""
-        return bool(self.differences or self.destroyed or self.violations)
+        return bool((self.differences and not self.freed) or self.destroyed or self.violations)
 
 
 def crash(booted: Boot, found: Sequence[WritePoint], index: int) -> Sequence[Case]:
@@ -188,7 +190,9 @@ def _disturbed(midway: Midway, job: tuple[examples.Case, Case, Pause, _Ending]) 
     fired = all(line["status"] == "bit" for line in found.steps[1:])
     gone = destroyed(wanted.destructions, destructions(found.run))
     bad = tuple(text for what, text in _safety_violations(found).items() if what not in wanted.violations)
-    return CaseResult(case, fired, different(wanted.state, end_state(found.run)), gone, bad)
+    state = end_state(found.run)
+    freed = unfinished(state) < unfinished(wanted.state) <= state.keys()
+    return CaseResult(case, fired, different(wanted.state, state), gone, bad, freed)
 
 
 def _safety_violations(outcome: Outcome) -> dict[tuple[str, str, str], str]:

@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 
 from kchaos.cli import run_cli
+from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.campaign.stale_sweep import MASTERS, stale
 from kchaos.engine.campaign.write_sweep import AVAILABILITY, judged_by, sweep_writes
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import run
@@ -63,11 +65,38 @@ def test_an_edge_triggered_controller_is_found(monkeypatch: pytest.MonkeyPatch) 
     found = list(sweep_writes(system, image, Step(do="rollout", args={"target": "StatefulSet/default/store"})))
     different = [one for one in found if not one.same]
     assert different
+    assert all(one.wrong for one in different)
     assert any(
         role.startswith("statefulsets default/store (") and " instead of " in role
         for one in different
         for role in one.differences
     )
+
+
+ONE_VOLUME = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec:
+      containers: [{name: db, image: db, volumeMounts: [{name: data, mountPath: /data}]}]
+      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+"""
+
+
+def test_a_stale_view_that_frees_a_stuck_rollout_is_no_finding() -> None:
+    """The new pod waits for the old one's volume. A second one, made from a stale view, lands beside that volume."""
+    system = Variants(system_of(ONE_VOLUME, nodes=2, zones=1), None, 0).system(MASTERS)
+    found = list(sweep_writes(system, boot(system), step("rollout", "Deployment/default/db"), stale))
+    assert {(one.same, one.freed, one.wrong) for one in found} == {(True, False, False), (False, True, False)}
 
 
 def test_fewer_properties_report_the_same_violations_of_safety() -> None:
