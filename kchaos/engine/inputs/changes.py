@@ -39,6 +39,7 @@ class Watched:
         self._printed_to = set(_printed_to())
         self._paths: dict[str, None] = {}
         self._state: State = {}
+        self._began_ns = 0
         self.pause_s = LOOK_S
         """How long to wait before the next look."""
 
@@ -49,15 +50,19 @@ class Watched:
 
     def begin(self, more: Iterable[str] = ()) -> None:
         """Take the files as they are now, and ``more`` of them, as unchanged."""
-        self._paths, self._state = {}, {}
-        self.add([*self._named, *more])
+        self._paths, self._began_ns = {}, time.time_ns()
+        self._state = self._watch([*self._named, *more])
 
     def add(self, paths: Sequence[str]) -> None:
-        """Watch these too, until the next beginning."""
+        """Watch these too, until the next beginning. One that was saved since the last may have been read before."""
+        older = {path: state for path, state in self._watch(paths).items() if state[1] <= self._began_ns}
+        self._state = older | self._state
+
+    def _watch(self, paths: Sequence[str]) -> State:
         found = self._look(paths)
         listed = [str(one) for one in _listed_by_kustomizations(found)]
         self._paths.update(dict.fromkeys((*paths, *listed)))
-        self._state = found | self._look(listed) | self._state
+        return found | self._look(listed)
 
     def changed(self) -> list[Path]:
         """Return the files that were saved, added or removed since the beginning."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import time
 from pathlib import Path
 
 import pytest
@@ -64,5 +66,17 @@ def test_a_save_by_rename_with_the_same_size(watched: Watched) -> None:
 
 def test_adding_files_hides_no_change(watched: Watched) -> None:
     write(Path(), {"k8s/app.yaml": "saved", "checks.py": ""})
+    os.utime("checks.py", (0, 0))
     watched.add(["checks.py", "k8s/app.yaml"])
     assert watched.changed() == [Path("k8s/app.yaml").absolute()]
+
+
+def test_a_file_that_was_saved_while_a_run_read_it_for_the_first_time_counts(watched: Watched) -> None:
+    write(Path(), {"old.py": "", "saved.py": ""})
+    os.utime("old.py", (0, 0))
+    os.utime("saved.py", ns=(time.time_ns(),) * 2)
+    watched.add(["old.py", "saved.py"])
+    assert watched.changed() == [Path("saved.py").absolute()]
+    watched.begin(["old.py", "saved.py"])
+    watched.add(["old.py", "saved.py"])
+    assert not watched.changed()
