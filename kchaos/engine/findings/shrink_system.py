@@ -8,10 +8,9 @@ from __future__ import annotations
 import math
 import re
 import time
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import closing
 from functools import partial
-from itertools import islice
 from typing import Any, NamedTuple
 
 import msgspec
@@ -23,7 +22,7 @@ from kchaos.engine.findings.shrink import STEPS, TRIES, Pass, Shrunk, TrialResul
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import validated_system
 from kchaos.engine.simulation.session import ClusterCheck, Outcome, run
-from kchaos.engine.support.pool import Deferred, Pending
+from kchaos.engine.support.pool import Deferred, Pending, in_turn
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
@@ -146,23 +145,15 @@ class _Trials:
         )
 
     def _in_turn(self, jobs: Iterator[Pending[_Answer]]) -> Iterator[TrialResult]:
-        """Yield the results of jobs that are submitted as they are read. Closing cancels the rest."""
-        waiting: deque[Pending[_Answer]] = deque()
-        try:
-            while True:
-                waiting.extend(islice(jobs, max(0, self._at_once() - len(waiting))))
-                if not waiting:
-                    return
-                began = time.monotonic()
-                result, virtual_s = waiting[0].result()
-                waiting.popleft()
+        """Yield the results of jobs, and learn how many are worth running ahead. Closing cancels the rest."""
+        with closing(in_turn(jobs, self._at_once)) as answers:
+            began = time.monotonic()
+            for result, virtual_s in answers:
                 self._slow |= time.monotonic() - began >= SLOW_S
                 self._misses = 0 if result.fails else self._misses + (virtual_s > 0)
                 self.virtual_s += virtual_s
                 yield result
-        finally:
-            for one in waiting:
-                one.cancel()
+                began = time.monotonic()
 
     def _at_once(self) -> int:
         return min(self._reruns.pool.size, GUESSES, GUESSES if self._slow else 1 + self._misses // MISSES)

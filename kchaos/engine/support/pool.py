@@ -8,7 +8,7 @@ object for many jobs, such as a booted system. It travels to a worker once, and 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Iterable, Iterator
 from functools import partial
 from itertools import islice
 from typing import Generic, Protocol, TypeVar
@@ -93,12 +93,15 @@ def in_order(pool: Pool, work: Callable[[S, J], A], shared: S, jobs: Iterable[J]
 
     Up to ``ahead`` jobs are submitted at a time, by default enough to keep all workers busy.
     """
-    left = iter(jobs)
+    return in_turn((pool.submit(work, shared, job) for job in jobs), lambda: ahead or AHEAD * pool.size)
+
+
+def in_turn(jobs: Iterator[Pending[A]], at_once: Callable[[], int]) -> Generator[A]:
+    """Yield the answers of jobs that are submitted as they are read, up to ``at_once()``. Closing cancels the rest."""
     waiting: deque[Pending[A]] = deque()
     try:
         while True:
-            room = max(0, (ahead or AHEAD * pool.size) - len(waiting))
-            waiting.extend(pool.submit(work, shared, job) for job in islice(left, room))
+            waiting.extend(islice(jobs, max(0, at_once() - len(waiting))))
             if not waiting:
                 return
             yield waiting[0].result()
