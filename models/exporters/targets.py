@@ -1,0 +1,24 @@
+"""All that Prometheus can scrape in one cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from kchaos.models.cluster import Cluster
+from kchaos.models.exporters import state
+from kchaos.models.exporters.control_plane import PlaneExporters
+from kchaos.models.exporters.families import Target
+
+
+class Exporters:
+    """Counts from now on, and changes nothing. ``real_s`` turns the cluster's wall clock into the scraper's time."""
+
+    def __init__(self, cluster: Cluster, real_s: Callable[[float], float]) -> None:
+        self.plane = PlaneExporters(cluster.control, real_s)
+        self._state = state.KubeState(cluster.control, real_s)
+        self.known = frozenset({*self.plane.known, *state.KNOWN})
+        """The names of all families that can be exported."""
+
+    def targets(self) -> list[Target]:
+        """Return the targets of now."""
+        return [*self.plane.targets(), self._state.target]
