@@ -45,6 +45,11 @@ def render_page(template: str, helpers: Mapping[str, Any], values: Mapping[str, 
         style=Markup(style),
         script_hash=base64.b64encode(hashlib.sha256(script.encode()).digest()).decode(),
     )
+    return printable(page)
+
+
+def printable(page: str) -> str:
+    """Return a page without the characters that HTML cannot have."""
     return _INVALID_CHARACTERS.sub("\ufffd", page)
 
 

@@ -27,7 +27,7 @@ LAYOUT = ("nodes", "zones", "node_size", "autoscale", "node_delay", "topology")
 OF_ETCD = ("backend", "members", "binary", "image")
 FILES = ("config", "topology", "replay", "kubeconfig", "token_file", "audit_policy_file", "encryption_provider_config")
 SETTINGS = "kchaos.yaml"
-EXTRAS: dict[str, str] = {}
+EXTRAS: dict[str, str] = {"dashboard": "The dashboard is at {}"}
 """The printed line of each field that an attachment adds to --json, with {} for its value."""
 
 
@@ -96,6 +96,8 @@ def _check(paths: Sequence[str], options: Mapping[str, Any]) -> None:
         raise InvalidScenario(text, hint="leave one out")
     if not paths and "namespace" in given_options(options):
         raise InvalidScenario("--namespace is for the objects of files", hint="add a file, or leave it out")
+    if options["no_dashboard"] and options["dashboard_port"] is not None:
+        raise InvalidScenario("--dashboard-port does not fit --no-dashboard", hint="leave one out")
     _check_audit_log(paths, options)
     if options["replay"]:
         from kchaos.commands.up_inputs import check_replayable
@@ -120,6 +122,10 @@ def _check_audit_log(paths: Sequence[str], options: Mapping[str, Any]) -> None:
 def _attachments(options: Mapping[str, Any]) -> list[Attachment]:
     """Return what is served around the cluster."""
     found: list[Attachment] = []
+    if not options["no_dashboard"]:
+        from kchaos.dashboard.server import attached
+
+        found.append(partial(attached, options["dashboard_port"] or 0))
     return found
 
 

@@ -23,6 +23,8 @@ from kchaos.options.shared import PATH, store_options, together
 @store_options("etcd: three API servers on a real etcd.")
 @click.option("--port", type=click.IntRange(0, 65535), help="Default: a free one, or the one that --state has kept.")
 @click.option("--address", default="127.0.0.1", show_default=True, metavar="IP", help="Where to listen.")
+@click.option("--dashboard-port", type=click.IntRange(0, 65535), help="Always on 127.0.0.1. Default: a free one.")
+@click.option("--no-dashboard", is_flag=True, help="Serve no web pages.")
 @click.option("--kubeconfig", type=PATH, metavar="FILE", help="Where to write it. Default: in a temporary folder.")
 @click.option("--token-file", type=PATH, metavar="FILE", help='More users, a line each: token,user,uid,"group,group".')
 @click.option("--pki", type=PATH, metavar="DIR", help="Use the authorities and token key in this folder of kubeadm.")
@@ -45,7 +47,7 @@ from kchaos.options.shared import PATH, store_options, together
 )
 @click.option("--no-webhook-calls", is_flag=True, help="Call no webhook at all.")
 @click.option("--api-only", is_flag=True, help="An API server alone: no nodes, no scheduler, no controllers.")
-@click.option("--json", "as_json", is_flag=True, help='When ready, print one line: {"url", "kubeconfig"}.')
+@click.option("--json", "as_json", is_flag=True, help='When ready, print one line: {"url", "kubeconfig", "dashboard"}.')
 def up(paths: tuple[str, ...], **options: Any) -> int:
     """Serve a simulated cluster to kubectl, helm and any other client, until Ctrl-C.
 

@@ -10,7 +10,7 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 END_S = 60.0
@@ -27,6 +27,8 @@ class Up:
     """The process's temporary folder."""
     log: Path
     moment: str = ""
+    ready: dict[str, str] = field(default_factory=dict)
+    """All that --json has printed."""
 
     @property
     def env(self) -> dict[str, str]:
@@ -60,7 +62,7 @@ def running(*args: str | Path) -> Iterator[Up]:
                 line = process.stdout.readline()
                 assert line, f"kchaos up ended with {process.wait()}:\n{log.read_text(encoding='utf-8')}"
                 ready = json.loads(line)
-                yield Up(ready["url"], Path(ready["kubeconfig"]), process, folder, log, ready.get("moment", ""))
+                yield Up(ready["url"], Path(ready["kubeconfig"]), process, folder, log, ready.get("moment", ""), ready)
             finally:
                 process.terminate()
                 try:

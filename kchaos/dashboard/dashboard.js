@@ -1,0 +1,105 @@
+// Keeps the page up to date. Everything else works without it.
+"use strict";
+
+const keyOf = (node) => node.nodeType === 1 && (node.id || node.dataset.key || node.getAttribute("href")) || "";
+const sort = (node) => `${node.nodeName} ${keyOf(node)}`;
+const hasFocus = (node) => node.contains(document.activeElement);
+
+// Changes what differs, so that focus, selection, scrolling, typed text and open details stay.
+function change(old, fresh) {
+  if (old.nodeType !== 1) {
+    if (old.nodeValue !== fresh.nodeValue) old.nodeValue = fresh.nodeValue;
+    return;
+  }
+  if (old.isEqualNode(fresh)) return;
+  for (const name of new Set([...old.getAttributeNames(), ...fresh.getAttributeNames()])) {
+    const value = fresh.getAttribute(name);
+    if (name === "open" || value === old.getAttribute(name)) continue;
+    if (value === null) old.removeAttribute(name);
+    else old.setAttribute(name, value);
+  }
+  if (!(old.nodeName === "SELECT" && hasFocus(old))) changeChildren(old, fresh);
+}
+
+function changeChildren(parent, fresh) {
+  const unused = new Map();
+  for (const node of parent.childNodes) {
+    if (!unused.has(sort(node))) unused.set(sort(node), []);
+    unused.get(sort(node)).push(node);
+  }
+  const wanted = [...fresh.childNodes].map((node) => {
+    const old = unused.get(sort(node))?.shift();
+    if (old) change(old, node);
+    return old ?? node;
+  });
+  for (const node of [...unused.values()].flat()) {
+    if (hasFocus(node)) keepUntilLeft(node);
+    else node.remove();
+  }
+  // Moving an element would take its focus, so the others move around it.
+  const staying = new Set(wanted);
+  let next = parent.firstChild;
+  for (const node of wanted) {
+    while (next && !staying.has(next)) next = next.nextSibling;
+    if (node === next || hasFocus(node)) next = node.nextSibling;
+    else parent.insertBefore(node, next);
+  }
+}
+
+function keepUntilLeft(node) {
+  if (node.classList.contains("gone")) return;
+  node.classList.add("gone");
+  node.addEventListener("focusout", () => setTimeout(() => {
+    if (node.classList.contains("gone") && !hasFocus(node)) node.remove();
+  }));
+}
+
+const atEnd = (log) => log.scrollHeight - log.scrollTop - log.clientHeight < 8;
+const logs = () => [...document.querySelectorAll("[data-follow]")];
+
+function show(parts) {
+  const following = logs().filter(atEnd);
+  for (const [id, html] of Object.entries(parts)) {
+    const fresh = document.createElement("template");
+    fresh.innerHTML = html;
+    changeChildren(document.getElementById(id), fresh.content);
+  }
+  for (const log of following) log.scrollTop = log.scrollHeight;
+}
+
+function say(text) {
+  const status = document.getElementById("stream");
+  if (status.textContent !== text) status.textContent = text;
+}
+
+let source = null;
+const held = () => sessionStorage.getItem("held") === "yes";
+
+// A hidden tab does not listen: it would cost the cluster time, and a browser has only six connections for a host.
+function listen() {
+  source?.close();
+  source = null;
+  document.getElementById("hold").textContent = held() ? "Update this view again" : "Freeze this view";
+  say(held() ? "This view is frozen, while the cluster goes on." : "");
+  if (held() || document.hidden) return;
+  source = new EventSource(location.pathname + location.search);
+  source.onopen = () => say("");
+  source.onmessage = (event) => show(JSON.parse(event.data));
+  source.onerror = () => say("kchaos does not answer, so this view may be out of date.");
+  source.addEventListener("signed-out", () => {
+    source.close();
+    location.reload();
+  });
+}
+
+for (const log of logs()) log.scrollTop = log.scrollHeight;
+if ("updates" in document.body.dataset) {
+  const hold = document.getElementById("hold");
+  hold.hidden = false;
+  hold.addEventListener("click", () => {
+    sessionStorage.setItem("held", held() ? "no" : "yes");
+    listen();
+  });
+  document.addEventListener("visibilitychange", listen);
+  listen();
+}

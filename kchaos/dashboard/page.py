@@ -1,0 +1,129 @@
+"""How a page or a button is declared. ``pages.py`` lists them all."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from urllib.parse import quote, urlencode
+
+from kchaos.dashboard.viewer import Viewer
+
+if TYPE_CHECKING:
+    from kchaos.dashboard.server import Dashboard
+    from kchaos.engine.up.live import Live
+    from kchaos.engine.up.stage import Stage
+
+T = TypeVar("T")
+Values = Mapping[str, Any]
+
+
+class Refused(Exception):
+    """A page or a button that can't be had. Its text is shown as a sentence; a button's on the page ``to``."""
+
+    def __init__(self, text: str, status: int = 403, to: str = "") -> None:
+        super().__init__(text)
+        self.status = status
+        self.to = to
+
+
+def address(path: str, /, **query: object) -> str:
+    """Return a path with a query, which leaves out what is empty."""
+    text = urlencode({name: value for name, value in query.items() if value not in ("", None)})
+    return quote(path) + f"?{text}" * bool(text)
+
+
+def object_address(table: str, key: str, /, **query: object) -> str:
+    """Return the address of an object's page. ``tab`` may be ``yaml`` or ``logs``."""
+    return address(f"/objects/{table}/{key}", **query)
+
+
+@dataclass(frozen=True)
+class Visit:
+    """One request, or one update of an open page. Templates have it as ``visit``."""
+
+    dashboard: Dashboard
+    viewer: Viewer
+    path: str
+    params: Mapping[str, Any]
+    """The parts of the path."""
+    query: Mapping[str, str]
+    """The query of a page, or the fields of a form."""
+
+    @property
+    def stage(self) -> Stage:
+        """What is served. Raises Refused if this dashboard has no cluster."""
+        if self.dashboard.stage is None:
+            raise Refused("This dashboard has no cluster: `kchaos up` serves one.", 404)
+        return self.dashboard.stage
+
+    @property
+    def live(self) -> Live:
+        """The cluster of now."""
+        return self.stage.live
+
+    def here(self, /, **changed: object) -> str:
+        """Return this page's address, with some of its query changed."""
+        return address(self.path, **{**self.query, **changed})
+
+    def kept(self, made_by: Callable[[], T]) -> T:
+        """Return this dashboard's only instance of a class."""
+        kept = self.dashboard.kept
+        if made_by not in kept:
+            kept[made_by] = made_by()
+        found: T = kept[made_by]
+        return found
+
+
+def with_cluster(visit: Visit) -> bool:
+    """Return whether the dashboard has a cluster."""
+    return visit.dashboard.stage is not None
+
+
+def as_admin(visit: Visit) -> bool:
+    """Return whether the dashboard has a cluster, and the viewer is in system:masters."""
+    return with_cluster(visit) and visit.viewer.is_admin
+
+
+@dataclass(frozen=True)
+class Page:
+    """A page. Its template is the content of ``main``, from the ``h1`` on; its ``values`` have a ``title``.
+
+    While it is open and ``live``, it is rendered again about twice a second, and the browser changes what differs. It
+    tells elements apart by ``id``, ``data-key`` or ``href``, so give rows one. ``values`` may raise Refused or
+    KchaosError, and must depend on nothing but the address and the viewer, since equal pages share a rendering.
+    """
+
+    path: str
+    template: str
+    values: Callable[[Visit], Values]
+    nav: str = ""
+    """Its name in the navigation, if it has one."""
+    allowed: Callable[[Visit], bool] = with_cluster
+    """Otherwise it is refused, and not in the navigation."""
+    live: bool = True
+    under: str = ""
+    """The path of the page that the navigation marks for this one."""
+
+
+class Done(NamedTuple):
+    """What a button did, and where it leads: by default back to its page."""
+
+    text: str = ""
+    to: str = ""
+
+
+class Shown(NamedTuple):
+    """A button's answer that has no address, and is not updated."""
+
+    template: str
+    values: Values
+
+
+@dataclass(frozen=True)
+class Action:
+    """What a form posts to. ``do`` may raise Refused, KchaosError or ApiError, which its page then shows."""
+
+    path: str
+    do: Callable[[Visit], Awaitable[Done | Shown]]
+    allowed: Callable[[Visit], bool] = with_cluster

@@ -1,0 +1,89 @@
+"""The dashboard's socket. Its libraries are imported at the first request, so that no start waits for them."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import secrets
+import socket
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from uvicorn.config import Config
+from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
+from uvicorn.server import ServerState
+
+if TYPE_CHECKING:
+    from kchaos.dashboard.app import App
+    from kchaos.engine.up.stage import Stage
+
+HOST = "127.0.0.1"
+"""Whatever --address says: the pages are plain HTTP, so cookies and tokens must not leave the machine."""
+
+
+class Dashboard:
+    """One dashboard. Without a ``stage`` it has no cluster, and only the holder of ``link`` can sign in."""
+
+    def __init__(self, stage: Stage | None, port: int) -> None:
+        self.stage = stage
+        self.secret = secrets.token_urlsafe(18)
+        self.url = f"http://{HOST}:{port}"
+        self.link = f"{self.url}/?key={self.secret}"
+        """Signs in the administrator."""
+        self.kept: dict[object, Any] = {}
+        """What pages keep between requests, by its class."""
+
+    @cached_property
+    def _app(self) -> App:
+        from kchaos.dashboard.app import App
+
+        return App(self)
+
+    async def answer(self, scope: Any, receive: Any, send: Any) -> None:
+        """Answer a request, as an ASGI application."""
+        await self._app(scope, receive, send)
+
+
+def _listen(port: int, warn: Callable[[str], None]) -> socket.socket:
+    if port:
+        try:
+            return socket.create_server((HOST, port))
+        except OSError as error:
+            why = os.strerror(error.errno or 0).lower()
+            warn(
+                f"the dashboard can't have port {port} ({why}), and takes a free one; --dashboard-port chooses another"
+            )
+    return socket.create_server((HOST, 0))
+
+
+@asynccontextmanager
+async def serving(stage: Stage | None, port: int, warn: Callable[[str], None]) -> AsyncIterator[Dashboard]:
+    """Serve a dashboard on the running loop. If ``port`` is 0 or can't be had, it takes a free one."""
+    with _listen(port, warn) as sock:
+        dashboard = Dashboard(stage, sock.getsockname()[1])
+        config = Config(
+            dashboard.answer, ws="none", interface="asgi3", log_config=None, proxy_headers=False, access_log=False
+        )
+        state = ServerState()
+        loop = asyncio.get_running_loop()
+        listener = await loop.create_server(lambda: HttpToolsProtocol(config, state, {}), sock=sock)
+        try:
+            yield dashboard
+        finally:
+            listener.close()
+            for connection in list(state.connections):
+                connection.transport.abort()
+            if tasks := list(state.tasks):
+                for task in tasks:
+                    task.cancel()
+                await asyncio.wait(tasks)
+            await asyncio.sleep(0)  # transports close their sockets in the next turn of the loop
+
+
+@asynccontextmanager
+async def attached(port: int, stage: Stage) -> AsyncIterator[Mapping[str, str]]:
+    """Serve the dashboard of `kchaos up`, and yield its link."""
+    async with serving(stage, port, stage.warn) as dashboard:
+        yield {"dashboard": dashboard.link}

@@ -1,0 +1,116 @@
+"""Who looks at a page, and what the cluster's authorisers let them see. Pages read objects only through this.
+
+It reads the store and not an API server, so it works while they are down. Times are on the cluster's clock.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from kchaos.models.api.request import Identity, Request
+from kchaos.models.api.tree import Obj
+from kchaos.models.security.attributes import Attributes
+from kchaos.models.security.authentication import ANONYMOUS, Credential
+from kchaos.models.security.escalation import MASTERS
+
+if TYPE_CHECKING:
+    from kchaos.engine.up.live import Live
+    from kchaos.models.openapi.kind import Kind
+
+AGENT = "kchaos-dashboard"
+
+
+class Viewer:
+    """A user at one moment. It remembers decisions, so never keep it beyond one request or update.
+
+    A ``table`` is a plural such as ``pods``, and a ``key`` is ``namespace/name`` or a name alone. Without a cluster,
+    there is nothing to see.
+    """
+
+    def __init__(self, live: Live | None, identity: Identity, credential: Credential) -> None:
+        self._live = live
+        self.identity = identity
+        self._credential = credential
+        self.is_admin = MASTERS in identity.groups
+        """Whether they may see and inject faults, and control time."""
+        self._decided: dict[tuple[str, ...], bool] = {}
+
+    def kind(self, table: str) -> Kind | None:
+        """Return the kind of a table, or None if it is not served."""
+        return self._live.backend.catalog.of_table(table) if self._live is not None else None
+
+    def may(self, verb: str, table: str, namespace: str = "", name: str = "", subresource: str = "") -> bool:
+        """Return whether an API server would authorise this. No namespace means in all of them."""
+        asked = (verb, table, namespace, name, subresource)
+        if asked not in self._decided:
+            kind, allowed = self.kind(table), False
+            if kind is not None and self._live is not None:
+                space = name if table == "namespaces" else namespace
+                attrs = Attributes(
+                    self.identity, verb, kind.resource.group, kind.resource.plural, subresource, space, name
+                )
+                allowed = self._live.control.security.decide(attrs)[0]
+            self._decided[asked] = allowed
+        return self._decided[asked]
+
+    def sees(self, table: str, key: str) -> bool:
+        """Return whether they may read an object, by a get or in a list. It need not exist."""
+        namespace, _, name = key.rpartition("/")
+        return self.may("list", table, namespace) or self.may("get", table, namespace, name)
+
+    def lists(self, table: str) -> bool:
+        """Return whether they may list a table, in one namespace at least."""
+        return self.may("list", table) or bool(self._listed_in(table))
+
+    def get(self, table: str, key: str) -> Obj | None:
+        """Return an object, or None if it does not exist or they may not read it."""
+        return self._table(table).get(key) if self.sees(table, key) else None
+
+    def objects(self, table: str, namespace: str = "") -> Mapping[str, Obj]:
+        """Return by key what they may list, in one namespace or in all. A kind without namespaces ignores it."""
+        kind = self.kind(table)
+        if kind is None:
+            return {}
+        namespace = namespace if kind.resource.namespaced else ""
+        if not self.may("list", table, namespace):
+            spaces = set() if namespace else self._listed_in(table)
+        elif namespace:
+            spaces = {namespace}
+        else:
+            return self._table(table)
+        found = self._table(table).items() if spaces else ()
+        return {key: obj for key, obj in found if obj["metadata"]["namespace"] in spaces}
+
+    def namespaces(self) -> list[str]:
+        """Return the namespaces that they know of: all if they may list them, else those where they have a role."""
+        if self.may("list", "namespaces"):
+            return sorted(self._table("namespaces"))
+        return [one for one in self._bound_in() if any(self.may("list", table, one) for table in _USUAL)]
+
+    async def request(
+        self, verb: str, table: str, key: str = "", subresource: str = "", body: Any = None, **options: Any
+    ) -> Obj:
+        """Send a request to an API server in their name, so that RBAC, admission and audit apply. Raises ApiError."""
+        kind = self.kind(table)
+        assert kind is not None
+        assert self._live is not None
+        namespace, _, name = key.rpartition("/")
+        sent = {"api_version": kind.api_version, "query": {}, "user_agent": AGENT, "warnings": [], "reply": {}}
+        request = Request(verb, table, namespace, name, subresource, body, sent | options, ANONYMOUS, self._credential)
+        return await self._live.backend.request(request)
+
+    def _table(self, table: str) -> Mapping[str, Obj]:
+        return self._live.control.store.table(table) if self._live is not None else {}
+
+    def _bound_in(self) -> list[str]:
+        return sorted(self._live.control.security.rbac.holdings(self.identity).spaces) if self._live is not None else []
+
+    def _listed_in(self, table: str) -> set[str]:
+        kind = self.kind(table)
+        if kind is None or not kind.resource.namespaced:
+            return set()
+        return {one for one in self._bound_in() if self.may("list", table, one)}
+
+
+_USUAL = ("pods", "deployments", "services", "events", "configmaps", "secrets")
