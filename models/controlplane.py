@@ -69,6 +69,10 @@ class ControlPlane:
         self.metrics = Metrics()
         self.on_api_start: list[Callable[[str], None]] = []
         """Called with a master whose API server has started again."""
+        self.on_change: list[Callable[[str, str, str], None]] = []
+        """Called with a master, a process, and ``started``, ``stepped-down``, ``store-lost`` or ``store-back``."""
+        self.api_controllers: ControllerManager | None = None
+        """Runs the controllers that are part of a served cluster's API servers."""
         for host in self.hosts:
             world.add_host(host)
             self._start_api(host)
@@ -95,6 +99,12 @@ class ControlPlane:
         self.apis[host] = created[0]
         for callback in self.on_api_start:
             callback(host)
+        self.announce(host, APISERVER, "started")
+
+    def announce(self, host: str, process: str, what: str) -> None:
+        """Tell ``on_change``."""
+        for callback in self.on_change:
+            callback(host, process, what)
 
     def start(self) -> None:
         """Start controller managers and schedulers on all masters."""
@@ -118,6 +128,7 @@ class ControlPlane:
         )
         self.managers[host] = manager
         self.world.loop.soon(manager.start, (), self.world.processes[rt.address].owner)
+        self.announce(host, MANAGER, "started")
 
     def _start_scheduler(self, host: str, server: str = "") -> None:
         rt = self.world.start(host, SCHEDULER)
@@ -133,8 +144,10 @@ class ControlPlane:
         )
         self.schedulers[host] = scheduler
         self.world.loop.soon(scheduler.start, (), self.world.processes[rt.address].owner)
+        self.announce(host, SCHEDULER, "started")
 
     def _stepped_down(self, host: str, process: str) -> None:
+        self.announce(host, process, "stepped-down")
         self.exited(host, process)
 
     def exited(self, host: str, process: str, server: str = "") -> bool:
@@ -172,6 +185,8 @@ class ControlPlane:
     def lose_store(self, host: str) -> int:
         """Leave a master's API server without a working store, so that requests hang. Return the watches that end."""
         self.hooks.alone[host] = self.hooks.alone.get(host, 0) + 1
+        if self.hooks.alone[host] == 1:
+            self.announce(host, APISERVER, "store-lost")
         self.apis[host].follow()
         return self.apis[host].close_watches()
 
@@ -179,6 +194,8 @@ class ControlPlane:
         """Undo one :meth:`lose_store`."""
         if left := self.hooks.alone.pop(host) - 1:
             self.hooks.alone[host] = left
+        else:
+            self.announce(host, APISERVER, "store-back")
         self.apis[host].follow()
 
     # -- hooks and direct access ---------------------------------------------------------------------------------------

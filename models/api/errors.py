@@ -33,6 +33,9 @@ CODES = {
 class ApiError(Exception):
     """A failed request. With reason ``Timeout`` or ``ConnectionLost``, it may still have been executed."""
 
+    stage = "admission"
+    """How far the request has come in the server that raises it; before this are authentication and authorization."""
+
     def __init__(self, reason: str, message: str, details: Obj | None = None, code: int | None = None) -> None:
         super().__init__(message)
         self.reason = reason

@@ -14,13 +14,14 @@ Network messages are tuples:
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Any
 
 from kchaos.models.api.errors import ApiError, internal_error
 from kchaos.models.api.request import AS_CONNECTED, Identity, Request
 from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.attached import Extension, Meter
 from kchaos.models.apiserver.registry import Registry
-from kchaos.models.apiserver.store import Event, Key, Store, StoreView
+from kchaos.models.apiserver.store import Event, Key, Store
 from kchaos.models.apiserver.watchcache import Change, WatchCache, Watcher, selected_node
 from kchaos.models.security.authentication import ANONYMOUS
 from kchaos.models.security.request_stages import Security, with_identity
@@ -60,31 +61,6 @@ Interceptor = Callable[[str, Request], ApiError | None]
 """A fault in the request path, called ``before`` and ``after`` the commit. A returned error replaces the response."""
 OPENING = ("req", "watch", "watch-request")
 """The messages that start something."""
-
-
-class Extension(Protocol):
-    """The complete API machinery that each server of a served cluster has (kchaos.models.rest)."""
-
-    def wait_s(self, request: Request, waited_s: float) -> float:
-        """Return how long to hold a request before asking again; 0 if it can be served now."""
-
-    def execute(self, store: StoreView, request: Request, table: dict[Key, Obj] | None, list_rv: int) -> Obj:
-        """Execute an authorised request in place of the registry. Raises ApiError, or Waiting."""
-
-    def collection(self, request: Request) -> Obj:
-        """Return the list of the objects that a request to delete a collection means. Raises ApiError."""
-
-    def watch(self, sender: str, key: int, request: Request) -> None:
-        """Open an authorised watch. Raises ApiError to refuse it."""
-
-    def presented(self, watcher: Watcher, batch: list[Change]) -> list[Change]:
-        """Return changes in the version that a watch has asked for."""
-
-    def committed(self, event: Event) -> None:
-        """Note a write to the store."""
-
-    def cache_updated(self) -> None:
-        """Note that all watches have been sent what the cache has."""
 
 
 class Hooks:
@@ -155,6 +131,7 @@ class ApiServer:
         store.subscribe(self._committed)
         rt.listen(self._receive)
         rt.call_later(BOOKMARK_S, self.send_bookmarks, background=True)
+        self.meter: Meter | None = None
         self.extension: Extension | None = None
         self.extend()
 
@@ -187,6 +164,7 @@ class ApiServer:
         except ApiError as error:
             if stage == "authentication" and request.credential is not AS_CONNECTED:
                 request = with_identity(request, ANONYMOUS)
+            error.stage = stage
             self._tell_audit(request, stage, error.code)
             raise
         if self._hooks.on_audit and security.ordinary(identity):
@@ -257,6 +235,8 @@ class ApiServer:
         kind = payload[0]
         if self._hooks.with_trail is not None and kind == "req":
             payload = (kind, payload[1], self._hooks.with_trail(payload[2]))
+        if self.meter is not None and kind == "req":
+            self.meter.received(sender, payload[1], payload[2])
         if self._hooks.alone and self._rt.host in self._hooks.alone and kind in OPENING:
             self._hooks.unanswered += 1
             if kind != "req":
@@ -277,6 +257,8 @@ class ApiServer:
         if kind == "req":
             webhooks = self._security.webhooks
             if payload[2].verb in WRITE_VERBS and webhooks.configured and (wait := webhooks.wait_s(payload[2])):
+                if self.meter is not None:
+                    self.meter.waited(sender, payload[1], min(wait, MAX_WEBHOOK_WAIT_S))
                 self._rt.call_later(min(wait, MAX_WEBHOOK_WAIT_S), self._respond, sender, payload)
             else:
                 self._respond(sender, payload)
@@ -289,10 +271,16 @@ class ApiServer:
 
     async def _ask_webhooks(self, waiting: Waiting, sender: str, key: int) -> Request:
         """Wait for the answers of webhooks, and return the request to decide again."""
+        began_s = self._rt.now()
         if "api_version" in waiting.request.options:
             await waiting.dialogue.wait()
-            return waiting.request
+        else:
+            await self._hold_client(waiting, sender, key)
+        if self.meter is not None:
+            self.meter.waited(sender, key, self._rt.now() - began_s)
+        return waiting.request
 
+    async def _hold_client(self, waiting: Waiting, sender: str, key: int) -> None:
         async def hold() -> None:  # on a fast clock, a simulated client's patience is over in a fraction of a second
             while True:
                 self._rt.send(sender, ("held", key))
@@ -302,7 +290,6 @@ class ApiServer:
         await waiting.dialogue.wait()
         holding.cancel()
         self._rt.send(sender, ("held", key))
-        return waiting.request
 
     async def _resume(self, waiting: Waiting, sender: str, payload: tuple[Any, ...]) -> None:
         self._send_response(sender, payload, self._go_on, await self._ask_webhooks(waiting, sender, payload[1]))
@@ -315,7 +302,7 @@ class ApiServer:
     ) -> None:
         try:
             response: tuple[Any, ...] = ("resp", payload[1], decide(request), None)
-            code = 200
+            code, error = 200, None
         except Waiting as waiting:
             self._rt.spawn(self._resume(waiting, sender, payload), "webhooks")
             return
@@ -324,9 +311,12 @@ class ApiServer:
             code = error.code
             response = ("resp", payload[1], None, error.status())
         self._hooks.responded(payload[2], code, response[2] or response[3])
+        at_once = payload[2].verb in ("get", "list") or "api_version" in payload[2].options
+        if self.meter is not None:
+            self.meter.answered(sender, payload[1], payload[2], error, 0.0 if at_once else WRITE_S)
         if not code:  # a fault drops the response
             return
-        if payload[2].verb in ("get", "list") or "api_version" in payload[2].options:
+        if at_once:
             self._rt.send(sender, response)
         else:
             self._rt.call_later(WRITE_S, self._rt.send, sender, response)
@@ -388,6 +378,8 @@ class ApiServer:
         else:
             if "own_trail" in request.options:
                 request.options["trail"].started(code)
+            if self.meter is not None:
+                self.meter.watching(request)
         finally:
             self._tell_audit(request, stage, code)
 

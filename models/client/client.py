@@ -24,6 +24,8 @@ TIMEOUT_S = 10.0
 """How long a request waits for its response."""
 
 ResponseCallback = Callable[[Obj | None, ApiError | None], None]
+Observer = Callable[[Request, ApiError | None, str, float], None]
+"""Gets a request, its error if it has failed, the address of its server, and the seconds since it was sent."""
 
 
 class WatchStream:
@@ -32,14 +34,15 @@ class WatchStream:
     ``ended`` is called once, with a Status, or with None if the watch was closed or the connection lost.
     """
 
-    __slots__ = ("ended", "events", "server")
+    __slots__ = ("ended", "events", "resource", "server")
 
     def __init__(
-        self, events: Callable[[list[Change]], None], ended: Callable[[Obj | None], None], server: str
+        self, events: Callable[[list[Change]], None], ended: Callable[[Obj | None], None], server: str, resource: str
     ) -> None:
         self.events = events
         self.ended = ended
         self.server = server
+        self.resource = resource
 
 
 class _PendingRequest(msgspec.Struct):
@@ -77,6 +80,10 @@ class Client:
         """Whether the timer of :meth:`expire_requests` is set."""
         self._unanswered_s = -math.inf
         self._queue: deque[tuple[Request, ResponseCallback]] = deque()
+        self.observers: tuple[Observer, ...] = ()
+        """Told how each request has ended, before its sender."""
+        self.on_watch_ended: Callable[[str, Obj | None], None] | None = None
+        """Told the resource of a watch that has ended, and what its ``ended`` gets."""
         rt.listen(self._receive)
 
     @property
@@ -168,11 +175,26 @@ class Client:
         rt = self._rt
         key = next(self._ids)
         server = self._servers[self._server_index]
+        if self.observers:
+            callback = partial(self._observed, request, callback, server, rt.now())
         self._waiting[key] = _PendingRequest(callback, rt.now() + self.timeout_s, server)
         if not self.sweeping:
             self.sweeping = True
             rt.call_later(self.timeout_s, self.expire_requests, background=True)
         rt.send(server, ("req", key, request))
+
+    def _observed(
+        self,
+        request: Request,
+        callback: ResponseCallback,
+        server: str,
+        sent_s: float,
+        obj: Obj | None,
+        error: ApiError | None,
+    ) -> None:
+        for observer in self.observers:
+            observer(request, error, server, self._rt.now() - sent_s)
+        callback(obj, error)
 
     def expire_requests(self) -> None:
         """Fail the requests whose time is up, and come back for the next."""
@@ -223,7 +245,12 @@ class Client:
         elif kind == "end":
             stream = self._watches.pop(key, None)
             if stream is not None:
-                stream.ended(payload[2])
+                self._end(stream, payload[2])
+
+    def _end(self, stream: WatchStream, status: Obj | None) -> None:
+        if self.on_watch_ended is not None:
+            self.on_watch_ended(stream.resource, status)
+        stream.ended(status)
 
     def _lost(self, server: str, key: int) -> None:
         self._next_server(server)
@@ -234,7 +261,7 @@ class Client:
             )
         stream = self._watches.pop(key, None)
         if stream is not None:
-            stream.ended(None)
+            self._end(stream, None)
 
     def _disconnected(self, host: str) -> None:
         prefix = host + "/"
@@ -245,7 +272,7 @@ class Client:
             self._unanswered_s = self._rt.now()
             self._waiting.pop(key).callback(None, ApiError("ConnectionLost", "http2: client connection lost", code=0))
         for key in [k for k, s in self._watches.items() if s.server.startswith(prefix)]:
-            self._watches.pop(key).ended(None)
+            self._end(self._watches.pop(key), None)
 
     def as_(self, identity: Identity) -> Session:
         """Return a session that sends requests as ``identity``."""
@@ -272,7 +299,7 @@ class Client:
         """
         key = next(self._ids)
         server = self._servers[self._server_index]
-        self._watches[key] = WatchStream(events, ended, server)
+        self._watches[key] = WatchStream(events, ended, server, resource)
         self._rt.send(
             server, ("watch", key, resource, namespace, labels, fields, since_rv, True, identity, credential), key
         )

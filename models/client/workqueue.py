@@ -9,12 +9,29 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Awaitable, Callable
+from typing import Protocol
 
 from kchaos.models.api.errors import ApiError
 from kchaos.runtime import Runtime, Timer
 
 BASE_S = 0.005
 MAX_S = 1000.0
+
+
+class QueueMeter(Protocol):
+    """Counts what happens in one queue (kchaos.models.exporters)."""
+
+    def added(self, key: str) -> None:
+        """Note a key that did not wait yet."""
+
+    def taken(self, key: str) -> None:
+        """Note that a worker has begun."""
+
+    def done(self, key: str) -> None:
+        """Note that a worker has ended."""
+
+    def delayed(self) -> None:
+        """Note a key that is to be added later, after a failure or not."""
 
 
 class WorkQueue:
@@ -46,6 +63,12 @@ class WorkQueue:
         self.on_error: Callable[[str, ApiError], None] | None = None
         self.on_delay: Callable[[str, float], None] | None = None
         """Told a key and its time whenever :meth:`add_after` sets a timer."""
+        self.meter: QueueMeter | None = None
+
+    @property
+    def depth(self) -> int:
+        """Return how many keys wait."""
+        return len(self._dirty)
 
     def start(self) -> None:
         """Start processing keys."""
@@ -61,12 +84,16 @@ class WorkQueue:
         if key in self._dirty:
             return
         self._dirty[key] = None
+        if self.meter is not None:
+            self.meter.added(key)
         if key not in self._active:
             self._queue.append(key)
             self._feed()
 
     def add_after(self, key: str, delay_s: float) -> None:
         """Sync ``key`` in ``delay_s`` seconds; the earliest of several wins (delaying_queue.go)."""
+        if self.meter is not None:
+            self.meter.delayed()
         if delay_s <= 0:
             self.add(key)
             return
@@ -108,6 +135,8 @@ class WorkQueue:
             key = self._queue.popleft()
             del self._dirty[key]
             self._active[key] = None
+            if self.meter is not None:
+                self.meter.taken(key)
             self._rt.launch(self._work(key), f"{self.name} {key}")
 
     async def _work(self, key: str) -> None:
@@ -123,6 +152,8 @@ class WorkQueue:
         else:
             self.forget(key)
         del self._active[key]
+        if self.meter is not None:
+            self.meter.done(key)
         if key in self._dirty:
             self._queue.append(key)
         if self._queue:

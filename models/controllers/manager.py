@@ -40,6 +40,8 @@ class ControllerManager:
         self._elect = elect
         self._syncing = False
         self.leading = not elect
+        self.on_added: Callable[[], None] | None = None
+        """Called when controllers have been made, before they start."""
         self._kinds = controllers
         self.controllers = self.context.controllers
         self._elector = LeaderElector(
@@ -62,6 +64,8 @@ class ControllerManager:
         if self.leading and not self._syncing and len(self.controllers) < len(self._kinds):
             added = [kind(self.context) for kind in self._kinds[len(self.controllers) :]]
             self.controllers += added
+            if self.on_added is not None:
+                self.on_added()
             self._syncing = True
             self.context.informers.start(lambda: self._ready(added))
 

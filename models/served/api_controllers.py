@@ -18,6 +18,8 @@ def start_api_controllers(control: ControlPlane) -> None:
         rt, control.servers, 0, control.constants, CONTROLLERS, lambda *_: None, False, lambda: None, control.metrics
     )
     control.world.loop.soon(manager.start, (), control.world.processes[rt.address].owner)
+    control.api_controllers = manager
+    control.announce(rt.host, PROCESS, "started")
 
 
 def keep_api_controllers(control: ControlPlane) -> None:

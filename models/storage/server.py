@@ -136,6 +136,7 @@ class EtcdApiServer(ApiServer):
         at_least = 0 if accepts_stale(request) else self._journal.store.revision
         try:
             response, status, code = await self.serve(request, (sender, key)), None, 200
+            error = None
         except Exception as failure:
             error = self._hooks.as_answer(request, failure)
             response, status, code = None, error.status(), error.code
@@ -143,6 +144,8 @@ class EtcdApiServer(ApiServer):
             scoped = request if BY_PLURAL[request.resource].namespaced else replace(request, namespace="")
             self._journal.read(self._rt.host, self._etcd.member, scoped, response, at_least)
         self._hooks.responded(request, code, response or status)
+        if self.meter is not None:
+            self.meter.answered(sender, key, request, error, 0.0)
         if code:  # a fault may drop the response
             self._rt.send(sender, ("resp", key, response, status))
 
@@ -158,6 +161,7 @@ class EtcdApiServer(ApiServer):
         except Unavailable as error:
             raise ApiError("Timeout", f"etcdserver: request timed out: {error}") from None
         except ApiError as error:
+            error.stage = exchange.stage
             self._audit(exchange, error.code)
             raise
         if not exchange.audited:
