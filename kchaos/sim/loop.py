@@ -210,6 +210,14 @@ class SimLoop(asyncio.AbstractEventLoop):
             for when, _, handle in self._heap
         )
 
+    def timers(self) -> list[Handle]:
+        """Return the timers that are still to run for a live owner, in no order."""
+        return [
+            handle
+            for _, _, handle in self._heap
+            if handle.callback is not None and not (handle.owner is not None and handle.owner.crashed)
+        ]
+
     def last_foreground(self) -> float:
         """Return when the last foreground timer of a live owner is due, or now. Linear in the number of timers."""
         return max(

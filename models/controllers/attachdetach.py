@@ -181,6 +181,15 @@ class AttachDetachController(Controller):
             if error.reason != "AlreadyExists":
                 raise
 
+    def detaching(self) -> dict[str, float]:
+        """Return in how many seconds each volume that no pod needs on its node is detached by force."""
+        now, found = self.rt.now(), {}
+        for mark, since in self._unused.items():
+            volume, _, node = mark.partition("/")
+            if (wait := detach_delay_s(self._nodes.get(node), since, now, self.ctx.constants.force_detach_s)) > 0:
+                found[volume] = wait
+        return found
+
     async def _detach(self, volume: str, node: str, attachment: Obj) -> None:
         mark = f"{volume}/{node}"
         since = self._unused.setdefault(mark, self.rt.now())

@@ -188,6 +188,22 @@ class NodeLifecycleController(Controller):
             self._health[key] = record
         return [at for at in passes if at - oldest > 2 * self.ctx.constants.node_lease_renew_s]
 
+    def silences(self) -> dict[str, float]:
+        """Return for how many seconds no pass has seen a heartbeat of each node that counts as ready."""
+        now = self.rt.now()
+        return {key: now - record.probe_s for key, record in self._health.items() if self._ready[key] == "True"}
+
+    def untainted(self) -> dict[str, float | None]:
+        """Return in how many seconds each unready node gets its NoExecute taint; None while evictions are halted."""
+        if self._all_down:
+            return dict.fromkeys(self._ready)
+        now = self.rt.now()
+        return {
+            key: max(POLL_S, zone.tokens_at - now) + place / zone.rate if zone.rate else None
+            for zone in self._zones.values()
+            for place, key in enumerate(zone.queue)
+        }
+
     def _lease_of(self, node: str) -> Obj | None:
         return self._leases.get(f"{LEASES}/{node}")
 

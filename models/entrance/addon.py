@@ -47,6 +47,11 @@ class Entrance(Addon):
         self._recorded: dict[Controller | str, object] = {}
         self._store.subscribe(self._committed)
 
+    @property
+    def routing(self) -> Routing:
+        """Return the routes of now."""
+        return self._routing
+
     def services(self, host: str, path: str = "") -> dict[str, float]:
         """Return each Service's share of the requests to a host; empty if nothing routes them to a Service."""
         return self._routing.services(host, path)

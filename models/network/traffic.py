@@ -133,12 +133,27 @@ class Traffic:
         """For the Services that are entered here: the share of the requests that reaches each pod, once known."""
         self.dns_dead = 0.0
         """The share of DNS replicas that are dead but still receive queries."""
+        self.observers: list[Callable[[str, TrafficOutcome], None]] = []
+        """Told a Service's outcome as soon as it changes."""
 
     def watch(self, service: str, rate: float = RATE, kept: bool = False) -> None:
         """Send requests to a Service (namespace/name) from the next change on; with ``kept``, over long-lived TCP."""
         self.services[service] = rate
         if kept:
             self._long_lived[service] = None
+
+    def forget(self, service: str) -> None:
+        """Send no more requests to a Service. Its open interval is dropped."""
+        for table in (self.services, self._long_lived, self._open, self._entries):
+            table.pop(service, None)
+        for key in [key for key in self._flows if key[0] == service]:
+            del self._flows[key]
+        if (written := self._written.pop(service, None)) is not None:
+            self._unserve(service, written.pods)
+
+    def outcomes(self) -> Mapping[str, tuple[float, TrafficOutcome]]:
+        """Return since when each Service has its present outcome, and the outcome."""
+        return self._open
 
     def changed(self, pod: str = "") -> None:
         """Mark the requests to one pod, or all requests, for the next :meth:`recompute`."""
@@ -180,6 +195,8 @@ class Traffic:
                 if now > found[0]:
                     self._closed(service, Interval(found[0], now, found[1], self.services[service]))
             self._open[service] = (now, fate)
+            for observer in self.observers:
+                observer(service, fate)
         self._all = False
         self._ends = {}
 
@@ -233,12 +250,15 @@ class Traffic:
         all_well = TrafficOutcome({}, len({backend.pod or backend.address for backend in backends}))
         self._written[service] = _Written(distinct, backends, pods, homes, plain, all_well)
         if pods != before:
-            for pod in before:
-                if others := tuple(one for one in self._served.pop(pod) if one != service):
-                    self._served[pod] = others
+            self._unserve(service, before)
             for pod in pods:
                 self._served[pod] = (*self._served.get(pod, ()), service)
             self._backends_changed(service, pods)
+
+    def _unserve(self, service: str, pods: tuple[str, ...]) -> None:
+        for pod in pods:
+            if others := tuple(one for one in self._served.pop(pod) if one != service):
+                self._served[pod] = others
 
     def finish(self) -> None:
         """Close all intervals."""

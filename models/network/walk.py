@@ -70,11 +70,9 @@ def probe(
 
     ``via`` is the node through which an outside host reaches that address. ``answers=False`` skips the reply.
     """
-    address, _, port = to.rpartition(":")
-    destination = number(address)
-    packet = Packet(proto.lower(), source_of(fabric, client, destination), CLIENT_PORT, destination, int(port))
+    packet = _first_packet(fabric, client, proto, to)
     trip = Trip(fabric, packet, now_s=now_s, hits=hits)
-    if client.kind == "pod" and (client.address == destination or is_loopback(destination)):
+    if _stays_in_pod(client, packet):
         return (_same_pod(fabric, client, packet),)
     found: dict[tuple[str, ...], float] = {}
     for arrival in _send_first(trip, client, via):
@@ -83,6 +81,25 @@ def probe(
         found[key] = found.get(key, 0.0) + verdict.probability
     out = [Verdict(round(weight, 9), *key) for key, weight in found.items()]
     return tuple(sorted(out, key=lambda one: (-one.probability, one.result)))
+
+
+def ways(fabric: Fabric, client: Client, proto: str, to: str) -> list[tuple[Arrival, Verdict]]:
+    """Like :func:`probe`, but keep the ways apart, each with where its first packet ended."""
+    packet = _first_packet(fabric, client, proto, to)
+    trip = Trip(fabric, packet)
+    if _stays_in_pod(client, packet):
+        return [(trip.end("pod", client.name), _same_pod(fabric, client, packet))]
+    return [(one, _judge(fabric, client, packet, one, "", 0.0, None, True)) for one in _send_first(trip, client, "")]
+
+
+def _first_packet(fabric: Fabric, client: Client, proto: str, to: str) -> Packet:
+    address, _, port = to.rpartition(":")
+    destination = number(address)
+    return Packet(proto.lower(), source_of(fabric, client, destination), CLIENT_PORT, destination, int(port))
+
+
+def _stays_in_pod(client: Client, packet: Packet) -> bool:
+    return client.kind == "pod" and (client.address == packet.dst or is_loopback(packet.dst))
 
 
 def _same_pod(fabric: Fabric, client: Client, packet: Packet) -> Verdict:
@@ -206,4 +223,4 @@ def path_of(fabric: Fabric, client: Client, destination: int) -> str:
     return "outside" if fabric.at_address(destination) or fabric.nodes[home].route(destination) is None else "Service"
 
 
-__all__ = ["CLIENT_PORT", "UNDERLAY", "Client", "Verdict", "path_of", "probe", "source_of"]
+__all__ = ["CLIENT_PORT", "UNDERLAY", "Client", "Verdict", "path_of", "probe", "source_of", "ways"]

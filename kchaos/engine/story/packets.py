@@ -47,7 +47,7 @@ def lost_paths(lost: Iterable[Sequence[str]], zones: Zones) -> Iterator[str]:
             why
         )
     for pairs in by.values():
-        for here, there in _sides(list(pairs)):
+        for here, there in sides(list(pairs)):
             whys = [
                 why
                 for pair, reasons in pairs.items()
@@ -71,7 +71,7 @@ def _without_node_names(why: str, source: str, target: str) -> str:
     return re.sub(rf"\b(?:{re.escape(source)}|{re.escape(target)})\b", "·", why)
 
 
-def _sides(pairs: list[frozenset[str]]) -> Iterator[tuple[list[str], list[str]]]:
+def sides(pairs: list[frozenset[str]]) -> Iterator[tuple[list[str], list[str]]]:
     """Yield pairs of node groups that cannot reach each other. Nodes that lose the same peers form a group."""
     peers: dict[str, dict[str, None]] = {}
     for pair in pairs:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.check.property import Context
+from kchaos.engine.story import changes
 from kchaos.engine.story.certificates import certificate_lines
 from kchaos.engine.story.load import LoadStory
 from kchaos.engine.story.packets import Losses, failed_lookups, lost_paths
@@ -14,7 +15,7 @@ from kchaos.engine.story.related_objects import WORKLOADS
 from kchaos.engine.story.sites import Sites
 from kchaos.history.record import Mark, Run, Write
 from kchaos.history.view import View
-from kchaos.models.api.pods import condition, ready, terminating
+from kchaos.models.api.pods import ready
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
@@ -23,16 +24,19 @@ from kchaos.properties.common import workload_of
 
 LONGEST = 28
 """Most sentences in a story. The middle of a longer one is left out."""
-_WHO = {
-    "cluster-autoscaler": "the node autoscaler",
-    "kubelet": "the kubelet",
-    "scheduler": "the scheduler",
-    "user": "the user",
-    "kube-scheduler": "the scheduler",
-    "node-controller": "the node controller",
-    "garbage-collector": "the garbage collector",
-    "pod-garbage-collector": "the pod garbage collector",
+_PODS = {
+    "created": ("{who} creates|{name}", "make {who}"),
+    "gone": ("gone:|{name}", "gone"),
+    "deleted": ("{who} deletes with a grace period of {detail} s:|{name}", "delete {who}"),
+    "scheduled": ("{who} schedules|{name} on {detail}", "place {who}"),
+    "rejected": ("the kubelet refuses:|{name}", "evict True"),
+    "evicted": ("the kubelet evicts:|{name}", "evict False"),
+    "ready": ("ready:|{name}", "ready True"),
+    "unready": ("no longer ready:|{name}", "ready False"),
+    "no node": ("no node for {name}: {detail}", ""),
+    "waiting": ("{detail}:|{name}", "waiting {detail}"),
 }
+"""The text and the key of the sentence for each change of a pod."""
 
 
 class Sentence(NamedTuple):
@@ -151,7 +155,7 @@ class _StoryBuilder:
             more = f" and {len(places) - 8} more" if len(places) > 8 else ""
             yield Sentence(
                 -1.0,
-                f"{_display_name(self._about)} has {len(places)} pod{'s' if len(places) > 1 else ''}: "
+                f"{changes.display_name(self._about)} has {len(places)} pod{'s' if len(places) > 1 else ''}: "
                 f"{'; '.join(places[:8])}{more}",
             )
 
@@ -162,7 +166,8 @@ class _StoryBuilder:
         if mark.what == "fault":
             yield from self._fault(data, t)
         elif mark.what == "operation":
-            yield from self._operation(data, t)
+            if text := changes.operation(data):
+                yield Sentence(t, text)
         elif mark.what == "members" and self._each_pod:
             workload, count = data["workload"], int(data["serving"])
             before = self._serving.get(workload)
@@ -175,17 +180,12 @@ class _StoryBuilder:
                 and (count == 0 or before == 0 or not self._all)
             ):
                 text = (
-                    f"no pod of {_display_name(workload)} serves requests any more"
+                    f"no pod of {changes.display_name(workload)} serves requests any more"
                     if count == 0
-                    else f"{_display_name(workload)} has {count} serving pod{'' if count == 1 else 's'}"
+                    else f"{changes.display_name(workload)} has {count} serving pod{'' if count == 1 else 's'}"
                 )
                 yield Sentence(t, text)
-        elif (
-            mark.what == "event"
-            and data.get("type") == "Warning"
-            and data["reason"] in ("FailedCreate", "FailedAttachVolume", "ProvisioningFailed")
-            and t >= 0
-        ):
+        elif mark.what == "event" and data.get("type") == "Warning" and data["reason"] in changes.REFUSALS and t >= 0:
             event = f"{data['reason']} {data['kind']} {_GENERATED.sub('-…', data['message'])}"
             if event not in self._refusals and self._concerns(data):
                 self._refusals[event] = None
@@ -202,7 +202,7 @@ class _StoryBuilder:
         elif mark.what == "node-scaling" and t >= 0:
             yield Sentence(t, data["words"])
         elif mark.what == "corruption":
-            yield Sentence(t, _corruption(data))
+            yield Sentence(t, changes.corruption(data))
         elif mark.what == "call":
             yield from self._call(data, t)
         elif mark.what == "paths" and t >= 0:
@@ -220,18 +220,10 @@ class _StoryBuilder:
 
     def _call(self, data: dict[str, Any], t: float) -> Iterator[Sentence]:
         """Describe the API server's response to a pod, once for each type of response."""
-        request = f"{data['verb']} {data['resource']}{' ' * bool(data['name'])}{data['name']}"
         pod = self._view.get("pods", data["pod"])
         if self._all or (pod is not None and self._is_relevant(pod)):
-            how = {
-                "answered": "succeeds again",
-                "unanswered": "gets no response",
-                "forbidden": "is forbidden",
-                "unauthorized": "is unauthorized",
-                "refused": "is refused at admission",
-                "missing": "finds nothing",
-            }[data["state"]]
-            yield Sentence(t, f"{request} {how}:|{data['pod'].partition('/')[2]}", f"call {request} {how}")
+            text = changes.call(data)
+            yield Sentence(t, f"{text}:|{data['pod'].partition('/')[2]}", f"call {text}")
 
     def _reports_traffic(self, service: str) -> bool:
         return self._about in ("", "Cluster", f"Service/{service}") or self._about.startswith("Node/")
@@ -243,28 +235,13 @@ class _StoryBuilder:
         name = data["name"]
         if data["action"] == "injected":
             summary = self._kinds.get(name).summary if name in self._kinds else name
-            yield Sentence(t, f"{name} of {_target(data)}: {summary}{_format_arguments(data['args'])}")
+            yield Sentence(t, changes.injection(data, summary))
         elif data["action"] == "unresolved":
-            yield Sentence(t, f"{name} of {data['args'].get('target', '')} does nothing: {data['why']}")
+            yield Sentence(t, changes.no_target(data))
         elif name in (SPIKE, DAY, REAPPLY):
             return  # they end by themselves, before the healing
         elif data["action"] == "healed" and not (name in self._kinds and self._kinds.get(name).operation):
             yield Sentence(t, f"{name} is over: healed")
-
-    def _operation(self, data: dict[str, Any], t: float) -> Iterator[Sentence]:
-        what, target, state = data["what"], data["target"], data["state"]
-        if state == "listed" and ("--force" in data["command"] or "--delete-emptydir-data" in data["command"]):
-            yield Sentence(t, f"some of its pods are removed only because of the command's flags: {data['command']}")
-        elif state == "blocked":
-            yield Sentence(t, f"the eviction of {data['pod']} is refused, and retried every 5 s: {data['why']}")
-        elif state == "done":
-            yield Sentence(t, f"the {what} of {target} is done")
-        elif state == "given up":
-            yield Sentence(t, f"the {what} of {target} is cancelled; pods left: {data['left']}")
-        elif state == "reverted":
-            yield Sentence(t, f"the template of {_display_name(target)} is restored")
-        elif state == "refused":
-            yield Sentence(t, f"the {what} of {target} is refused: {data['why']}")
 
     # -- writes --------------------------------------------------------------------------------------------------------
 
@@ -276,106 +253,29 @@ class _StoryBuilder:
             yield from self._pod(entry, t)
 
     def _node(self, entry: Write, t: float) -> Iterator[Sentence]:
-        if entry.type != "MODIFIED" or entry.actor == "cluster-autoscaler":
-            return  # its marks tell of new and removed nodes
-        old = condition(entry.prev, "Ready") if entry.prev is not None else None
-        new = condition(entry.obj, "Ready")
         name = entry.obj["metadata"]["name"]
-        if old is not None and new is not None and old["status"] != new["status"]:
-            words = {"True": "is Ready again", "Unknown": "has been silent too long: its Ready condition turns Unknown"}
-            yield Sentence(t, f"{name} {words.get(new['status'], 'is not Ready')}")
-        full, was = (condition(one, "DiskPressure") if one is not None else None for one in (entry.obj, entry.prev))
-        if (
-            full is not None
-            and was is not None
-            and full["status"] != was["status"]
-            and "True" in (full["status"], was["status"])
-        ):
-            pressed = (
-                "is under DiskPressure: its kubelet evicts pods and admits no new ones"
-                if full["status"] == "True"
-                else "has free disk space again"
-            )
-            yield Sentence(t, f"{name} {pressed}")
-        before = get(entry.prev, "spec", "unschedulable", default=False) if entry.prev else False
-        if bool(before) != bool(entry.obj["spec"].get("unschedulable")):
-            yield Sentence(t, f"{name} is {'cordoned' if not before else 'uncordoned'}")
-        keys = [x["key"] for x in get(entry.prev, "spec", "taints", default=())] if entry.prev else []
-        for taint in entry.obj["spec"].get("taints") or ():
-            if taint["key"] not in keys and taint["key"].endswith("out-of-service"):
+        for what, status in changes.node_changes(entry):
+            if what == "ready":
+                words = {
+                    "True": "is Ready again",
+                    "Unknown": "has been silent too long: its Ready condition turns Unknown",
+                }
+                yield Sentence(t, f"{name} {words.get(status, 'is not Ready')}")
+            elif what == "disk pressure" and status == "True":
+                yield Sentence(t, f"{name} is under DiskPressure: its kubelet evicts pods and admits no new ones")
+            elif what == "disk pressure":
+                yield Sentence(t, f"{name} has free disk space again")
+            elif what == "out of service":
                 yield Sentence(t, f"an operator taints {name} out-of-service")
+            else:
+                yield Sentence(t, f"{name} is {what}")
 
     def _pod(self, entry: Write, t: float) -> Iterator[Sentence]:
-        pod, old = entry.obj, entry.prev
-        name, who = (
-            pod["metadata"]["name"],
-            _WHO.get(entry.actor, f"the {entry.actor}" if "controller" in entry.actor else entry.actor),
-        )
-        if entry.type == "ADDED":
-            yield Sentence(t, f"{who} creates|{name}", f"make {who}")
-        elif entry.type == "DELETED":
-            yield Sentence(t, f"gone:|{name}", "gone")
-        elif old is not None:
-            if terminating(pod) and not terminating(old):
-                grace = pod["metadata"].get("deletionGracePeriodSeconds", 0)
-                yield Sentence(t, f"{who} deletes with a grace period of {grace} s:|{name}", f"delete {who}")
-            if pod["spec"].get("nodeName") and not old["spec"].get("nodeName"):
-                yield Sentence(t, f"{who} schedules|{name} on {pod['spec']['nodeName']}", f"place {who}")
-            if get(pod, "status", "reason") == "Evicted" and get(old, "status", "reason") != "Evicted":
-                refused = str(get(pod, "status", "message", default="")).startswith("Pod was rejected")
-                yield Sentence(t, f"the kubelet {'refuses' if refused else 'evicts'}:|{name}", f"evict {refused}")
-            was, now = ready(old), ready(pod)
-            if was != now:
-                yield Sentence(t, f"{'ready' if now else 'no longer ready'}:|{name}", f"ready {now}")
-            found, before = condition(pod, "PodScheduled"), condition(old, "PodScheduled")
-            if (
-                found is not None
-                and found["status"] == "False"
-                and (before is None or before.get("message") != found.get("message"))
-            ):
-                yield Sentence(t, f"no node for {name}: {found.get('message', '')}")
-            yield from self._waiting(pod, old, name, t)
-
-    @staticmethod
-    def _waiting(pod: Obj, old: Obj, name: str, t: float) -> Iterator[Sentence]:
-        def reasons(one: Obj) -> Sequence[str]:
-            states = get(one, "status", "containerStatuses", default=())
-            return [s["state"]["waiting"].get("reason", "") for s in states if (s.get("state") or {}).get("waiting")]
-
-        before = reasons(old)
-        for reason in dict.fromkeys(reasons(pod)):
-            if reason not in before and reason not in ("ContainerCreating", "PodInitializing", ""):
-                yield Sentence(t, f"{reason}:|{name}", f"waiting {reason}")
+        name, who = entry.obj["metadata"]["name"], changes.who(entry.actor)
+        for what, detail in changes.pod_changes(entry):
+            text, key = _PODS[what]
+            yield Sentence(t, text.format(name=name, who=who, detail=detail), key.format(who=who, detail=detail))
 
 
 _GENERATED = re.compile(r"-[bcdfghjklmnpqrstvwxz2456789]{5}\b")
 """The suffix of a generated name. It is masked so that the same message is not repeated for each pod."""
-
-
-def _display_name(workload: str) -> str:
-    kind, _, rest = workload.partition("/")
-    return f"{kind} {rest}"
-
-
-def _corruption(data: dict[str, Any]) -> str:
-    """Describe which stored field was corrupted, or how it was repaired."""
-    field, state = data["field"], data["state"]
-    if state == "begun":
-        return f"in the store, {field} is {data['after']} instead of {data['before']}"
-    if state == "repaired":
-        return f"{data['by']} rewrites {field}"
-    return f"{field} is restored" if state == "restored" else f"deleted with its object: {field}"
-
-
-def _target(data: dict[str, Any]) -> str:
-    """Return a fault's target. For a symbolic target, add its description in brackets."""
-    target = str(data["args"].get("target", ""))
-    return f"{target} ({data['words']})" if data.get("words") else target
-
-
-def _format_arguments(args: dict[str, Any]) -> str:
-    """Return the arguments that a step sets, in brackets."""
-    given = ", ".join(
-        f"{name} {value}" for name, value in args.items() if name != "target" and not isinstance(value, dict)
-    )
-    return f" ({given})" if given else ""
