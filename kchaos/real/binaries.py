@@ -47,7 +47,8 @@ def environment() -> dict[str, str]:
     }
 
 
-def _find(name: str, label: str, install_hint: str) -> str:
+def find(name: str, label: str, install_hint: str) -> str:
+    """Return the path of a program. Raises HarnessError."""
     path = shutil.which(name)
     in_checkout = Path(__file__).parents[2] / ".tools" / "bin" / name  # where `make tools` of a checkout puts it
     if path is None and os.sep not in name and os.access(in_checkout, os.X_OK):
@@ -65,7 +66,7 @@ def _find(name: str, label: str, install_hint: str) -> str:
 def exists(name: str) -> bool:
     """Return whether there is a program with this path, or with this name where etcd is looked for."""
     try:
-        return bool(_find(name, "", ""))
+        return bool(find(name, "", ""))
     except HarnessError:
         return False
 
@@ -75,7 +76,7 @@ def etcd(binary: str = "etcd") -> tuple[str, str]:
 
     Raises HarnessError if it is missing, InvalidScenario if it is not etcd >= 3.4.
     """
-    path = _find(binary, "etcd", _ETCD)
+    path = find(binary, "etcd", _ETCD)
     try:
         ran = subprocess.run(
             [path, "--version"],
@@ -105,4 +106,4 @@ def etcd(binary: str = "etcd") -> tuple[str, str]:
 
 def toxiproxy(binary: str = "toxiproxy-server") -> str:
     """Return the path of a Toxiproxy server. Raises HarnessError if it is missing."""
-    return _find(binary, "Toxiproxy's server", _TOXIPROXY)
+    return find(binary, "Toxiproxy's server", _TOXIPROXY)

@@ -1,0 +1,87 @@
+"""What a failure did to the application while it was held, and when that was over."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from kchaos.check.property import Severity
+from kchaos.engine.results.alerts import Harm
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.simulation.figures import measure
+from kchaos.engine.simulation.session import Outcome
+from kchaos.history.record import Entry, Mark, Run
+from kchaos.properties.model_checks import downgrade_model_bugs
+
+
+class Damage(NamedTuple):
+    """The figures of one run until healing. Lost requests are by Service, or by workload under load."""
+
+    outage_s: Mapping[str, float]
+    lost: Mapping[str, float]
+    violated: Sequence[tuple[str, str]]
+    """Each property with the object at fault."""
+    over_s: Mapping[str, float]
+    """From the fault until the last outage or loss of a workload or Service ended, if it did."""
+
+
+def damage_of(outcome: Outcome, system: System, booted: Boot, fault_s: float) -> Damage:
+    """Measure a run. What healing causes is left out: nothing was scraped then."""
+    entries = outcome.run.entries
+    heal = next(at for at, one in enumerate(entries) if _is(one, "phase") and one.data["name"] == "heal")
+    held, healed_s = entries[: heal + 1], entries[heal].t
+    figures = measure(Run(outcome.run.header, held, ""), system.settings.get("rates", {}))
+    lost = {key: count for key, count in figures.lost.items() if not _under_load(key, booted, system)}
+    lost |= {key: one.failed for key, one in figures.load.items()}
+    violated = [
+        (prop.id, one.object)
+        for prop, one in downgrade_model_bugs(outcome.violations, outcome.scenario.steps)
+        if one.severity is not Severity.INFO and one.t <= healed_s
+    ]
+    return Damage(
+        {key: s for key, s in figures.outage_s.items() if key in booted.workloads and not key.startswith("Job/")},
+        lost,
+        violated,
+        {key: round(t - fault_s, 1) for key, t in dict(_ends(held, healed_s)).items() if t < healed_s - 1},
+    )
+
+
+def _is(entry: Entry, what: str) -> bool:
+    return isinstance(entry, Mark) and entry.what == what
+
+
+def _under_load(service: str, booted: Boot, system: System) -> bool:
+    return any(workload in system.load.targets for workload in booted.backing.get(service, ()))
+
+
+def _ends(entries: Sequence[Entry], last_s: float) -> Iterator[tuple[str, float]]:
+    """Yield each workload and Service with the end of its outage or loss, as far as it is known by then."""
+    down: set[str] = set()
+    for one in entries:
+        if not isinstance(one, Mark):
+            continue
+        if one.what == "traffic" and one.data["lost"]:
+            yield one.data["service"], one.data["end"]
+        elif one.what == "members" and not one.data["serving"]:
+            down.add(one.data["workload"])
+            yield one.data["workload"], last_s
+        elif one.what == "members" and one.data["workload"] in down:
+            down.remove(one.data["workload"])
+            yield one.data["workload"], one.t
+
+
+def harm_of(damage: Damage, healthy: Damage) -> Harm | None:
+    """Return what a failure did beyond a run without a fault; None if nothing."""
+    outage_s = {key: round(s, 1) for key, s in _beyond(damage.outage_s, healthy.outage_s).items()}
+    lost = _beyond(damage.lost, healthy.lost)
+    findings = tuple(sorted({prop for prop, where in damage.violated if (prop, where) not in healthy.violated}))
+    if not (outage_s or lost or findings):
+        return None
+    hit = [*outage_s, *lost]
+    over_s = max(damage.over_s[key] for key in hit) if hit and all(key in damage.over_s for key in hit) else None
+    return Harm(outage_s=outage_s, lost_requests=round(sum(lost.values())), findings=findings, over_s=over_s)
+
+
+def _beyond(figures: Mapping[str, float], healthy: Mapping[str, float]) -> dict[str, float]:
+    """Return what is more than without a fault, by at least one second or request."""
+    return {key: more for key, value in figures.items() if (more := value - healthy.get(key, 0.0)) >= 1}

@@ -1,0 +1,104 @@
+"""Runs one failure under a scraper: healthy history, then the fault for as long as the rules need. This is a job."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from contextlib import closing
+from typing import NamedTuple
+
+import msgspec
+
+from kchaos.engine.alerts.failures import Failure, booted_with
+from kchaos.engine.alerts.harm import Damage, damage_of
+from kchaos.engine.alerts.promql import Selector
+from kchaos.engine.alerts.scope import EVALUATION_S, SCRAPE_S, Offer
+from kchaos.engine.alerts.series import Scraper, Written, labels_of
+from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.simulation.session import BEFORE_CHAOS_S, Session
+from kchaos.engine.support.workers import collected_after
+from kchaos.history.record import Write
+from kchaos.models.api.workloads import workload_id
+from kchaos.models.cluster import Cluster
+from kchaos.models.exporters.targets import Exporters
+from kchaos.models.faults.jobs import RUN
+from kchaos.scenario import At, Budget, Scenario
+from kchaos.sim.world import EPOCH_S
+
+AFTER_SCRAPE_S = 1.0
+"""A fault comes just after a scrape and an evaluation, so that no alert is early or fires by luck."""
+
+
+class Setup(NamedTuple):
+    """What all runs share."""
+
+    variants: Variants
+    seed: int
+    selectors: Sequence[Selector]
+    history_s: int
+    hold_s: int
+
+
+class Watched(NamedTuple):
+    """A finished run. Times are those of the cluster's clock, which is also Prometheus's."""
+
+    series: Written
+    begin_s: int
+    """The last evaluation before the fault."""
+    had_effect: bool
+    damage: Damage
+    owners: Mapping[str, str]
+    """The workload of each pod, by namespace/name."""
+
+
+def _exporters(cluster: Cluster) -> Exporters:
+    return Exporters(cluster, lambda wall_s: wall_s - EPOCH_S)  # promtool's clock begins at 0
+
+
+def offer_of(system: System, booted: Boot, seed: int) -> Offer:
+    """Return what can be scraped in a booted system."""
+    with closing(Session(system, booted, Scenario(seed=seed))) as session:
+        exporters = _exporters(session.cluster)
+        return Offer(exporters.known, [labels_of(one) for one in exporters.targets()])
+
+
+def watch(setup: Setup, failure: Failure) -> Watched:
+    """Run a failure, and return its series and its damage."""
+    system, booted = booted_with(setup.variants, setup.seed, failure.masters)
+    start_s = booted.image.at_s + BEFORE_CHAOS_S
+    first = math.floor(start_s / SCRAPE_S) + 1
+    begin_s = math.ceil((first * SCRAPE_S + setup.history_s) / EVALUATION_S) * EVALUATION_S
+    fault_s, end_s = begin_s + AFTER_SCRAPE_S, begin_s + setup.hold_s
+    steps = tuple(
+        msgspec.structs.replace(one, when=At(fault_s - start_s + one.when.s)) if isinstance(one.when, At) else one
+        for one in failure.steps
+    )
+    chaos_s = end_s + AFTER_SCRAPE_S - start_s
+    scenario = Scenario(seed=setup.seed, steps=steps, budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s))
+    scraper = Scraper(setup.selectors, first)
+    with collected_after(), closing(Session(system, booted, scenario)) as session:
+        session.closes_at_end = True
+        _scrape_between(session.cluster, scraper, first * SCRAPE_S, end_s)
+        session.follow()
+        outcome = session.finish()
+        store = session.cluster.control.store
+        pods = {one.key: one.obj for one in outcome.run.entries if isinstance(one, Write) and one.resource == "pods"}
+        return Watched(
+            scraper.written(),
+            begin_s,
+            any(one["status"] == "bit" and one["name"] != RUN for one in outcome.steps),
+            damage_of(outcome, system, booted, fault_s),
+            {key: workload_id(pod, store.get) for key, pod in {**store.table("pods"), **pods}.items()},
+        )
+
+
+def _scrape_between(cluster: Cluster, scraper: Scraper, first_s: int, last_s: int) -> None:
+    exporters, loop = _exporters(cluster), cluster.world.loop
+
+    def scrape(at_s: int) -> None:
+        scraper.scrape(exporters.targets())
+        if at_s < last_s:
+            loop.schedule(at_s + SCRAPE_S, scrape, (at_s + SCRAPE_S,), None, background=True)
+
+    loop.schedule(first_s, scrape, (first_s,), None, background=True)
