@@ -121,7 +121,9 @@ def _check_audit_log(paths: Sequence[str], options: Mapping[str, Any]) -> None:
 
 def _attachments(options: Mapping[str, Any]) -> list[Attachment]:
     """Return what is served around the cluster."""
-    found: list[Attachment] = []
+    from kchaos.engine.up import logs
+
+    found: list[Attachment] = [logs.attached]
     if not options["no_dashboard"]:
         from kchaos.dashboard.server import attached
 

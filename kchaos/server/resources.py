@@ -13,6 +13,7 @@ from kchaos.server.answers import add_warnings, send_list, send_object
 from kchaos.server.backend import Backend
 from kchaos.server.bodies import read_delete_options, read_object, read_patch
 from kchaos.server.caller import Caller
+from kchaos.server.components import asks_node_log, with_stand_ins
 from kchaos.server.conversions import convert, convert_list, included_object
 from kchaos.server.eager import become_task
 from kchaos.server.exchange import Exchange
@@ -76,8 +77,17 @@ class Resources:
             if verb == "watch":
                 await self._watches.serve(exchange, request, kind, form)
                 return
+            components = self._backend.containers.components
+            if route.subresource == "proxy" and components is not None and asks_node_log(exchange, route):
+                options["to_kubelet"] = True
+                node = await self._backend.request(request)
+                exchange.respond(200, "text/plain; charset=utf-8", components.node_log(node, exchange.query))
+                return
             try:
-                result = await self._backend.request(request)
+                if namespace == "kube-system" and kind.table == "pods" and components is not None:
+                    result = await with_stand_ins(self._backend, components, request)
+                else:
+                    result = await self._backend.request(request)
             finally:
                 if options["warnings"]:
                     add_warnings(exchange, options["warnings"])

@@ -5,19 +5,21 @@ Sources: pkg/registry/core/pod/strategy.go (LogLocation, streamLocation), pkg/ku
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from typing import Protocol
 
-from kchaos.models.api.errors import bad_request, internal_error, no_such_resource, not_found, plain_error
+from kchaos.models.api.errors import ApiError, bad_request, internal_error, no_such_resource, not_found, plain_error
 from kchaos.models.api.times import parse, stamp
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import Event, key_of
-from kchaos.models.containers.logs import Life, Log, LogOptions, Query, log_options
+from kchaos.models.containers.logs import ContainerLines, Life, Log, LogOptions, Query, log_options
 from kchaos.models.containers.metrics import MetricsServer
 from kchaos.models.containers.ports import Page, listens
-from kchaos.models.containers.program import Course, command_of, course
+from kchaos.models.containers.program import command_of, course, unfolding
 from kchaos.models.containers.shell import Process, Shell
-from kchaos.models.containers.surroundings import Surroundings
+from kchaos.models.containers.surroundings import REDACTED, Surroundings
 from kchaos.models.metrics import Metrics
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.node.pod_state import Container, PodState
@@ -53,6 +55,39 @@ def _spec(pod: Obj, name: str) -> Obj:
 def _status(pod: Obj, name: str) -> Obj:
     statuses = (one for group in _STATUSES for one in get(pod, "status", group, default=()))
     return next((one for one in statuses if one.get("name") == name), {})
+
+
+def no_route(node: Obj, path: str) -> ApiError:
+    """Return the error for a kubelet that cannot be reached. ``path`` is that of a plain request, not of a stream."""
+    addresses = get(node, "status", "addresses", default=())
+    host = next((one.get("address") for one in addresses if one.get("type") == "InternalIP"), node["metadata"]["name"])
+    why = f"dial tcp {host}:10250: connect: no route to host"
+    return plain_error(f'Get "https://{host}:10250{path}": {why}' if path else f"error dialing backend: {why}")
+
+
+class Components(Protocol):
+    """Pods of kube-system that are in no store. Each stands for a component, so that clients can ask for its log."""
+
+    def pods(self) -> list[Obj]:
+        """Return all of them."""
+
+    def pod(self, name: str) -> Obj | None:
+        """Return the one of a name, if any."""
+
+    def selected(self, selector: str) -> list[Obj]:
+        """Return those that a valid label selector asks for by the value of a label."""
+
+    def stands_in(self, pod: Obj) -> bool:
+        """Return whether a pod is one of them."""
+
+    def reachable(self, pod: Obj) -> bool:
+        """Return whether the machine of one of them answers."""
+
+    def log(self, pod: Obj, options: LogOptions) -> Log:
+        """Return the log of one of them. Raises ApiError."""
+
+    def node_log(self, node: Obj, query: Query) -> bytes:
+        """Answer a node log query. Raises ApiError."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +129,9 @@ class Containers:
         self._soon = soon
         self._lives: dict[str, dict[str, list[Life]]] = {}
         """The last two runs of each container, by the pod's uid and the container's name."""
+        self.on_life: list[Callable[[Obj, str, Life], None]] = []
+        """Called with a pod, a container's name and its run, when that begins and whenever something happens to it."""
+        self.components: Components | None = None
 
     # -- following the cluster -----------------------------------------------------------------------------------------
 
@@ -120,20 +158,28 @@ class Containers:
                 lives[-1].note(now_s, f"the {what.partition(':')[2]} probe failed")
             elif what == "killing" and lives[-1].ended_s is None:
                 lives[-1].note(now_s, "told to stop")
+        if lives:
+            self._tell(state.pod, container.name, lives[-1])
 
     def committed(self, event: Event) -> None:
         """Take note of a write: readiness goes into the log, and a pod's logs go with the pod."""
         if event.resource != "pods" or (known := self._lives.get(event.obj["metadata"]["uid"])) is None:
             return
         if event.type == "DELETED":
-            for lives in self._lives.pop(event.obj["metadata"]["uid"]).values():
+            for name, lives in self._lives.pop(event.obj["metadata"]["uid"]).items():
                 lives[-1].ended_s = lives[-1].ended_s or self.wall_s()
+                self._tell(event.obj, name, lives[-1])
             return
         for status in get(event.obj, "status", "containerStatuses", default=()):
             for life in known.get(status.get("name"), [])[-1:]:
                 if life.ended_s is None and life.ready != bool(status.get("ready")):
                     life.ready = not life.ready
                     life.note(self.wall_s(), "ready" if life.ready else "not ready")
+                    self._tell(event.obj, status["name"], life)
+
+    def _tell(self, pod: Obj, name: str, life: Life) -> None:
+        for callback in self.on_life:
+            callback(pod, name, life)
 
     # -- finding a container -------------------------------------------------------------------------------------------
 
@@ -147,10 +193,7 @@ class Containers:
             raise not_found("", "pods", name)  # the real server names the request's resource, too
         kubelet = self._kubelet(name)
         if kubelet is None:
-            addresses = get(node, "status", "addresses", default=())
-            host = next((one.get("address") for one in addresses if one.get("type") == "InternalIP"), name)
-            why = f"dial tcp {host}:10250: connect: no route to host"
-            raise plain_error(f'Get "https://{host}:10250{path}": {why}' if path else f"error dialing backend: {why}")
+            raise no_route(node, path)
         return kubelet
 
     def check_reachable(self, pod: Obj) -> None:
@@ -159,6 +202,8 @@ class Containers:
 
     def reachable(self, pod: Obj) -> bool:
         """Return whether the pod's kubelet still answers."""
+        if self.components is not None and self.components.stands_in(pod):
+            return self.components.reachable(pod)
         return self._kubelet(pod["spec"].get("nodeName", "")) is not None
 
     def running(self, pod: Obj, query: Query) -> Target:
@@ -206,7 +251,7 @@ class Containers:
 
     # -- logs ----------------------------------------------------------------------------------------------------------
 
-    def _life(self, pod: Obj, name: str, previous: bool) -> Life:
+    def life(self, pod: Obj, name: str, previous: bool) -> Life:
         """Return the run whose log a client gets. One that began before this process did is taken from the status."""
         status = _status(pod, name)
         current = get(status, "state", "running") or get(status, "state", "terminated")
@@ -233,19 +278,32 @@ class Containers:
             self._lives.setdefault(pod["metadata"]["uid"], {})[name] = [life]
         return life
 
-    def _course(self, pod: Obj, spec: Obj, started_s: float) -> Course:
-        return course(spec, self._surroundings(pod, spec), lambda after_s: self._real_time(started_s + after_s))
+    def _since(self, started_s: float) -> Callable[[float], float]:
+        return lambda after_s: self._real_time(started_s + after_s)
+
+    def _lines(self, life: Life, spec: Obj, around: Surroundings) -> ContainerLines:
+        return ContainerLines(life, unfolding(spec, around, self._since(life.started_s)), spec.get("image", ""))
+
+    def lines_without_secrets(self, pod: Obj, name: str, life: Life) -> ContainerLines:
+        """Return what a run writes if its Secrets' values and its tokens are ``REDACTED``."""
+        spec = _spec(pod, name)
+        around = Surroundings(self._tables, pod, spec, lambda _: REDACTED, self._ca_pem, redacted=True)
+        return self._lines(life, spec, around)
 
     def _log(self, pod: Obj, name: str, options: LogOptions) -> Log:
-        life = self._life(pod, name, options.previous)
         spec = _spec(pod, name)
-        return Log(life, self._course(pod, spec, life.started_s), spec.get("image", ""), options, self._real_time)
+        lines = self._lines(self.life(pod, name, options.previous), spec, self._surroundings(pod, spec))
+        lines.work_out(math.inf)
+        return Log(lines, options, self._real_time)
 
     def log(self, pod: Obj, query: Query) -> Log | None:
         """Return the log that a request asks for, or None if the pod has no node yet. Raises ApiError."""
-        pod = self._stored(pod)
+        components = self.components if self.components is not None and self.components.stands_in(pod) else None
+        pod = pod if components is not None else self._stored(pod)
         options = log_options(query, pod["metadata"]["name"], self._real_time(self.wall_s()))
         name = container_name(pod, query)
+        if components is not None:
+            return components.log(pod, options)
         if not pod["spec"].get("nodeName"):
             return None
         self._reach(pod, f"/containerLogs/{key_of(pod)}/{name}")
@@ -264,7 +322,7 @@ class Containers:
         A command that ends by itself is shown from its start: it does not take the time that lets real clients attach.
         """
         pod = self._stored(target.state.pod)
-        own = self._course(pod, target.spec, self.wall_s())
+        own = course(target.spec, self._surroundings(pod, target.spec), self._since(self.wall_s()))
         if stdin and own.reads:
             return self.execute(target, command_of(target.spec, self._surroundings(pod, target.spec)), tty)
         tail = 0 if own.code is None else None

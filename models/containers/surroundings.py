@@ -22,6 +22,7 @@ _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
 _SUBSCRIPT = re.compile(r"metadata\.(labels|annotations)\['(.*)'\]")
 _MAX_VALUE = 1024 * 1024
+REDACTED = "[redacted]"
 
 
 def with_references(text: str, values: Mapping[str, str]) -> str:
@@ -38,9 +39,15 @@ def with_references(text: str, values: Mapping[str, str]) -> str:
 
 
 class Surroundings:
-    """The view from one container. ``token`` returns a token for a serviceAccountToken projection."""
+    """The view from one container. ``token`` returns a token for a serviceAccountToken projection.
 
-    def __init__(self, tables: Tables, pod: Obj, container: Obj, token: Callable[[Obj], str], ca_pem: str) -> None:
+    If it is ``redacted``, all values of Secrets are ``REDACTED``.
+    """
+
+    def __init__(
+        self, tables: Tables, pod: Obj, container: Obj, token: Callable[[Obj], str], ca_pem: str, redacted: bool = False
+    ) -> None:
+        self._redacted = redacted
         self._tables = tables
         self._pod = pod
         self._container = container
@@ -71,7 +78,8 @@ class Surroundings:
             return {"ca.crt": self._ca_pem.encode()} if (table, name) == ("configmaps", "kube-root-ca.crt") else {}
         plain, encoded = ("data", "binaryData") if table == "configmaps" else ("stringData", "data")
         data = {key: base64.b64decode(value or "") for key, value in (found.get(encoded) or {}).items()}
-        return data | {key: value.encode(errors="replace") for key, value in (found.get(plain) or {}).items()}
+        data |= {key: value.encode(errors="replace") for key, value in (found.get(plain) or {}).items()}
+        return dict.fromkeys(data, REDACTED.encode()) if self._redacted and table == "secrets" else data
 
     def _downward(self, source: Obj) -> str | None:
         if (ref := source.get("resourceFieldRef")) is not None:

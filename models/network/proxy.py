@@ -135,7 +135,7 @@ class Proxy:
         self.missed: dict[str, None] = {}
         """Services whose change was not written, because the proxy is stopped."""
         identity = component("kube-proxy")
-        client = Client(rt, servers, first_server)
+        client = self.client = Client(rt, servers, first_server)
         self._slices = Informer(rt, client, "endpointslices", identity)
         self._slices.add_index(
             "service", lambda one: (f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}",)
@@ -145,6 +145,8 @@ class Proxy:
         """Services of different batches are not written together. Only runs that faults share have several."""
         self._dirty: dict[str, dict[str, None]] = {}
         """The changed Services of each batch whose sync is due."""
+        self.on_synced: tuple[Callable[[Iterable[str]], None], ...] = ()
+        """Called with the Services whose rules have been written."""
 
     def start(self) -> None:
         """Follow Services and their endpoint slices; the first rules are written when they are listed."""
@@ -210,6 +212,8 @@ class Proxy:
                 self.rules.pop(key, None)
             elif known is None or known.use != entry.use or known.serving != entry.serving:
                 self.rules[key] = entry
+        for callback in self.on_synced:
+            callback(dirty)
         self._changed()
 
     def _entry(self, key: str) -> Entry | None:

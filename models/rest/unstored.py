@@ -81,7 +81,7 @@ def connect(call: Call) -> Obj:
     call.machinery.admission.mutate(call.store, call.request, call.kind, options, None, "CONNECT")
     call.validate(options, None, "CONNECT")
     found = call.stored()
-    if call.request.subresource == "proxy":
+    if call.request.subresource == "proxy" and not call.request.options.get("to_kubelet"):
         why = f"kchaos cannot proxy to {call.kind.resource.plural}: they are simulated, and no program listens in them"
         raise ApiError("ServiceUnavailable", why)
     return found

@@ -1,0 +1,47 @@
+"""The logs of all components of a cluster."""
+
+from __future__ import annotations
+
+from kchaos.models.cluster import Cluster
+from kchaos.models.controlplane import ControlPlane
+from kchaos.models.logs.masters import MasterLines
+from kchaos.models.logs.nodes import NodeLines
+from kchaos.models.logs.records import Sink, Writer
+from kchaos.sim.world import Process
+
+KEPT = 5000
+"""Lines of one run of one component."""
+KEPT_BY_NODES, KEPT_AT_LEAST = 100_000, 100
+"""Many nodes share the first number, down to the second for each."""
+
+
+class ComponentLogs:
+    """Listens to a control plane, and to the cluster around it, if any. Nothing is written before :meth:`listen`."""
+
+    def __init__(self, control: ControlPlane, cluster: Cluster | None) -> None:
+        self.control, self.cluster = control, cluster
+        self.writers: dict[str, Writer] = {}
+        """The latest run of each component, by the name of its pod."""
+        self.sinks: list[Sink] = []
+
+    def listen(self) -> None:
+        """Begin. Components say that they start, unless the cluster has been running."""
+        starting = not any(one.leading for one in self.control.managers.values())
+        masters = MasterLines(self.control, self.begin, starting)
+        if self.cluster is not None:
+            self.cluster.on_event.append(masters.event)
+            NodeLines(self.cluster, self.begin, self._forget, starting)
+
+    def begin(self, component: str, process: Process) -> Writer:
+        """Return the writer of a process that has started."""
+        kept = KEPT
+        if self.cluster is not None and process.host.name not in self.control.hosts:
+            kept = max(KEPT_AT_LEAST, min(KEPT, KEPT_BY_NODES // max(1, len(self.cluster.topology.nodes))))
+        writer = Writer(component, process, self.control.world, kept, self.sinks)
+        if (before := self.writers.get(writer.pod_name)) is not None:
+            writer.succeed(before)
+        self.writers[writer.pod_name] = writer
+        return writer
+
+    def _forget(self, writer: Writer) -> None:
+        del self.writers[writer.pod_name]
