@@ -12,7 +12,7 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story.timeline import Moment
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change, darkness, load, recovery
+from kchaos.reports import alerts, change, darkness, load, recovery
 from kchaos.reports import headline as summary
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
 from kchaos.reports.html_page import MAX_PAGE_BYTES, render_page
@@ -114,6 +114,7 @@ _HELPERS: dict[str, Any] = {
     "sentence": sentence,
     "diagram": diagram,
     "frame": (WIDTH, LEFT, RIGHT),
+    "alerts": alerts,
     "change": change,
     "load": load,
     "load_picture": picture,

@@ -14,7 +14,7 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change, load
+from kchaos.reports import alerts, change, load
 from kchaos.reports.etcd import cluster_summary
 from kchaos.reports.headline import (
     by_cause,
@@ -72,6 +72,7 @@ def markdown(result: Result) -> str:
     parts += _please_report([f for f in result.findings if f.please_report])
     parts += change_section(result.change, DIFF)
     parts += _load(result, LIMIT - len("\n".join(parts)) - 4 * SENTENCE)
+    parts += _alerts(result, LIMIT - len("\n".join(parts)) - 4 * SENTENCE)
     footer = [f"{_sentence(what_ran(result))}.\n", *([f"Command: {code(result.command)}\n"] if result.command else [])]
     first = next((f for f in findings if f.story), None)
     if first is not None:
@@ -108,6 +109,24 @@ def _load(result: Result, room: int) -> list[str]:
     assumed = [f"Assumed: {prose(first_few(stated))}."] if (stated := load.stated(result)) else []
     out += ["", " ".join([*load.notes(result), *assumed]), ""]
     return out if len("\n".join(out)) <= room else []
+
+
+def _alerts(result: Result, room: int) -> list[str]:
+    """Return which alerts fire in which failure; only the headline if the rest does not fit into ``room``."""
+    if result.alerts is None:
+        return []
+    head = ["#### Alerts", "", f"{prose(alerts.headline(result.alerts))}.", ""]
+    rows = [f"| {' | '.join(map(prose, (r.word, r.failure, r.harm, r.alerts)))} |" for r in alerts.rows(result.alerts)]
+    table = ["| | Failure | Harm | Alerts, from the fault |", "|---|---|---|---|", *rows, ""] if rows else []
+    notes = [f"- {title}: {_sentence(text)}" for title, text in alerts.notes(result.alerts)]
+    out = [
+        *head,
+        *table,
+        *notes,
+        "",
+        *([f"{prose(alerts.method(result.alerts))}.", ""] if result.alerts.planned else []),
+    ]
+    return out if len("\n".join(out)) <= room else head
 
 
 def _store(result: Result) -> list[str]:

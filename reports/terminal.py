@@ -19,7 +19,7 @@ from kchaos.engine.results.result import Result, WorkloadResult
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change, darkness, load
+from kchaos.reports import alerts, change, darkness, load
 from kchaos.reports import headline as summary
 from kchaos.reports.workload_table import COLUMNS, pods, ranked, text, worst
 
@@ -72,6 +72,8 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     _notes(result, console)
     _assumptions(result, console)
     _coverage(result, console)
+    if result.alerts is not None:  # last, so that whoever asked for it need not scroll
+        alerts.show(result.alerts, console)
     if folder:
         console.print(f"\nReport: {escape(folder)}", highlight=False, soft_wrap=True)
 

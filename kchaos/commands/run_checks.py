@@ -20,6 +20,10 @@ _ONE_CHART = "it is for one chart"
 _CONFLICTS = (
     ("fix", "shard", "no shard knows what the others find"),
     ("fix", "fail_fast", "an edit is judged by all that a whole run finds"),
+    ("rules", "shard", "no shard knows which alerts never fire"),
+    ("rules", "fail_fast", "alerts are tried after the whole run"),
+    ("rules", "watch", "it would take too long for each save"),
+    ("rules", "repository", "alerts are tried on one application"),
     ("workers", "jobs", "that is for processes on this computer; the cluster's workers decide how many run"),
     ("watch", "as_json", "it prints one document; -o json writes result.json after each run"),
     ("watch", "shard", "a part of a run does not show what is fixed"),
@@ -29,7 +33,7 @@ _CONFLICTS = (
     ("repository", "sets", _ONE_CHART),
     ("repository", "release_name", _ONE_CHART),
 )
-_NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository")
+_NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository", "rules")
 
 
 def check_options(options: Mapping[str, Any]) -> None:
@@ -88,7 +92,7 @@ def _check_store_options(options: Mapping[str, Any]) -> None:
                     raise InvalidScenario(f"--faults {name} needs a real etcd", hint="add --store etcd")
         return
     for name in ("sweep", "corpus", "jobs", "workers", "autoscale", "no_shared_runs", *_NEED_FINDINGS):
-        if options[name] not in (None, False, "faults", "none"):
+        if options[name] not in (None, False, (), "faults", "none"):
             raise InvalidScenario(
                 f"{_flag(name)} can't be used with --store etcd, which makes one run in real time",
                 hint="leave out one of the two",
@@ -100,7 +104,7 @@ def _check_sweep_options(options: Mapping[str, Any]) -> None:
 
     Write sweeps produce no findings, and trigger events are known only after all operations have run.
     """
-    refused = {"writes": _NEED_FINDINGS, "stale": _NEED_FINDINGS, "triggers": ("shard", "fix")}
+    refused = {"writes": _NEED_FINDINGS, "stale": _NEED_FINDINGS, "triggers": ("shard", "fix", "rules")}
     for name in refused.get(options["sweep"], ()):
         if _given(options, name):
             raise InvalidScenario(

@@ -7,7 +7,7 @@ cleaned up, and other computers need not have it.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
 
@@ -59,7 +59,7 @@ class Rehearsal:
                 hint="name some faults with --faults, or give fewer workloads or rules",
             )
 
-    def run(self, failures: Sequence[Failure], pool: Pool = IN_PROCESS) -> Iterator[AlertFailure]:
+    def run(self, failures: Sequence[Failure], pool: Pool = IN_PROCESS) -> Generator[AlertFailure]:
         """Yield the alerts of each failure, in order."""
         others = sorted({one.masters for one in failures} - set(self._healthy))
         jobs = [*(Failure("", "", (), masters) for masters in others), *failures]

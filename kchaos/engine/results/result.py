@@ -14,6 +14,7 @@ import msgspec
 from kchaos import __version__
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.sensitivity import Flips
+from kchaos.engine.results.alerts import AlertsResult
 from kchaos.engine.results.load import LoadResult
 from kchaos.engine.results.matrix import Matrix
 from kchaos.engine.results.recovery import Recovery
@@ -347,6 +348,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """With ``--fix``: the suggested change."""
     store: StoreResult | None = None
     """With ``--store etcd``: the members, the API servers and their faults."""
+    alerts: AlertsResult | None = None
+    """With ``--rules``: which alerts fire in which failure."""
     python: str = platform.python_version()
     """Version of Python."""
     duration_s: float = 0.0
