@@ -43,9 +43,14 @@ def render_page(template: str, helpers: Mapping[str, Any], values: Mapping[str, 
         values,
         script=Markup(script),
         style=Markup(style),
-        script_hash=base64.b64encode(hashlib.sha256(script.encode()).digest()).decode(),
+        script_hash=script_hash(),
     )
     return printable(page)
+
+
+def script_hash() -> str:
+    """Return the hash by which a Content-Security-Policy allows the script of reports."""
+    return base64.b64encode(hashlib.sha256(_files(__package__, ".js")["report.js"].encode()).digest()).decode()
 
 
 def printable(page: str) -> str:

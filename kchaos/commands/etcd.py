@@ -17,6 +17,7 @@ from kchaos.check.verdict import Verdict
 from kchaos.commands.extras import require_extra
 from kchaos.commands.file_types import CLUSTER_RUN, ETCD_RUN, RUN_FILE, require_type
 from kchaos.commands.printing import warn
+from kchaos.commands.watching import published
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.etcd.run_folder import REPORT, RESULT, refuse_foreign, save
@@ -32,6 +33,7 @@ from kchaos.real.launch import Setup
 from kchaos.scenario import Budget, Scenario
 
 if TYPE_CHECKING:
+    from kchaos.dashboard.runs.of_etcd import EtcdNews
     from kchaos.engine.etcd.driver import Progress
     from kchaos.real.cluster import Cluster
 
@@ -103,10 +105,16 @@ def etcd(options: dict[str, Any]) -> int:
     cluster = cluster_of(options["backend"], count, setup=setup, **first)
     with claimed(out):
         refuse_foreign(out)
-        return _run(cluster, scenario, out, options)
+        with published(options, SYSTEM, scenario.inputs["command"]) as publisher:
+            news = None
+            if publisher is not None:
+                from kchaos.dashboard.runs.of_etcd import EtcdNews
+
+                news = EtcdNews(publisher, chaos_s)
+            return _run(cluster, scenario, out, options, news)
 
 
-def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any]) -> int:
+def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any], news: EtcdNews | None) -> int:
     """Start the cluster, run a scenario, then save, check and report the run. Return the exit code."""
     from kchaos.engine.etcd.driver import Failed, Interrupted, Load, drive
 
@@ -125,19 +133,17 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
                 Load(options["clients"], options["rate"]),
                 line,
                 {**upgrades, "python": platform.python_version()},
+                news.on_entry if news is not None else None,
             )
         except Interrupted as stop:
             _line_off(line)
             where = _saved(stop.run, out, errors)
             if options["keep"]:
                 _keep_logs(cluster, where.parent, errors)
-            errors.print(
-                terminal_safe(
-                    f"interrupted: what was recorded so far is in {where}; `kchaos etcd check {where}` checks it"
-                ),
-                style="magenta",
-                soft_wrap=True,
-            )
+            kept = f"was recorded so far is in {where}; `kchaos etcd check {where}` checks it"
+            errors.print(terminal_safe(f"interrupted: what {kept}"), style="magenta", soft_wrap=True)
+            if news is not None:
+                news.interrupted(f"What {kept}.")
             if isinstance(stop.__cause__, KeyboardInterrupt):
                 raise stop.__cause__ from None
             raise
@@ -150,7 +156,7 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
             raise cause if isinstance(cause, KchaosError) else HarnessError(f"the run was aborted: {cause}") from cause
         _line_off(line)
         where = _saved(run, out, errors)  # save first, so that the run survives a failure while checking
-        result = _finish(run, where, options, kinds)
+        result = _finish(run, where, options, kinds, news)
         if options["keep"] or result.exit_code == ExitCode.VIOLATION or _unfinished(run):
             _keep_logs(cluster, where.parent, errors)
     finally:
@@ -285,10 +291,16 @@ def _page(result: EtcdResult, run: Run) -> str:
 
 
 @gc_paused()
-def _finish(run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ...]) -> EtcdResult:
+def _finish(
+    run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ...], news: EtcdNews | None
+) -> EtcdResult:
     """Check a saved run, write its result and report next to it, then print and return the result."""
+    if news is not None:
+        news.checking()
     result, page = _judged(run, str(saved), kinds)
     _conclude(result, page, saved.parent, options["as_json"], options["quiet"])
+    if news is not None:
+        news.conclude(result, page)
     return result
 
 

@@ -24,16 +24,25 @@ FIX = "fix"
 """The folder for the generated kustomization, next to the reports."""
 
 
-def change(question: RunRequest, answer: RunOutput, where: FixLocations, errors: Console, quiet: bool) -> ChangeResult:
-    """Search for a fix, showing a spinner on a terminal."""
+def change(
+    question: RunRequest,
+    answer: RunOutput,
+    where: FixLocations,
+    errors: Console,
+    quiet: bool,
+    counted: Callable[[int], None],
+) -> ChangeResult:
+    """Search for a fix, showing a spinner on a terminal. ``counted`` gets the number of examples so far."""
+    counted(0)
     if quiet or not errors.is_terminal:
-        return suggest(question, answer, where, lambda count: None)
+        return suggest(question, answer, where, counted)
     spinner, drawn = Spinner("dots", "what to change …"), 0.0
     # The thread of an automatic refresh would keep workers from being forked.
     with Live(spinner, console=errors, transient=True, auto_refresh=False) as live:
 
         def tick(count: int) -> None:
             nonlocal drawn
+            counted(count)
             if time.monotonic() - drawn >= REDRAW_S:
                 drawn = time.monotonic()
                 spinner.update(text=f"what to change: {count} examples")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -15,9 +16,12 @@ from rich.console import Console
 from rich.progress import Progress, TextColumn, TimeElapsedColumn
 
 from kchaos.commands.operator_files import claim_out, print_result, write_all
+from kchaos.commands.watching import published
 from kchaos.engine.operator.campaign import run_campaign
 from kchaos.engine.operator.inputs import read_setup
 from kchaos.engine.operator.options import Listener, Options
+from kchaos.engine.operator.outcome import Outcome
+from kchaos.engine.operator.result_secrets import Hider
 from kchaos.engine.support.output import terminal_safe
 from kchaos.engine.support.signals import handling_signals
 from kchaos.engine.up.webhook_hosts import read_reach
@@ -42,14 +46,22 @@ def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
         warn=lambda text: None if options["quiet"] else _say(console, f"note: {text}"),
     )
     setup = replace(setup, nodes=options["nodes"], webhooks=tuple(options["webhook"]), network=options["network"])
-    with claim_out(setup, options["out"], formats):
+    line = Hider(Outcome(setup)).text(shlex.join(["kchaos", *sys.argv[1:]])) if options["dashboard"] else ""
+    with claim_out(setup, options["out"], formats), published(options, setup.name, line) as publisher:
+        news = None
         with _listening(console, options["quiet"]) as listener:
-            outcome = run_campaign(setup, chosen, listener)
+            if publisher is not None:
+                from kchaos.dashboard.runs.of_operator import OperatorNews
+
+                news = OperatorNews(publisher, listener)
+            outcome = run_campaign(setup, chosen, news.listener if news is not None else listener)
         with handling_signals([]):  # a second Ctrl-C must not cost the files
             result, written = write_all(outcome, options["fail_on"], options["out"], formats)
-    print_result(result, written, options["as_json"], options["quiet"])
-    if outcome.signal is not None:
-        raise outcome.signal
+        print_result(result, written, options["as_json"], options["quiet"])
+        if news is not None:
+            news.conclude(result, written)
+        if outcome.signal is not None:
+            raise outcome.signal
     return int(result.exit_code)
 
 

@@ -1,4 +1,4 @@
-"""Writes what `kchaos operator` has found: cases, their tests, the role, what the controller made, and reports."""
+"""Writes what `kchaos operator` has found: cases, moments, tests, the role, what the controller made, and reports."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from rich.console import Console
 from kchaos.check.property import Severity
 from kchaos.commands.printing import warn
 from kchaos.engine.operator.case_file import save_case
+from kchaos.engine.operator.moment import objects_at
 from kchaos.engine.operator.outcome import Outcome
 from kchaos.engine.operator.result import CASE, FORMAT, OperatorFinding, OperatorResult, file_stem, result_of
 from kchaos.engine.operator.result_made import made_objects
@@ -23,6 +24,7 @@ from kchaos.engine.operator.result_secrets import Hider
 from kchaos.engine.operator.setup import Setup
 from kchaos.engine.support import output
 from kchaos.engine.support.folder_lock import claimed
+from kchaos.engine.up.objects_file import moment_beside
 from kchaos.errors import InvalidScenario, Location
 from kchaos.reports.operator.formats import renderers
 from kchaos.reports.operator.pytest_file import pytest_file
@@ -150,6 +152,8 @@ def _files(
     for index, path in cases.items():
         case = outcome.proofs[index].case
         files[path.name] = partial(save_case, msgspec.structs.replace(case, summary=hider.text(case.summary)))
+        if (objects := objects_at(outcome.proofs[index], outcome, hider)) is not None:
+            files[moment_beside(path).name] = partial(Path.write_bytes, data=msgspec.json.encode(objects) + b"\n")
     result = result_of(outcome, fail_on, {index: str(path) for index, path in cases.items()})
     files |= {Path(one.test).name: partial(_write_test, one) for one in result.findings}
     texts = {ROLE: role_yaml(result.role)} if result.role is not None else {}

@@ -9,7 +9,8 @@ from rich.console import Console
 
 from kchaos.commands.run_checks import check_options
 from kchaos.commands.run_files import check_writable
-from kchaos.commands.run_one import Job, Stopped, pool_of, read_job, save, search, show
+from kchaos.commands.run_one import Job, Stopped, pool_of, read_job, save, search, show, with_news
+from kchaos.commands.watching import published
 from kchaos.engine.support.output import FOLDER, output_name
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
 
@@ -27,18 +28,20 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
         return run_all(paths, options)
     errors = Console(stderr=True)
     with pool_of(options, errors) as pool:
-        job = read_job(paths, options, pool)
+        job, title = read_job(paths, options, pool), output_name(paths)
         if options["store"] == "etcd":
             from kchaos.commands.run_on_etcd import run_on_etcd
 
-            place = options["out"] or Path(FOLDER) / f"{output_name(paths)}-on-etcd"
+            place = options["out"] or Path(FOLDER) / f"{title}-on-etcd"
             check_writable(place, errors)
-            return run_on_etcd(job.question, options, job.formats, place)
-        if options["sweep"] in ("writes", "stale"):
-            from kchaos.commands.write_sweep import writes
+            with published(options, f"{title} on etcd", job.question.command) as publisher:
+                return run_on_etcd(job.question, options, job.formats, place, publisher)
+        with published(options, title, job.question.command) as publisher:
+            if options["sweep"] in ("writes", "stale"):
+                from kchaos.commands.write_sweep import writes
 
-            return writes(options["sweep"], job.question, options["as_json"], options["quiet"])
-        return _campaign(job, errors, options["as_json"])
+                return writes(options["sweep"], job.question, options["as_json"], options["quiet"], publisher)
+            return _campaign(with_news(job, publisher), errors, options["as_json"])
 
 
 def _campaign(job: Job, errors: Console, as_json: bool) -> int:

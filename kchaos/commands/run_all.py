@@ -10,7 +10,7 @@ from contextlib import closing
 from functools import partial
 from multiprocessing.connection import wait
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
 from rich.text import Text
@@ -18,16 +18,20 @@ from rich.text import Text
 from kchaos.commands.printing import encodable, tell, warn
 from kchaos.commands.run_all_plan import Planned, plan
 from kchaos.commands.run_files import check_writable
-from kchaos.commands.run_one import Saved, output_folder, pool_of, read_job, save, search
+from kchaos.commands.run_one import Saved, output_folder, pool_of, read_job, save, search, with_news
 from kchaos.commands.run_process import Failure, RunProcess, Send
+from kchaos.commands.watching import published, relayed
 from kchaos.engine.results.repository import BROKEN, NOT_RUN, ApplicationResult, RepositoryResult, together
 from kchaos.engine.support.cpu_count import processors
-from kchaos.engine.support.output import Files, command_line, discard_stdout, write_all
+from kchaos.engine.support.output import Files, command_line, discard_stdout, output_name, write_all
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
 from kchaos.errors import ExitCode
 from kchaos.reports.formats import FORMATS, parse
 from kchaos.reports.repository.formats import render
 from kchaos.reports.repository.terminal import line, show
+
+if TYPE_CHECKING:
+    from kchaos.dashboard.runs.of_many import RepositoryNews
 
 WAIT_S = 0.1
 """How often the first process looks whether a signal has come."""
@@ -41,17 +45,26 @@ def run_all(paths: tuple[str, ...], options: Mapping[str, Any]) -> int:
     planned, left_out = plan(paths, options, out)
     check_writable(out, errors)
     interrupts: list[KeyboardInterrupt] = []
-    with handling_signals(interrupts):  # the runs are told to stop, and what they know is written
-        runs = _Runs(planned, options, errors)
+    command, news = encodable(command_line()), None
+    with (
+        published(options, f"all in {output_name(paths)}", command) as publisher,
+        handling_signals(interrupts),  # the runs are told to stop, and what they know is written
+    ):
+        if publisher is not None:
+            from kchaos.dashboard.runs.of_many import RepositoryNews
+
+            news = RepositoryNews(publisher, len(planned))
+        runs = _Runs(planned, options, errors, news)
         with closing(runs):
             runs.finish(interrupts)
-        command = encodable(command_line())
         result = together(runs.results(), command, left_out, runs.stopped, time.monotonic() - began)
         formats = parse(options["formats"])
         folder, problems = write_all(out, partial(_files, result, formats))
         _print(result, str(folder / "report.html" if folder and "html" in formats else folder or ""), options)
         for problem in problems:
             warn(errors, problem)
+        if news is not None:
+            news.conclude(result, folder or out, bool(interrupts))
     if not interrupts:
         return result.exit_code
     terminated = isinstance(interrupts[0], Terminated)
@@ -62,8 +75,10 @@ def run_all(paths: tuple[str, ...], options: Mapping[str, Any]) -> int:
 class _Runs:
     """The applications that wait, run or are done."""
 
-    def __init__(self, planned: Sequence[Planned], options: Mapping[str, Any], errors: Console) -> None:
-        self._planned, self._options, self._errors = planned, options, errors
+    def __init__(
+        self, planned: Sequence[Planned], options: Mapping[str, Any], errors: Console, news: RepositoryNews | None
+    ) -> None:
+        self._planned, self._options, self._errors, self._news = planned, options, errors, news
         # The largest first, or it would run alone at the end. With --fail-fast the first answer counts.
         self._waiting = deque(sorted(planned, key=lambda one: one.workloads, reverse=not options["fail_fast"]))
         self._running: dict[RunProcess, Planned] = {}
@@ -82,14 +97,18 @@ class _Runs:
                 self._start(self._waiting.popleft(), -(-self._processes // at_once))
             ready = wait([one.pipe for one in self._running], WAIT_S)
             for process in [one for one in self._running if one.pipe in ready]:
-                message, one = process.receive(), self._running.pop(process)
+                message = process.receive()
+                if self._news is not None and self._news.relay(message):
+                    continue
+                one = self._running.pop(process)
                 process.close()
                 self._take(one, message)
 
     def _start(self, one: Planned, jobs: int) -> None:
         process = RunProcess(_run)
         self._running[process] = one
-        process.begin(one._replace(options={**one.options, "jobs": jobs}))
+        run = self._news.began(one.name, one.command, one.options["out"].name) if self._news is not None else ""
+        process.begin(one._replace(options={**one.options, "jobs": jobs, "dashboard": run}))
 
     def _take(self, one: Planned, message: object) -> None:
         if isinstance(message, Saved):
@@ -102,6 +121,8 @@ class _Runs:
         else:
             return  # it was stopped before its first example
         self._done[one.name] = done
+        if self._news is not None:
+            self._news.ended(done)
         if not self._options["quiet"]:
             tell(self._errors, Text(f"[{len(self._done)}/{len(self._planned)}] ") + line(done))
         if self._options["fail_fast"] and done.exit_code == ExitCode.VIOLATION:
@@ -136,6 +157,7 @@ def _run(one: Planned, send: Send) -> None:
     with handling_signals(), pool_of(one.options, errors) as pool:
         job = read_job(one.paths, one.options, pool)
         job = job._replace(question=job.question._replace(command=one.command, baseline=one.baseline))
+        job = with_news(job, relayed(one.options["dashboard"], send))
         searched = search(job, errors, one.name)
         with handling_signals([]):
             saved = save(job, searched)

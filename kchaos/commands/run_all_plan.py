@@ -22,7 +22,7 @@ from kchaos.engine.support.output import output_name
 from kchaos.errors import InvalidScenario, Location
 from kchaos.reports.formats import FORMATS
 
-_NOT_REPEATED = ("repository", "out", "formats", "as_json", "quiet", "jobs", "workers", "baseline")
+_NOT_REPEATED = ("repository", "out", "formats", "as_json", "quiet", "jobs", "workers", "baseline", "dashboard")
 """Options that the command of one application leaves out: they do not change what it finds."""
 
 

@@ -26,26 +26,38 @@ from kchaos.engine.support.signals import handling_signals
 from kchaos.reports.formats import FORMATS
 
 if TYPE_CHECKING:
+    from kchaos.dashboard.runs.publisher import Publisher
     from kchaos.engine.on_etcd.pipeline import EtcdRunOutput
 
 
-def run_on_etcd(request: RunRequest, options: dict[str, Any], formats: tuple[str, ...], out: Path) -> int:
+def run_on_etcd(
+    request: RunRequest, options: dict[str, Any], formats: tuple[str, ...], out: Path, publisher: Publisher | None
+) -> int:
     """Run, and return the exit code. After Ctrl-C or a failure of the machine, save what is known and raise."""
     require_extra("etcd", LIBRARIES)
-    from kchaos.engine.on_etcd.pipeline import execute
+    from kchaos.engine.on_etcd.pipeline import DEFAULT_S, execute
 
     etcd = chosen_options(options)
     errors, began = Console(stderr=True), time.monotonic()
+    news = None
+    if publisher is not None:
+        from kchaos.dashboard.runs.of_etcd import EtcdNews
+
+        news = EtcdNews(publisher, request.budget.seconds or DEFAULT_S)
     with claimed(out):
         with ExitStack() as stack:
             status = stack.enter_context(errors.status("")) if errors.is_terminal and not options["quiet"] else None
-            output = execute(request, etcd, status.update if status is not None else lambda _: None)
+            tell = status.update if status is not None else lambda _: None
+            output = execute(request, etcd, tell, news.on_entry if news else None, news.on_cluster if news else None)
         result = msgspec.structs.replace(output.result, duration_s=round(time.monotonic() - began, 3))
         interrupts: list[KeyboardInterrupt] = []
         with handling_signals(interrupts):  # a real run cannot be repeated, so it is saved first
             folder, problems = write_all(out, partial(_files, output, result, formats), keep=True)
             where = str(folder / "report.html") if folder is not None and "html" in formats else str(folder or "")
-            print_result(_placed(result, folder) if folder else result, where, options["as_json"], options["quiet"])
+            placed = _placed(result, folder) if folder else result
+            print_result(placed, where, options["as_json"], options["quiet"])
+            if news is not None:
+                news.conclude_cluster(placed, folder, formats)
             for problem in problems:
                 warn(errors, problem)
     for stop in (output.stopped, *interrupts):

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
-from contextlib import AbstractContextManager, closing
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager, closing, nullcontext
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 import msgspec
@@ -33,6 +33,12 @@ from kchaos.engine.support.signals import Terminated
 from kchaos.models.manifests.notes import RULES
 from kchaos.reports.formats import parse
 
+if TYPE_CHECKING:
+    from kchaos.dashboard.runs.of_run import CampaignNews
+    from kchaos.dashboard.runs.publisher import Publisher
+    from kchaos.engine.alerts.campaign import Rehearsal
+    from kchaos.engine.alerts.rule_files import Rule
+
 
 class Job(NamedTuple):
     """An application as it was read, and what to do with it."""
@@ -46,6 +52,9 @@ class Job(NamedTuple):
     """Files of the corpus that could not be read."""
     fix: bool
     quiet: bool
+    news: CampaignNews | None = None
+    """For the dashboard."""
+    rules: Sequence[Rule] = ()
 
 
 class Stopped(NamedTuple):
@@ -108,7 +117,12 @@ def read_job(paths: tuple[str, ...], options: Mapping[str, Any], pool: Pool) -> 
         baseline=_baseline(options["baseline"]) if options["baseline"] else None,
     )
     out = output_folder(paths, options)
-    return Job(question, out, parse(options["formats"]), corpus, problems, options["fix"], options["quiet"])
+    job = Job(question, out, parse(options["formats"]), corpus, problems, options["fix"], options["quiet"])
+    if not options["rules"]:
+        return job
+    from kchaos.commands.run_rules import rules_in
+
+    return job._replace(rules=rules_in(options["rules"], paths, question))
 
 
 def _baseline(file: Path) -> tuple[str, Result]:
@@ -117,33 +131,71 @@ def _baseline(file: Path) -> tuple[str, Result]:
     return str(file), read_result(file)
 
 
+def with_news(job: Job, publisher: Publisher | None) -> Job:
+    """Return the job, whose search and files go to a publisher if there is one."""
+    if publisher is None:
+        return job
+    from kchaos.dashboard.runs.of_run import CampaignNews
+
+    return job._replace(news=CampaignNews(publisher, job.question))
+
+
 def search(job: Job, errors: Console, name: str = "") -> Searched:
-    """Run the campaign and, if asked, the search for a fix. ``name`` marks the lines of one application of many."""
+    """Run the campaign and, if asked, the alerts and the search for a fix. ``name`` marks one application of many."""
     writable = check_writable(job.out, errors)
 
     def keep(known: PartialResult) -> None:
         if writable:
-            write_result(known.scenarios, {}, known.result, (), job.out, unfinished=True)
+            placed = write_result(known.scenarios, {}, known.result, (), job.out, unfinished=True)[0]
+            if job.news is not None:
+                job.news.saved(placed)
 
-    progress = ProgressListener(errors, job.quiet, keep, name)
+    progress = ProgressListener(errors, job.quiet, keep, name, job.news)
     began = time.monotonic()
-    try:
-        answer = execute(job.question, progress)
-    finally:
-        progress.stop()
-    progress.correct(answer.result)
-    result, stopped = answer.result, Stopped(answer.result.examples.interrupted, answer.terminated)
+    with _rehearsal(job) as rehearsal:
+        try:
+            answer = execute(job.question, progress)
+        finally:
+            progress.stop()
+        progress.correct(answer.result)
+        stopped = Stopped(answer.result.examples.interrupted, answer.terminated)
+        if rehearsal is not None and not stopped.early:
+            answer, stopped = _with_alerts(job, answer, rehearsal, errors)
+    result = answer.result
     if job.fix and not stopped.early:
         result, stopped = _with_change(job, answer, errors, job.quiet or bool(name))
     return Searched(answer, msgspec.structs.replace(result, duration_s=round(time.monotonic() - began, 3)), stopped)
+
+
+def _rehearsal(job: Job) -> AbstractContextManager[Rehearsal | None]:
+    if not job.rules:
+        return nullcontext()
+    from kchaos.commands.run_rules import rehearsal_of
+
+    return rehearsal_of(job.rules, job.question)
+
+
+def _with_alerts(job: Job, answer: RunOutput, rehearsal: Rehearsal, errors: Console) -> tuple[RunOutput, Stopped]:
+    """Try the alerts and add them to the result."""
+    from kchaos.commands.run_rules import try_failures
+
+    stopped = Stopped(False)
+    if job.news is not None:
+        job.news.alerting()
+    try:
+        try_failures(rehearsal, job.question.pool, errors, job.quiet)
+    except KeyboardInterrupt as stop:
+        stopped = Stopped(True, isinstance(stop, Terminated))
+    return answer._replace(result=msgspec.structs.replace(answer.result, alerts=rehearsal.result())), stopped
 
 
 def _with_change(job: Job, answer: RunOutput, errors: Console, quiet: bool) -> tuple[Result, Stopped]:
     """Search for a fix and add it to the result."""
     from kchaos.commands import fix
 
+    counted = job.news.fixing if job.news is not None else lambda _: None
     try:
-        found = fix.change(job.question, answer, fix.places(job.question.texts, job.out), errors, quiet)
+        found = fix.change(job.question, answer, fix.places(job.question.texts, job.out), errors, quiet, counted)
     except KeyboardInterrupt as stop:  # outside the search, which handles interrupts itself
         found = ChangeResult(stopped="interrupted", terminated=isinstance(stop, Terminated))
     stopped = Stopped(found.stopped == "interrupted", found.terminated, "this is the best fix found so far")
@@ -158,6 +210,8 @@ def save(job: Job, searched: Searched) -> Saved:
     if job.corpus is not None:
         problems += add_to_corpus(answer.corpus, job.corpus)
     problems += [f"not tried again: {file}: {why}" for file, why in result.corpus.get("why", {}).items()]
+    if job.news is not None:
+        job.news.conclude(result, folder, job.formats, searched.stopped.early)
     return Saved(result, folder, str(job.corpus or "") if answer.corpus else "", problems)
 
 

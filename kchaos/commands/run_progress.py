@@ -22,6 +22,8 @@ from kchaos.reports.headline import object_label, open_findings
 if TYPE_CHECKING:
     from rich.progress import Progress
 
+    from kchaos.dashboard.runs.of_run import CampaignNews
+
 LINE = 160
 """Most characters of a finding's line in a log. A terminal has its own width."""
 REDRAW_S = 0.1
@@ -33,7 +35,15 @@ class ProgressListener(Listener):
     ``name`` is that of an application among several. Their lines share the screen, so they get no bar.
     """
 
-    def __init__(self, console: Console, quiet: bool, keep: Callable[[PartialResult], None], name: str = "") -> None:
+    def __init__(
+        self,
+        console: Console,
+        quiet: bool,
+        keep: Callable[[PartialResult], None],
+        name: str = "",
+        news: CampaignNews | None = None,
+    ) -> None:
+        self._news = news
         self._console = console
         self._quiet = quiet
         self._keep = keep
@@ -46,6 +56,8 @@ class ProgressListener(Listener):
 
     def planned(self, level1: int, total: int) -> None:
         """Start the bar."""
+        if self._news is not None:
+            self._news.planned(total)
         if self._quiet or self._name or not self._console.is_terminal:
             return
         from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
@@ -66,6 +78,8 @@ class ProgressListener(Listener):
 
     def ran(self, one: Example) -> None:
         """Advance the bar."""
+        if self._news is not None:
+            self._news.ran(one)
         if self._bar is None:
             return
         self._ran += 1
@@ -85,8 +99,15 @@ class ProgressListener(Listener):
     def found(self, finding: Finding) -> None:
         """Print a finding as it is first seen. The report has its worst case."""
         self._told[finding.fingerprint] = finding
+        if self._news is not None:
+            self._news.found(finding)
         style = "red" if finding.severity is Severity.ERROR else "yellow"
         self._line(f"found {finding.severity.value}", style, finding, finding.summary)
+
+    def searched(self) -> None:
+        """Tell the dashboard that only the stories are missing."""
+        if self._news is not None:
+            self._news.searched()
 
     def known(self, known: PartialResult) -> None:
         """Save a partial result. A signal waits until that is done."""
@@ -106,15 +127,23 @@ class ProgressListener(Listener):
         standing = {one.fingerprint: one for one in open_findings(result)}
         for fingerprint, one in self._told.items():
             if fingerprint not in standing:
-                self._line("dropped", "dim", one, "another finding explains it")
+                label, words = "dropped", "another finding explains it"
             elif standing[fingerprint].object != one.object:
-                self._line("merged", "dim", one, f"see {object_label(standing[fingerprint])}, with the same cause")
+                label, words = "merged", f"see {object_label(standing[fingerprint])}, with the same cause"
+            else:
+                continue
+            self._line(label, "dim", one, words)
+            if self._news is not None:
+                self._news.corrected(f"{_about(one)} was {label}: {words}.")
 
     def _line(self, label: str, style: str, finding: Finding, words: str) -> None:
         if self._quiet:
             return
-        about = f"{finding.id} {object_label(finding) or finding.file}".rstrip()
         line = Text(replace_controls(f"{self._name}: ") if self._name else "")
-        line.append(label, style).append(" " + replace_controls(" ".join(f"{about}: {words}".split())))
+        line.append(label, style).append(" " + replace_controls(" ".join(f"{_about(finding)}: {words}".split())))
         line.truncate(self._console.width if self._console.is_terminal else LINE, overflow="ellipsis")
         tell(self._console, line)
+
+
+def _about(finding: Finding) -> str:
+    return f"{finding.id} {object_label(finding) or finding.file}".rstrip()

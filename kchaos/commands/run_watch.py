@@ -14,8 +14,9 @@ from rich.segment import ControlType
 from rich.text import Text
 
 from kchaos.commands.run_files import corpus_folder
-from kchaos.commands.run_one import output_folder, pool_of, read_job, save, search, show
+from kchaos.commands.run_one import output_folder, pool_of, read_job, save, search, show, with_news
 from kchaos.commands.run_process import Failure, RunProcess, Send
+from kchaos.commands.watching import published
 from kchaos.engine.inputs.changes import Watched
 from kchaos.engine.inputs.files import read_paths
 from kchaos.engine.inputs.gitops import real_path
@@ -25,7 +26,7 @@ from kchaos.engine.request import RunRequest
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.since_last import Changes, OpenFindings
-from kchaos.engine.support.output import FOLDER, terminal_safe
+from kchaos.engine.support.output import FOLDER, output_name, terminal_safe
 from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.controls import replace_controls
@@ -33,6 +34,7 @@ from kchaos.reports.headline import first_few, object_label, plural
 from kchaos.scenario import Scenario
 
 LISTED = 12
+CUT_SHORT = "A file was saved again, or --watch was ended."
 
 
 class _Order(NamedTuple):
@@ -177,12 +179,14 @@ def _run(order: _Order, send: Send) -> None:
         send(_Read(list(_further_inputs(job.question))))
         question = job.question._replace(corpus=[*order.first, *job.question.corpus], smaller=False)
         job = job._replace(question=question, corpus=None)
-        searched = search(job, errors)
-        if searched.stopped.early:
-            return
-        interrupts: list[KeyboardInterrupt] = []
-        with handling_signals(interrupts):  # no file stays half written
-            show(job, save(job, searched), errors)
+        with published(order.options, output_name(order.paths), job.question.command, CUT_SHORT) as publisher:
+            job = with_news(job, publisher)
+            searched = search(job, errors)
+            if searched.stopped.early:
+                return
+            interrupts: list[KeyboardInterrupt] = []
+            with handling_signals(interrupts):  # no file stays half written
+                show(job, save(job, searched), errors)
     if not interrupts:
         send(_Done(searched.result, {key: one.scenario for key, one in searched.answer.replays.items()}))
 

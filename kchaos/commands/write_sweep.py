@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 import msgspec
@@ -24,6 +24,9 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.manifests.controls import replace_controls
 
+if TYPE_CHECKING:
+    from kchaos.dashboard.runs.publisher import Publisher
+
 SHOWN = 5
 
 
@@ -41,7 +44,7 @@ SWEEPS = {
 }
 
 
-def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool) -> int:
+def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool, publisher: Publisher | None = None) -> int:
     """Run the sweep and return the exit code.
 
     1: an end state differs, extra objects are deleted, or safety is violated. 3: a case did not trigger, or the budget
@@ -54,13 +57,20 @@ def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool) -> int:
     rows: list[dict[str, Any]] = []
     began, ran, cut = time.monotonic(), 0, False
     bar = Console(stderr=True)
-    for operation in operations(system, booted, names):
+    planned, news = operations(system, booted, names), None
+    if publisher is not None:
+        from kchaos.dashboard.runs.of_many import SweepNews
+
+        news = SweepNews(publisher, len(planned), SWEEPS[kind].noun)
+    for operation in planned:
         found: list[CaseResult] = []
         for one in sweep_writes(
             system, booted, operation, SWEEPS[kind].disturb, question.seed, pool=question.pool, midway=midway
         ):
             found.append(one)
             ran += 1
+            if news is not None:
+                news.ran(len(rows), f"{operation.do} of {operation.args['target']}", one)
             if bar.is_terminal and not quiet:
                 bar.print(f"{ran} {SWEEPS[kind].noun} tried", end="\r")
             if question.budget.spent(ran, time.monotonic() - began):
@@ -76,6 +86,14 @@ def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool) -> int:
         ("fail", ExitCode.VIOLATION) if bad else ("unknown", ExitCode.UNKNOWN) if short else ("pass", ExitCode.PASS)
     )
     total = {key: sum(row[key] for row in rows) for key in ("writes", "cases", "came_about", "equal")}
+    headline = (
+        f"{verdict.upper()}: {SWEEPS[kind].title} each of {total['writes']} writes of {len(rows)} operations: "
+        f"{total['came_about']} of "
+        f"{total['cases']} triggered, {total['equal']} ended as the undisturbed run did"
+        + (" (cut short by the budget)" if cut else "")
+    )
+    if news is not None:
+        news.conclude(len(rows), verdict, headline)
     if as_json:
         document = {
             "schema_version": 1,
@@ -88,12 +106,7 @@ def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool) -> int:
         }
         sys.stdout.buffer.write(msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n")
         return int(code)
-    click.echo(
-        f"{verdict.upper()}: {SWEEPS[kind].title} each of {total['writes']} writes of {len(rows)} operations: "
-        f"{total['came_about']} of "
-        f"{total['cases']} triggered, {total['equal']} ended as the undisturbed run did"
-        + (" (cut short by the budget)" if cut else "")
-    )
+    click.echo(headline)
     if names == []:
         click.echo("no operation is chosen: name some, such as --faults rollout,drain")
     elif not rows:

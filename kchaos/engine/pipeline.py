@@ -269,6 +269,7 @@ def _conclude(
     shown, result = _build_result(request, prepared, found)
     stopped: KeyboardInterrupt | None = None
     try:
+        listener.searched()
         if done.interrupted or time.monotonic() - found.began >= WORTH_KEEPING_S:
             listener.known(_partial_result(request, variants, shown, result))
     except KeyboardInterrupt as stop:

@@ -85,6 +85,9 @@ class Listener:
     def found(self, finding: Finding) -> None:
         """An error or warning was seen for the first time. The result may show it with a clearer example."""
 
+    def searched(self) -> None:
+        """All examples have run; shrinking and stories follow."""
+
     def known(self, known: PartialResult) -> None:
         """A partial result is ready to save, in case the process is killed during a long run."""
 

@@ -10,7 +10,7 @@ import click
 from kchaos.options.etcd_auth import auth
 from kchaos.options.etcd_crash import crash
 from kchaos.options.etcd_wal import wal
-from kchaos.options.shared import PATH, cluster_options
+from kchaos.options.shared import PATH, cluster_options, dashboard_option
 
 
 @click.group(invoke_without_command=True)
@@ -51,6 +51,7 @@ from kchaos.options.shared import PATH, cluster_options
 )
 @click.option("--keep", is_flag=True, help="Keep the members' logs even when nothing is wrong.")
 @click.option("--out", type=PATH, help="Folder for run, result and report. Default: .kchaos/etcd.")
+@dashboard_option
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd.md).")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def etcd(context: click.Context, /, **options: Any) -> int:

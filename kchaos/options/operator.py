@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from kchaos.options.shared import PATH, fail_on_option
+from kchaos.options.shared import PATH, dashboard_option, fail_on_option
 
 SEVERAL = ("--crds", "--sample", "--role")
 
@@ -72,6 +72,7 @@ class _Command(click.Command):
     "-o", "--output", "formats", default="html", show_default=True, metavar="html,json,junit", help="Reports to write."
 )
 @click.option("--out", type=PATH, help="Folder for reports and replays. Default: .kchaos/NAME.")
+@dashboard_option
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document.")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def operator(command: tuple[str, ...], **options: Any) -> int:

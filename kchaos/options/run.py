@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from kchaos.options.application import application_options
-from kchaos.options.shared import PATH, fail_on_option, store_options
+from kchaos.options.shared import PATH, dashboard_option, fail_on_option, store_options
 from kchaos.reports.formats import FORMATS
 
 formats_option = click.option(
@@ -50,6 +50,13 @@ formats_option = click.option(
 @click.option(
     "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: its findings do not fail this run."
 )
+@click.option(
+    "--rules",
+    multiple=True,
+    metavar="PATH",
+    help="Prometheus rule file, PrometheusRule, or a folder of them: tell which alerts fire in which failure. "
+    "Needs promtool. Repeatable.",
+)
 @store_options("etcd: three API servers on a real etcd under faults, in real time, for --budget (default: 60s).")
 @click.option("--speed", type=float, metavar="1..60", help="With --store etcd: shorten waits by this. Default: 10.")
 @click.option("--shard", metavar="1/4", help="Run this part only; `kchaos report` merges the results of all parts.")
@@ -81,6 +88,7 @@ formats_option = click.option(
     is_flag=True,
     help="Search for a fix by simulating small edits. Writes fix.patch and never changes your files.",
 )
+@dashboard_option
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/result.md).")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def run(paths: tuple[str, ...], **options: Any) -> int:

@@ -98,12 +98,14 @@ def drive(
     load: Load,
     listener: Listener | None = None,
     facts: Mapping[str, str] | None = None,
+    on_entry: Callable[[Entry], None] | None = None,
 ) -> Run:
     """Run a scenario on a started cluster and return the record. The cluster is left healed and running.
 
-    Raises Interrupted or Failed, which carry what was recorded.
+    ``on_entry`` gets each entry as it is recorded. Raises Interrupted or Failed, which carry what was recorded.
     """
     driver = _Driver(cluster, scenario, load, listener, facts or {})
+    driver.recorder.listeners += [on_entry] if on_entry is not None else []
     try:
         asyncio.run(driver.run_until_signal())
     except KeyboardInterrupt as error:

@@ -17,7 +17,7 @@ from kchaos.engine.request import RunRequest
 from kchaos.engine.results.result import Result
 from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import HarnessError, InvalidScenario
-from kchaos.history.record import Run
+from kchaos.history.record import Entry, Run
 from kchaos.scenario import Scenario
 
 DEFAULT_S = 60.0
@@ -37,9 +37,16 @@ class EtcdRunOutput(NamedTuple):
     """What ended the run early. The caller raises it after saving the rest."""
 
 
-def execute(request: RunRequest, options: EtcdOptions, tell: Callable[[str], None] = lambda _: None) -> EtcdRunOutput:
-    """Deploy an application on a new etcd, disturb both, and judge. ``tell`` gets a line of progress.
+def execute(
+    request: RunRequest,
+    options: EtcdOptions,
+    tell: Callable[[str], None] = lambda _: None,
+    of_etcd: Callable[[Entry], None] | None = None,
+    of_cluster: Callable[[Entry], None] | None = None,
+) -> EtcdRunOutput:
+    """Deploy an application on a new etcd, disturb both, and judge.
 
+    ``tell`` gets a line of progress, and the other two each entry of the two histories.
     Raises InvalidScenario or HarnessError if it cannot get as far as the first fault.
     """
     if request.budget.examples is not None:
@@ -49,12 +56,19 @@ def execute(request: RunRequest, options: EtcdOptions, tell: Callable[[str], Non
     with handling_signals(interrupts):
         etcd = RealEtcd(options, interrupts)
         try:
-            return _execute(request, etcd, names, tell)
+            etcd.recorder.listeners += [of_etcd] if of_etcd is not None else []
+            return _execute(request, etcd, names, tell, of_cluster)
         finally:
             etcd.close()
 
 
-def _execute(request: RunRequest, etcd: RealEtcd, names: list[str], tell: Callable[[str], None]) -> EtcdRunOutput:
+def _execute(
+    request: RunRequest,
+    etcd: RealEtcd,
+    names: list[str],
+    tell: Callable[[str], None],
+    of_cluster: Callable[[Entry], None] | None,
+) -> EtcdRunOutput:
     tell("starting etcd and deploying")
     prepared = prepare(request)
     system, seconds = prepared.system, request.budget.seconds or DEFAULT_S
@@ -65,6 +79,7 @@ def _execute(request: RunRequest, etcd: RealEtcd, names: list[str], tell: Callab
         )
     scenario = Scenario(seed=request.seed, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs))
     session = EtcdSession(system, prepared.booted, scenario, etcd)
+    session.cluster.recorder.listeners += [of_cluster] if of_cluster is not None else []
     began_s = etcd.bridge.now()
 
     def progress() -> None:

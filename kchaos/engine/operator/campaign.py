@@ -208,7 +208,8 @@ class _Campaign:
         )
 
         async def attempt(index: int, faults: Faults) -> None:
-            outcome.tried[index] = await sweep.attempt(faults)
+            outcome.tried[index] = await sweep.attempt(faults, lambda: self._listener.began(faults, len(planned)))
+            self._listener.tried(outcome.tried[index])
             self._done += 1
             self._tell_progress(len(planned))
 

@@ -8,10 +8,10 @@ from typing import NamedTuple
 
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.operator.job import DOUBT_S, PATIENCE_S
-from kchaos.engine.operator.outcome import Outcome
+from kchaos.engine.operator.outcome import Outcome, Tried
 from kchaos.engine.support.durations import seconds_of
 from kchaos.errors import InvalidScenario
-from kchaos.history.operator.steps import FAMILIES, KINDS
+from kchaos.history.operator.steps import FAMILIES, KINDS, Fault
 from kchaos.history.operator.trace import Problem
 
 OTHERS = 60
@@ -71,3 +71,7 @@ class Listener(NamedTuple):
     """With a new problem and what has struck, before it is shrunk and repeated."""
     progress: Callable[[str], None] = lambda _: None
     """With what is being done."""
+    began: Callable[[tuple[Fault, ...], int], None] = lambda *_: None
+    """With the faults of a run of the sweep, and the number of all that are planned."""
+    tried: Callable[[Tried], None] = lambda _: None
+    """With what has come of them."""

@@ -14,7 +14,7 @@ from kchaos.models.manifests.stand_ins import StandIns, is_secret
 
 _NEEDED = frozenset({"ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim", "PriorityClass", "StorageClass"})
 """Kinds that a pod cannot do without. Those of the user's files come along if something names them."""
-_FREE = ("value", "args", "command", "data", "annotations")
+FREE = ("value", "args", "command", "data", "annotations")
 """Fields into which a controller may have copied the value of a Secret."""
 _ASSIGNED = {
     "Service": ("clusterIP", "clusterIPs"),
@@ -47,7 +47,7 @@ def made_objects(outcome: Outcome) -> tuple[str, list[Obj]]:
                 one if kind.endswith("Class") else {**one, "metadata": {**one["metadata"], "namespace": namespace}}
             )
     stand_ins, hider = StandIns(), Hider(outcome)
-    hidden = [hider.tree(stand_ins.secret(one) if is_secret(one) else one, _FREE) for one in made]
+    hidden = [hider.tree(stand_ins.secret(one) if is_secret(one) else one, FREE) for one in made]
     return hider.text(trace.operations[index].title), hidden
 
 

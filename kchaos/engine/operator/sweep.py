@@ -93,14 +93,15 @@ class Sweep:
     def _problems(self, trace: Trace) -> list[Problem]:
         return [problem for problem in self._known.problems(trace) if root_of(problem) not in self._usual]
 
-    async def attempt(self, faults: Faults) -> Tried:
-        """Try faults until they have struck and their outcome is certain."""
+    async def attempt(self, faults: Faults, began: Callable[[], None] = lambda: None) -> Tried:
+        """Try faults until they have struck and their outcome is certain. ``began`` is called before each run."""
         attempts, begun = 0, False
         while attempts < ATTEMPTS:
             async with Slot(self._lab) as slot:
                 if not begun and self._spent(faults):
                     return Tried(faults, "not run")
                 begun = True
+                began()
                 trace, attempt = await self._run(slot, faults)
             self._finished(trace)
             if not await self._is_certain(trace, attempt):

@@ -12,6 +12,7 @@ import msgspec
 from kchaos.engine.operator import job as waits
 from kchaos.engine.operator.cluster_checks import Checks, application_of
 from kchaos.engine.operator.job import Job, Linger
+from kchaos.engine.operator.moment import record_around
 from kchaos.engine.operator.operations import subjects
 from kchaos.engine.operator.quiet import POLL_S, Ending, Quiet
 from kchaos.engine.operator.ready import why_not_ready
@@ -93,6 +94,8 @@ class _Trial:
         trace, strangers = self._trace, 0
         peers: tuple[str, ...] = ()
         self._recording.attach()
+        assert self._local.live.cluster is not None
+        record_around(trace, self._local.live.cluster, with_definitions=self._job.reference is None)
         try:
             for index, operation in enumerate(self._job.operations):
                 if not await self._stage(index, operation):

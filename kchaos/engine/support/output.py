@@ -91,8 +91,10 @@ def write_all(folder: Path, files_at: Callable[[Path], Files], keep: bool = Fals
 
 def command_line(sets: Mapping[str, str] | None = None) -> str:
     """Return the command that started this process, quoted for a shell. ``sets`` says what to show for a --set."""
-    words = [  # the cluster of workers does not change the result, and may be gone when the command is repeated
-        word for before, word in pairwise(sys.argv) if WORKERS not in (before, word.partition("=")[0])
+    words = [  # workers and dashboard do not change the result, and may be gone when the command is repeated
+        word
+        for before, word in pairwise(sys.argv)
+        if WORKERS not in (before, word.partition("=")[0]) and word != "--dashboard"
     ]
     shown = {before + given: before + hidden for given, hidden in (sets or {}).items() for before in ("", "--set=")}
     return shlex.join(["kchaos", *(shown.get(word, word) for word in words)])

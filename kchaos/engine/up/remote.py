@@ -1,4 +1,4 @@
-"""Finds a running `kchaos up` by its kubeconfig, and talks to its endpoint for faults.
+"""Finds a running `kchaos up` by its kubeconfig, and talks to its endpoints below /kchaos/.
 
 It uses only the cluster named ``kchaos``, whatever the current context is, and only with that cluster's own authority.
 So a real cluster in the same kubeconfig is never contacted.
@@ -34,40 +34,46 @@ class Remote:
     """The cluster of one kubeconfig. Raises InvalidScenario if that lacks the entries of `kchaos up`."""
 
     def __init__(self, file: Path, config: dict[str, Any]) -> None:
-        self._file = file
+        self.file = file
         try:
             cluster, user = entries(config, "cluster")[NAME], entries(config, "user")[NAME]
             self._url = str(cluster["server"])
             parts = urlsplit(self._url)
-            self._connection = HTTPSConnection(
-                parts.hostname or "", parts.port, timeout=TIMEOUT_S, context=tls_context(cluster, user)
-            )
+            self._connection = HTTPSConnection(parts.hostname or "", parts.port, context=tls_context(cluster, user))
         except (KeyError, TypeError, ValueError, ssl.SSLError, HTTPException) as error:
             text = f"it has no cluster and user named {NAME} with their address and certificates"
             raise InvalidScenario(text, location=Location(str(file)), hint=_WRITTEN) from error
 
     def faults(self, method: str, below: str = "", order: dict[str, Any] | None = None) -> list[dict[str, Any]]:
         """Send a request, and return the faults in the answer. Raises InvalidScenario if it is refused."""
+        body = json.dumps(order).encode() if order is not None else None
+        answer = self.ask(method, PATH + below, body, "faults", TIMEOUT_S)
+        if not isinstance(answer.get("faults"), list):
+            raise HarnessError(f"{self._url} takes no faults: {answer.get('message') or 'OK'}")
+        return list(answer["faults"])
+
+    def ask(self, method: str, path: str, body: bytes | None, what: str, timeout_s: float) -> dict[str, Any]:
+        """Return the answer of the endpoint for ``what``. Raises InvalidScenario if it is refused, or HarnessError."""
         try:
-            body = json.dumps(order) if order is not None else None
-            self._connection.request(method, PATH + below, body, {"Content-Type": "application/json"})
+            self._connection.timeout = timeout_s
+            self._connection.request(method, path, body, {"Content-Type": "application/json"})
             response = self._connection.getresponse()
             answer = json.loads(response.read())
         except ssl.SSLError as error:
-            raise HarnessError(f"{self._url} is not the cluster of {self._file}: {_WRITTEN}") from error
+            raise HarnessError(f"{self._url} is not the cluster of {self.file}: {_WRITTEN}") from error
         except (OSError, HTTPException, ValueError) as error:
             why = getattr(error, "strerror", None) or error
             raise HarnessError(
-                f"can't reach {self._url} ({why}), as {self._file} names it: start `kchaos up`"
+                f"can't reach {self._url} ({why}), as {self.file} names it: start `kchaos up`"
             ) from error
         finally:
             self._connection.close()
         answer = answer if isinstance(answer, dict) else {}
-        if response.status == 200 and isinstance(answer.get("faults"), list):
-            return list(answer["faults"])
+        if response.status == 200:
+            return answer
         if response.status == 400:
             raise InvalidScenario(str(answer.get("message")), hint=answer.get("details", {}).get("hint", ""))
-        raise HarnessError(f"{self._url} takes no faults: {answer.get('message') or response.reason}")
+        raise HarnessError(f"{self._url} takes no {what}: {answer.get('message') or response.reason}")
 
 
 def tls_context(cluster: dict[str, Any], user: dict[str, Any]) -> ssl.SSLContext:

@@ -121,6 +121,19 @@ class Problem(msgspec.Struct, frozen=True, kw_only=True):
     """Such as the fields that differ. They never have the value of a Secret."""
 
 
+class Around(msgspec.Struct, kw_only=True):
+    """What it takes beside the commits to serve a moment of a run as a cluster."""
+
+    before: State
+    """The objects when the controller first started, without Events and the API server's own roles."""
+    numbers: dict[str, int]
+    """Those of the nodes, which decide their addresses."""
+    clocks: dict[int, tuple[float, float]] = {}
+    """The world's time and the cluster's wall clock at each revision; at 0, those of the start."""
+    containers: dict[str, list[Any]] = {}
+    """What a pod's node had of it, by the pod's resourceVersion."""
+
+
 class Trace(msgspec.Struct, kw_only=True):
     """One run. It has a stage for each operation, unless it ended early because an end state was wrong."""
 
@@ -146,3 +159,4 @@ class Trace(msgspec.Struct, kw_only=True):
     """Where the controller listened, apart from ports that the system chose."""
     start_s: float = 0.0
     """From the first start of the command to its first request."""
+    around: Around | None = None
