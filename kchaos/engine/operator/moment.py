@@ -72,7 +72,7 @@ def objects_at(proof: Proof, outcome: Outcome, hider: Hider) -> Objects | None:
         if running := around.containers.get(pod["metadata"]["resourceVersion"]):
             pods.setdefault(pod["spec"]["nodeName"], []).extend(running)
     last = max((rv for rv in around.clocks if commits and rv <= commits[-1].rv), default=0)
-    versions = (int(obj["metadata"]["resourceVersion"]) for objects in tables.values() for obj in objects.values())
+    versions = [int(obj["metadata"]["resourceVersion"]) for objects in tables.values() for obj in objects.values()]
     stand_ins = StandIns()
     tables["secrets"] = {key: stand_ins.secret(obj) for key, obj in tables.get("secrets", {}).items()}
     application = application_of(proof.case.setup)
