@@ -59,12 +59,19 @@ class Machines:
         self.complete_node: Callable[[Obj], Obj] | None = None
         """Adds to a Node what only real clients read."""
         self._on_kubelet: list[Callable[[Kubelet], None]] = []
+        self._on_proxy: list[Callable[[str, Proxy], None]] = []
 
     def each_kubelet(self, callback: Callable[[Kubelet], None]) -> None:
         """Call back for every kubelet: now for those that exist, and for later ones before they start."""
         self._on_kubelet.append(callback)
         for kubelet in self.kubelets.values():
             callback(kubelet)
+
+    def each_proxy(self, callback: Callable[[str, Proxy], None]) -> None:
+        """Call back for every kube-proxy and its node, as :meth:`each_kubelet` does, and after the node's kubelet."""
+        self._on_proxy.append(callback)
+        for node, proxy in self.proxies.items():
+            callback(node, proxy)
 
     def crash(self, name: str, for_s: float) -> None:
         """End all processes of a machine, and boot it again after a time."""
@@ -164,6 +171,8 @@ class Machines:
                 self._common_rules,
             )
             self.proxies[spec.name] = proxy
+            for listener in self._on_proxy:
+                listener(spec.name, proxy)
             self._world.loop.soon(proxy.start, (), self._world.processes[proxy_rt.address].owner)
 
     def assumed(self, pod: Obj) -> Assumptions:

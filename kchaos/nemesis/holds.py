@@ -29,6 +29,10 @@ class Holds:
             self._held[what] = (count - 1, first)
         return count == 1
 
+    def find(self, what: Hashable) -> Any:
+        """Return the shared object of a target, or None if no fault has needed it."""
+        return self._shared.get(what)
+
     def shared(self, what: Hashable, make: Callable[[], T]) -> T:
         """Return the object that all faults on one target share, creating it on first use."""
         if what not in self._shared:

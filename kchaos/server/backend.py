@@ -2,14 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Protocol
 
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.watchcache import Change
 from kchaos.models.containers.access import Containers
+from kchaos.models.exporters.families import Family
 from kchaos.models.rest.catalog import Catalog
+
+
+class Scraper(Protocol):
+    """The metrics that a real cluster serves through its API. None stands for an endpoint that does not answer."""
+
+    def api_server(self, path: str) -> Iterable[Family] | None:
+        """Return those of the API server that has just answered, at /metrics or /metrics/slis."""
+
+    def kubelet(self, node: str, path: str) -> Iterable[Family] | None:
+        """Return those of a kubelet at a path such as /metrics/cadvisor."""
 
 
 class Backend(Protocol):
@@ -22,6 +33,10 @@ class Backend(Protocol):
     @property
     def containers(self) -> Containers:
         """Return the access to logs, commands and ports. The caller must have had the request authorised."""
+
+    @property
+    def scraper(self) -> Scraper | None:
+        """Return the cluster's metrics, if anybody keeps them."""
 
     async def request(self, request: Request) -> Obj:
         """Send a request to an API server as a message, and return the answer. Raises ApiError."""

@@ -9,9 +9,10 @@ from __future__ import annotations
 import hashlib
 import platform
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from kchaos.models.api.tree import Obj
+from kchaos.models.exporters.families import Family, Sample
 from kchaos.models.openapi.builtin import gate_warnings, metrics_kinds
 from kchaos.models.openapi.discovery import discovery
 from kchaos.models.openapi.kind import Kind
@@ -21,6 +22,7 @@ from kchaos.server.backend import Backend
 from kchaos.server.caller import Caller
 from kchaos.server.exchange import Exchange
 from kchaos.server.health import CHECKS, health, health_paths
+from kchaos.server.metrics import send_metrics
 from kchaos.server.negotiation import (
     AGGREGATED,
     JSON,
@@ -38,7 +40,6 @@ from kchaos.server.watches import Watches
 
 GIT_VERSION = "v1.34.4"
 _OPENID = {"/.well-known/openid-configuration": JSON, "/openid/v1/jwks": "application/jwk-set+json"}
-_METRICS = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores"
 _MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -72,7 +73,7 @@ class Paths:
         elif path in ("/", "/index.html"):
             await send_object(exchange, 200, Form(pretty=True), {"paths": self._index()})
         elif path in ("/metrics", "/metrics/slis"):
-            exchange.respond(200, _METRICS, (self._metrics() if path == "/metrics" else _health_metrics()).encode())
+            await send_metrics(exchange, self._metrics(path), "the API server")
         elif (text := health(path, exchange.query)) is not None:
             send_text(exchange, 200, text)
         else:
@@ -111,17 +112,19 @@ class Paths:
                 paths.update((f"/apis/{kind.resource.group}", f"/apis/{kind.api_version}"))
         return sorted(paths)
 
-    def _metrics(self) -> str:
-        """Return the few metrics of kube-apiserver that mean the same here."""
-        return _gauge(
-            "apiserver_longrunning_requests",
-            "Gauge of all active long-running apiserver requests.",
-            {'component="apiserver",verb="WATCH"': self._watches.count},
-        ) + _gauge(
-            "kubernetes_build_info",
-            "A metric with a constant '1' value labeled by the version of Kubernetes.",
-            {f'git_version="{GIT_VERSION}",major="1",minor="34"': 1},
-        )
+    def _metrics(self, path: str) -> Iterable[Family] | None:
+        """Return the API server's metrics. Where nobody counts, as under `kchaos operator`, they are only a few."""
+        if (scraper := self._backend.scraper) is not None:
+            return scraper.api_server(path)
+        if path == "/metrics/slis":
+            checks = [Sample({"name": one, "type": name}, 1) for name, listed in CHECKS.items() for one in listed]
+            return [Family("kubernetes_healthcheck", "gauge", "The result of a single healthcheck.", checks)]
+        watches = Sample({"component": "apiserver", "verb": "WATCH"}, self._watches.count)
+        build = Sample({"git_version": GIT_VERSION, "major": "1", "minor": "34"}, 1)
+        return [
+            Family("apiserver_longrunning_requests", "gauge", "The active long-running requests.", [watches]),
+            Family("kubernetes_build_info", "gauge", "The version of Kubernetes; always 1.", [build]),
+        ]
 
 
 def version() -> Obj:
@@ -150,13 +153,3 @@ def _check_route(exchange: Exchange, produced: Sequence[str]) -> None:
         raise no_method()
     if refused := route_refusal(exchange.headers.get("accept", ""), produced):
         raise refused
-
-
-def _health_metrics() -> str:
-    values = {f'name="{check}",type="{name}"': 1 for name, checks in CHECKS.items() for check in checks}
-    return _gauge("kubernetes_healthcheck", "This metric records the result of a single healthcheck.", values)
-
-
-def _gauge(name: str, meaning: str, values: dict[str, int]) -> str:
-    lines = (f"{name}{{{labels}}} {value}\n" for labels, value in sorted(values.items()))
-    return f"# HELP {name} {meaning}\n# TYPE {name} gauge\n{''.join(lines)}"

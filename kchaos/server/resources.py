@@ -17,6 +17,7 @@ from kchaos.server.components import asks_node_log, with_stand_ins
 from kchaos.server.conversions import convert, convert_list, included_object
 from kchaos.server.eager import become_task
 from kchaos.server.exchange import Exchange
+from kchaos.server.metrics import kubelet_path, send_metrics
 from kchaos.server.negotiation import (
     MEDIA_TYPES,
     OF_METADATA,
@@ -82,6 +83,12 @@ class Resources:
                 options["to_kubelet"] = True
                 node = await self._backend.request(request)
                 exchange.respond(200, "text/plain; charset=utf-8", components.node_log(node, exchange.query))
+                return
+            scraper = self._backend.scraper
+            if route.subresource == "proxy" and scraper is not None and (path := kubelet_path(exchange, route)):
+                options["to_kubelet"] = True
+                await self._backend.request(request)
+                await send_metrics(exchange, scraper.kubelet(name, path), f"the kubelet of {name}")
                 return
             try:
                 if namespace == "kube-system" and kind.table == "pods" and components is not None:

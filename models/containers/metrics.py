@@ -12,9 +12,9 @@ from kchaos.models.api.errors import bad_request, not_found
 from kchaos.models.api.quantity import canonical_text, exact
 from kchaos.models.api.selector_text import field_terms, parse_fields, parse_labels
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.metrics import SCRAPE_S, Metrics
+from kchaos.models.metrics import SCRAPE_S, Metrics, PodSample
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.node.pod_state import PodState
+from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.security.rbac import Tables
 
 GROUP, VERSION = "metrics.k8s.io", "v1beta1"
@@ -47,6 +47,16 @@ def idle_usage(container: Obj) -> Usage:
     return IDLE_CORES, min(IDLE_BYTES, float(exact(limit or 0)) or IDLE_BYTES)
 
 
+def usage_of(state: PodState, container: Container, sample: PodSample | None) -> Usage:
+    """Return what a running container uses. ``sample`` is its pod's, if that is under load."""
+    cores, size = idle_usage(state.spec_of(container))
+    if state.assumptions.memory:
+        size = float(exact(state.assumptions.memory))
+    if sample is None:
+        return cores, size
+    return sample.cpu.get(container.name, cores), sample.memory.get(container.name) or size
+
+
 def _written(usage: Usage) -> Obj:
     return {"cpu": canonical_text(f"{round(usage[0] * 1e9)}n"), "memory": canonical_text(f"{round(usage[1] / 1024)}Ki")}
 
@@ -64,12 +74,7 @@ class MetricsServer:
         sample = self._samples.get(state.key)
         for container in state.containers:
             if container.state == "running":
-                name, (cores, size) = container.name, idle_usage(state.spec_of(container))
-                if state.assumptions.memory:
-                    size = float(exact(state.assumptions.memory))
-                if sample is not None:
-                    cores, size = sample.cpu.get(name, cores), sample.memory.get(name) or size
-                yield name, (cores, size)
+                yield container.name, usage_of(state, container, sample)
 
     def _measured(self, plural: str, key: str, obj: Obj) -> Obj | None:
         kubelet = self._kubelet(key if plural == "nodes" else obj["spec"].get("nodeName", ""))

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from types import MappingProxyType
 from typing import Literal, NamedTuple
 
 Labels = Mapping[str, str]
 Type = Literal["counter", "gauge", "histogram"]
 Wanted = Callable[[str], bool]
 """Tells by a family's name whether it is needed. An exporter may skip the work for the others."""
+KUBELET_PATHS = ("/metrics", "/metrics/cadvisor", "/metrics/probes", "/metrics/resource")
 
 
 class Sample(NamedTuple):
@@ -36,7 +38,7 @@ class Target(NamedTuple):
     scrape: Callable[[Wanted], Iterable[Family] | None]
     """Returns None if the endpoint does not answer now."""
     path: str = "/metrics"
-    labels: Labels = {}
+    labels: Labels = MappingProxyType({})
     """Further labels of the target, such as ``node``. Those of a sample win."""
 
 

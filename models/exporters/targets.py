@@ -5,20 +5,27 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from kchaos.models.cluster import Cluster
-from kchaos.models.exporters import state
+from kchaos.models.exporters import nodes, state
 from kchaos.models.exporters.control_plane import PlaneExporters
 from kchaos.models.exporters.families import Target
 
 
 class Exporters:
-    """Counts from now on, and changes nothing. ``real_s`` turns the cluster's wall clock into the scraper's time."""
+    """Counts from now on, and changes nothing. ``real_s`` turns the cluster's wall clock into the scraper's time.
 
-    def __init__(self, cluster: Cluster, real_s: Callable[[float], float]) -> None:
+    ``now_s`` is that time now, for a scraper that goes on while the cluster stands still.
+    """
+
+    def __init__(
+        self, cluster: Cluster, real_s: Callable[[float], float], now_s: Callable[[], float] | None = None
+    ) -> None:
+        world = cluster.world
         self.plane = PlaneExporters(cluster.control, real_s)
+        self.nodes = nodes.NodeExporters(cluster, real_s, now_s or (lambda: real_s(world.epoch_s + world.loop.time())))
         self._state = state.KubeState(cluster.control, real_s)
-        self.known = frozenset({*self.plane.known, *state.KNOWN})
+        self.known = frozenset({*self.plane.known, *state.KNOWN, *nodes.KNOWN})
         """The names of all families that can be exported."""
 
     def targets(self) -> list[Target]:
         """Return the targets of now."""
-        return [*self.plane.targets(), self._state.target]
+        return [*self.plane.targets(), self._state.target, *self.nodes.targets()]

@@ -145,6 +145,8 @@ class Proxy:
         """Services of different batches are not written together. Only runs that faults share have several."""
         self._dirty: dict[str, dict[str, None]] = {}
         """The changed Services of each batch whose sync is due."""
+        self.on_change: tuple[Callable[[str, Obj, bool], None], ...] = ()
+        """Called with the resource and the object whose change needs a sync, and whether that still exists."""
         self.on_synced: tuple[Callable[[Iterable[str]], None], ...] = ()
         """Called with the Services whose rules have been written."""
 
@@ -180,6 +182,7 @@ class Proxy:
         one = new if new is not None else old
         assert one is not None
         if old is None or new is None or old["spec"] != new["spec"] or old.get("status") != new.get("status"):
+            self._tell("services", one, new)
             self._sync_due(key_of(one))
 
     def _slice_changed(self, old: Obj | None, new: Obj | None) -> None:
@@ -191,7 +194,12 @@ class Proxy:
             or old.get("endpoints") != new.get("endpoints")
             or old.get("ports") != new.get("ports")
         ):
+            self._tell("endpointslices", one, new)
             self._sync_due(f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}")
+
+    def _tell(self, resource: str, changed: Obj, new: Obj | None) -> None:
+        for callback in self.on_change:
+            callback(resource, changed, new is not None)
 
     def _sync_due(self, service: str) -> None:
         batch = self.batch_of.get(service, "")

@@ -63,6 +63,8 @@ class ContainerRuntime:
         self.unattended = False
         """No operator is present to do manual starts."""
         self.observers: list[Observer] = []
+        self.probe_observers: list[Callable[[PodState, float], None]] = []
+        """Told before a pod's probes give another result, and for how many seconds a fault fails them, if one does."""
         self.ending: Ending | None = None
 
     def inherit(self, before: ContainerRuntime) -> None:
@@ -83,6 +85,10 @@ class ContainerRuntime:
     def _tell(self, state: PodState, c: Container, what: str) -> None:
         for observer in self.observers:
             observer(state, c, what)
+
+    def _tell_probes(self, state: PodState, failing_s: float) -> None:
+        for observer in self.probe_observers:
+            observer(state, failing_s)
 
     def add_image(self, image: str) -> None:
         """Mark an image as already pulled."""
@@ -224,6 +230,7 @@ class ContainerRuntime:
         held = held or state.awaits_manual_start
         if state.held == held:
             return
+        self._tell_probes(state, 0.0)
         state.held = held
         state.held_epoch += 1
         self._containers_changed(state.key)
@@ -317,6 +324,7 @@ class ContainerRuntime:
 
     def flap(self, state: PodState, for_s: float) -> bool:
         """Fail all probes of a pod for ``for_s`` seconds. Return whether any reaches its failure threshold."""
+        self._tell_probes(state, for_s)
         noticed = False
         now = self._rt.now()
         for c in state.app:

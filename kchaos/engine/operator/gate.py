@@ -39,7 +39,7 @@ class Gate:
     def __init__(
         self, inner: Backend, recording: Recording, views: Views, striker: Striker, identity: Identity, token: str
     ) -> None:
-        self.catalog, self.containers = inner.catalog, inner.containers
+        self.catalog, self.containers, self.scraper = inner.catalog, inner.containers, inner.scraper
         self._inner, self._recording, self._views, self._striker = inner, recording, views, striker
         self._identity, self._credential = identity, Bearer(token)
         self.process = 0

@@ -1,4 +1,4 @@
-"""Removes what killed runs have left behind: kubeconfigs, and the processes and folders of a real etcd."""
+"""Removes what killed runs have left behind: kubeconfigs, prometheus.yml, and a real etcd's processes and folders."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable
 from importlib.util import find_spec
 
-from kchaos.engine.up import kubeconfig
+from kchaos.engine.up import kubeconfig, metrics_config
 from kchaos.errors import HarnessError
 
 
@@ -16,6 +16,7 @@ def remove_leftovers(warn: Callable[[str], None]) -> None:
 
     try:
         kubeconfig.remove_stale()
+        metrics_config.remove_stale()
         for folder in leases.homes() if find_spec("psutil") else ():  # it comes with the extra that starts etcd
             if os.access(folder, os.W_OK | os.X_OK) and folder.stat().st_uid == os.getuid():
                 leases.sweep(folder)
