@@ -48,6 +48,9 @@ class Meter(Protocol):
     def answered(self, sender: str, key: int, request: Request, error: ApiError | None, after_s: float) -> None:
         """Note the outcome of a request, which is sent after a further time."""
 
+    def skipped(self, sender: str, request: Request, took_s: float, times: int) -> None:
+        """Note successful requests that were never sent (kchaos.models.upkeep)."""
+
     def watching(self, request: Request) -> None:
         """Note an authorised watch."""
 

@@ -22,6 +22,7 @@ from kchaos.runtime import Disconnected, Gate, Runtime
 
 TIMEOUT_S = 10.0
 """How long a request waits for its response."""
+GAVE_UP = "context deadline exceeded"
 
 ResponseCallback = Callable[[Obj | None, ApiError | None], None]
 Observer = Callable[[Request, ApiError | None, str, float], None]
@@ -49,6 +50,8 @@ class _PendingRequest(msgspec.Struct):
     callback: ResponseCallback
     deadline: float
     server: str
+    request: Request
+    sent_s: float
 
 
 class Client:
@@ -82,6 +85,8 @@ class Client:
         self._queue: deque[tuple[Request, ResponseCallback]] = deque()
         self.observers: tuple[Observer, ...] = ()
         """Told how each request has ended, before its sender."""
+        self.on_skipped: Callable[[Request, None, str, float, int], None] | None = None
+        """Told the same of successful requests that were skipped (kchaos.models.upkeep), and how many."""
         self.on_watch_ended: Callable[[str, Obj | None], None] | None = None
         """Told the resource of a watch that has ended, and what its ``ended`` gets."""
         rt.listen(self._receive)
@@ -175,26 +180,20 @@ class Client:
         rt = self._rt
         key = next(self._ids)
         server = self._servers[self._server_index]
-        if self.observers:
-            callback = partial(self._observed, request, callback, server, rt.now())
-        self._waiting[key] = _PendingRequest(callback, rt.now() + self.timeout_s, server)
+        now = rt.now()
+        self._waiting[key] = _PendingRequest(callback, now + self.timeout_s, server, request, now)
         if not self.sweeping:
             self.sweeping = True
             rt.call_later(self.timeout_s, self.expire_requests, background=True)
         rt.send(server, ("req", key, request))
 
-    def _observed(
-        self,
-        request: Request,
-        callback: ResponseCallback,
-        server: str,
-        sent_s: float,
-        obj: Obj | None,
-        error: ApiError | None,
-    ) -> None:
+    def _tell(self, waiting: _PendingRequest, error: ApiError | None) -> None:
         for observer in self.observers:
-            observer(request, error, server, self._rt.now() - sent_s)
-        callback(obj, error)
+            observer(waiting.request, error, waiting.server, self._rt.now() - waiting.sent_s)
+
+    def _fail(self, waiting: _PendingRequest, error: ApiError) -> None:
+        self._tell(waiting, error)
+        waiting.callback(None, error)
 
     def expire_requests(self) -> None:
         """Fail the requests whose time is up, and come back for the next."""
@@ -214,7 +213,7 @@ class Client:
             waiting = self._waiting.pop(key)
             self._next_server(waiting.server)
             self._unanswered_s = now
-            waiting.callback(None, ApiError("Timeout", "context deadline exceeded"))
+            self._fail(waiting, ApiError("Timeout", GAVE_UP))
 
     def _next_server(self, failed: str) -> None:
         if self._servers[self._server_index] == failed:
@@ -237,7 +236,10 @@ class Client:
                 status = payload[3]
                 if status is not None and status["code"] >= 500:
                     self._unanswered_s = self._rt.now()
-                waiting.callback(payload[2], ApiError.from_status(status) if status is not None else None)
+                error = ApiError.from_status(status) if status is not None else None
+                if self.observers:
+                    self._tell(waiting, error)
+                waiting.callback(payload[2], error)
         elif kind == "held":  # the request waits for a real webhook
             if (waiting := self._waiting.pop(key, None)) is not None:
                 waiting.deadline = self._rt.now() + self.timeout_s
@@ -256,8 +258,8 @@ class Client:
         self._next_server(server)
         waiting = self._waiting.pop(key, None)
         if waiting is not None:
-            waiting.callback(
-                None, ApiError("ConnectionRefused", f"dial tcp {server}: connect: connection refused", code=0)
+            self._fail(
+                waiting, ApiError("ConnectionRefused", f"dial tcp {server}: connect: connection refused", code=0)
             )
         stream = self._watches.pop(key, None)
         if stream is not None:
@@ -270,7 +272,7 @@ class Client:
                 self._next_server(server)
         for key in [k for k, w in self._waiting.items() if w.server.startswith(prefix)]:
             self._unanswered_s = self._rt.now()
-            self._waiting.pop(key).callback(None, ApiError("ConnectionLost", "http2: client connection lost", code=0))
+            self._fail(self._waiting.pop(key), ApiError("ConnectionLost", "http2: client connection lost", code=0))
         for key in [k for k, s in self._watches.items() if s.server.startswith(prefix)]:
             self._end(self._watches.pop(key), None)
 

@@ -162,6 +162,10 @@ class NodeStatus:
         in_time = at_s - self._renewed_s <= 2 * self.period_s
         return lease is not None and lease is self._lease and in_time and not self._differs(node)
 
+    def requests(self) -> tuple[Request, ...]:
+        """Return what such a heartbeat asks, without bodies."""
+        return self._get_node, Request("update", "leases", LEASES, self.node, identity=self.identity)
+
     def beats_in_vain(self, at_s: float) -> bool:
         """Return whether all that waits is the last heartbeat, without a lease, which the next one sees time out."""
         in_step = self._lease is None and self.client.timeout_s == self.period_s

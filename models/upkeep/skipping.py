@@ -142,8 +142,6 @@ class Upkeep:
         hooks, security = self._control.hooks, self._control.security
         if hooks.alone or hooks.on_response or hooks.extend is not None:
             return False
-        if any(api.meter is not None for api in self._control.apis.values()):
-            return False
         if not all(map(_spares_upkeep, (*hooks.interceptors, *hooks.watch_filters))):
             return False
         if hooks.on_request and (self.awaits is None or len(hooks.on_request) > 1 or any(map(self.awaits, EVENTS))):

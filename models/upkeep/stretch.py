@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.times import micro
 from kchaos.models.api.tree import Obj
-from kchaos.models.apiserver.server import BOOKMARK_S, ApiServer
+from kchaos.models.apiserver.server import BOOKMARK_S, WRITE_S, ApiServer
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.client.client import Client
 from kchaos.models.client.leaderelection import LeaderElector
@@ -258,12 +258,26 @@ class Stretch:
             if one.turns:
                 client = one.holder.client
                 client.spend_tokens(one.turns)
+                self._count(one)
                 if not client.sweeping:
                     client.sweeping = True
                     handle = Handle(client.expire_requests, (), one.timer[2].owner, None, 0.0, True)
                     self._timeouts[client] = Timeouts((-math.inf, 0, handle), client)
                 if client in self._timeouts:
                     self._timeouts[client].follow(one.turns, one.answered, one.rank)
+
+    def _count(self, routine: Renewals | Reads) -> None:
+        """Tell those who count requests of the skipped ones."""
+        holder, client, times = routine.holder, routine.holder.client, len(routine.turns)
+        meter = self._control.apis[client.server.partition("/")[0]].meter
+        if meter is None and client.on_skipped is None:
+            return
+        for request in holder.requests() if isinstance(holder, NodeStatus) else (holder.request(),):
+            took_s = WRITE_S if request.verb == "update" else 0.0
+            if meter is not None:
+                meter.skipped(_address(routine.timer), request, took_s, times)
+            if client.on_skipped is not None:
+                client.on_skipped(request, None, client.server, took_s + 2 * routine.latency_s, times)
 
     def _put_off(self, routines: Sequence[Routine], cut_s: float) -> None:
         """Set the timers in the order in which the skipped turns would have, which decides ties."""

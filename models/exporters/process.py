@@ -1,0 +1,25 @@
+"""What every process of Kubernetes says about itself. Source: k8s.io/component-base/metrics."""
+
+from __future__ import annotations
+
+from kchaos.models.exporters.counting import Declared, Numbers, counted, names
+from kchaos.models.exporters.families import Family, Wanted
+from kchaos.models.served.nodes import VERSION
+
+BUILD = Declared("kubernetes_build_info", "gauge", "The version of Kubernetes; always 1.", "git_version major minor")
+STARTED = Declared("process_start_time_seconds", "gauge", "When the process and its counters began, in Unix time.")
+
+
+class ProcessInfo:
+    """``started_s`` is in the scraper's time."""
+
+    NAMES = names(BUILD, STARTED)
+
+    def __init__(self, started_s: float) -> None:
+        self._build, self._started = Numbers(BUILD), Numbers(STARTED)
+        self._build.values[(VERSION, *VERSION[1:].split(".")[:2])] = 1
+        self._started.values[()] = started_s
+
+    def families(self, wanted: Wanted) -> list[Family]:
+        """Return the version and the time of the start."""
+        return counted(wanted, (self._build, self._started))
