@@ -17,11 +17,12 @@ from kchaos.options.application import application_options
 from kchaos.options.certs import certs
 from kchaos.options.conform import conform
 from kchaos.options.etcd import etcd
+from kchaos.options.logs import LOGS
 from kchaos.options.operator import operator
 from kchaos.options.rbac import rbac
 from kchaos.options.run import formats_option, run
 from kchaos.options.security import security
-from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option
+from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option, together
 from kchaos.options.up import inject, up
 
 
@@ -84,6 +85,7 @@ class _CommandLast(click.Command):
 @click.option("--times", type=click.IntRange(1, 1000), help="For a case of a controller: runs to make. Default: 3.")
 @click.option("--json", "as_json", is_flag=True, help="Print digest and violations, or a case's finding, as JSON.")
 @click.option("--save", type=PATH, help="Write the run (JSON Lines) to this file.")
+@together(*LOGS)
 def replay(
     file: Path,
     command: tuple[str, ...],

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, NamedTuple
@@ -28,6 +29,7 @@ from kchaos.commands.file_types import (
     type_of,
 )
 from kchaos.commands.lists import user_properties
+from kchaos.commands.log_store import log_store
 from kchaos.commands.printing import print_by_cause, print_document
 from kchaos.commands.report import read_any_result
 from kchaos.engine.campaign.examples import Variants
@@ -40,7 +42,7 @@ from kchaos.engine.pipeline import prepare
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.corpus import CorpusEntry, cases
 from kchaos.engine.results.replay_command import FLAGS, given_options, replay_command
-from kchaos.engine.simulation.boot import boot
+from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import load_system, validated_system
 from kchaos.engine.simulation.session import Outcome
 from kchaos.engine.simulation.session import run as run_scenario
@@ -62,10 +64,11 @@ from kchaos.properties.operator.declared import ORACLES
 from kchaos.properties.user.declared import property_of, undecided
 from kchaos.reports.rules import ON_ETCD
 from kchaos.reports.terminal import show
-from kchaos.scenario import At
+from kchaos.scenario import At, Scenario
 from kchaos.scenario import load as load_scenario
 
 _CLOCK = "Times are on the cluster's clock, since chaos began."
+Runner = Callable[[System, Boot, Scenario], Outcome]
 
 
 class Replayed(NamedTuple):
@@ -79,10 +82,10 @@ class Replayed(NamedTuple):
     virtual_s: float
 
 
-def _replay_saved(file: Path) -> Replayed:
+def _replay_saved(file: Path, run: Runner = run_scenario) -> Replayed:
     """Run a scenario on the objects saved in it."""
     scenario, system = load_system(file)
-    return _split_accepted(run_scenario(system, boot(system, scenario.seed), scenario))
+    return _split_accepted(run(system, boot(system, scenario.seed), scenario))
 
 
 def _prepare(paths: Sequence[str], options: Mapping[str, Any], seed: int) -> tuple[Prepared, Sequence[Accept]]:
@@ -99,7 +102,7 @@ def _prepare(paths: Sequence[str], options: Mapping[str, Any], seed: int) -> tup
     return prepared, question.settings.accept
 
 
-def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any]) -> Replayed:
+def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any], run: Runner) -> Replayed:
     """Run a scenario's steps on the current files, with the nodes that `kchaos run` would choose for them."""
     scenario = load_scenario(file)
     prepared, accepts = _prepare(paths, options, scenario.seed)
@@ -114,7 +117,7 @@ def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any
         hint = "its steps refer to something that is not in these files; without --with it runs on its saved objects"
         raise InvalidScenario(why, location=Location(str(file)), hint=hint)
     variants = Variants(prepared.system, prepared.booted, scenario.seed)
-    return _split_accepted(run_scenario(*variants.of(found[0]), variants.whole(found[0])), accepts)
+    return _split_accepted(run(*variants.of(found[0]), variants.whole(found[0])), accepts)
 
 
 def _split_accepted(outcome: Outcome, accepts: Sequence[Accept] = ()) -> Replayed:
@@ -140,6 +143,7 @@ def replay(
     """Replay a scenario, on ``paths`` if given. Exit 1 for a violation of level error, 3 if the outcome is unknown."""
     reject_special_file(file)
     file_type = require_type(file, SCENARIO_FILE, STEPS_ON_ETCD, CASE_FILE)
+    run = _runner(file, file_type, options)
     if file_type == CASE_FILE:
         from kchaos.commands.replay_case import replay_case
 
@@ -166,7 +170,7 @@ def replay(
                 location=Location(str(file)),
                 hint="leave it out",
             )
-    replayed = _replay_on_files(file, paths, options) if paths else _replay_saved(file)
+    replayed = _replay_on_files(file, paths, options, run) if paths else _replay_saved(file, run)
     _save(replayed.run if paths or save is None else _without_secrets(file, replayed.run), save)
     violations = replayed.violations
     idle = bool(paths and replayed.steps) and all(one["status"] != "bit" for one in replayed.steps)
@@ -193,6 +197,21 @@ def replay(
         )
     click.echo(f"digest {replayed.run.digest}")
     return int(code)
+
+
+def _runner(file: Path, file_type: str, options: Mapping[str, Any]) -> Runner:
+    """Return what runs a simulated scenario, and sends its logs if a store is named."""
+    store = log_store(options)
+    if store is None:
+        return run_scenario
+    if file_type in (CASE_FILE, STEPS_ON_ETCD):
+        raise InvalidScenario("--logs is for a simulated scenario", location=Location(str(file)), hint="leave it out")
+    from kchaos.engine.up.logs_replay import run_logged
+
+    def say(start: str, text: str) -> None:
+        click.echo(terminal_safe(start + text), err=True)
+
+    return partial(run_logged, store, partial(say, ""), partial(say, "warning: "))
 
 
 def _refuse_for_case(file: Path, save: Path | None, paths: Sequence[str], options: Mapping[str, Any]) -> None:

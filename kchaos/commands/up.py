@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
+from kchaos.commands.log_store import log_store
 from kchaos.engine.on_etcd.options import MAX_SPEED, EtcdOptions, chosen_options
 from kchaos.engine.results.replay_command import FLAGS, given_options
 from kchaos.engine.support.output import terminal_safe
@@ -27,7 +28,11 @@ LAYOUT = ("nodes", "zones", "node_size", "autoscale", "node_delay", "topology")
 OF_ETCD = ("backend", "members", "binary", "image")
 FILES = ("config", "topology", "replay", "kubeconfig", "token_file", "audit_policy_file", "encryption_provider_config")
 SETTINGS = "kchaos.yaml"
-EXTRAS: dict[str, str] = {"dashboard": "The dashboard is at {}"}
+EXTRAS: dict[str, str] = {
+    "dashboard": "The dashboard is at {}",
+    "prometheus": "For metrics: prometheus --config.file={}",
+    "logs": "Logs go to {}",
+}
 """The printed line of each field that an attachment adds to --json, with {} for its value."""
 
 
@@ -121,9 +126,9 @@ def _check_audit_log(paths: Sequence[str], options: Mapping[str, Any]) -> None:
 
 def _attachments(options: Mapping[str, Any]) -> list[Attachment]:
     """Return what is served around the cluster."""
-    from kchaos.engine.up import logs
+    from kchaos.engine.up import logs, metrics
 
-    found: list[Attachment] = [logs.attached]
+    found: list[Attachment] = [partial(logs.attached, log_store(options)), metrics.attached]
     if not options["no_dashboard"]:
         from kchaos.dashboard.server import attached
 

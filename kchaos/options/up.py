@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from kchaos.options.application import CHART, LAYOUT, NAMESPACE
+from kchaos.options.logs import LOGS
 from kchaos.options.shared import PATH, store_options, together
 
 
@@ -31,6 +32,7 @@ from kchaos.options.shared import PATH, store_options, together
 @click.option(
     "--anonymous-auth", type=bool, metavar="true|false", help="Take requests without credentials. Default: on loopback."
 )
+@together(*LOGS)
 @click.option("--audit-log-path", type=PATH, metavar="FILE|-", help="Append an audit log of all requests to this file.")
 @click.option("--audit-policy-file", type=PATH, metavar="FILE", help="What to log. Default: all, at level Metadata.")
 @click.option(
@@ -47,7 +49,7 @@ from kchaos.options.shared import PATH, store_options, together
 )
 @click.option("--no-webhook-calls", is_flag=True, help="Call no webhook at all.")
 @click.option("--api-only", is_flag=True, help="An API server alone: no nodes, no scheduler, no controllers.")
-@click.option("--json", "as_json", is_flag=True, help='When ready, print one line: {"url", "kubeconfig", "dashboard"}.')
+@click.option("--json", "as_json", is_flag=True, help="When ready, print url, kubeconfig, dashboard and prometheus.")
 def up(paths: tuple[str, ...], **options: Any) -> int:
     """Serve a simulated cluster to kubectl, helm and any other client, until Ctrl-C.
 

@@ -5,7 +5,6 @@ Sources: pkg/registry/core/pod/strategy.go (LogLocation, streamLocation), pkg/ku
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
@@ -17,7 +16,7 @@ from kchaos.models.apiserver.store import Event, key_of
 from kchaos.models.containers.logs import ContainerLines, Life, Log, LogOptions, Query, log_options
 from kchaos.models.containers.metrics import MetricsServer
 from kchaos.models.containers.ports import Page, listens
-from kchaos.models.containers.program import command_of, course, unfolding
+from kchaos.models.containers.program import Course, command_of, course
 from kchaos.models.containers.shell import Process, Shell
 from kchaos.models.containers.surroundings import REDACTED, Surroundings
 from kchaos.models.metrics import Metrics
@@ -29,7 +28,7 @@ from kchaos.models.security.tokens import DEFAULT_LIFE_S, account_token, bound_c
 
 _GROUPS = ("initContainers", "containers", "ephemeralContainers")
 _WAITING = {"ImagePullBackOff": "trying and failing to pull image", "Pulling": "ContainerCreating"}
-_STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
+STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
 
 
 def _at_once(callback: Callable[..., object], *args: object) -> None:
@@ -47,13 +46,14 @@ def container_name(pod: Obj, query: Query) -> str:
     return name or pod["spec"]["containers"][0]["name"]
 
 
-def _spec(pod: Obj, name: str) -> Obj:
+def spec_of(pod: Obj, name: str) -> Obj:
+    """Return a container that a pod has."""
     found: Obj = next(one for group in _GROUPS for one in pod["spec"].get(group) or () if one["name"] == name)
     return found
 
 
 def _status(pod: Obj, name: str) -> Obj:
-    statuses = (one for group in _STATUSES for one in get(pod, "status", group, default=()))
+    statuses = (one for group in STATUSES for one in get(pod, "status", group, default=()))
     return next((one for one in statuses if one.get("name") == name), {})
 
 
@@ -216,7 +216,7 @@ class Containers:
             container = Container(name, "", state="running")  # an ephemeral one, which exists only in the status
         if state is None or container is None or container.state != "running":
             raise internal_error(f'unable to upgrade connection: container not found ("{name}")')
-        return Target(kubelet, state, container, container.restarts, _spec(pod, name))
+        return Target(kubelet, state, container, container.restarts, spec_of(pod, name))
 
     def runs(self, target: Target) -> bool:
         """Return whether that run of the container goes on, and can be reached."""
@@ -278,22 +278,21 @@ class Containers:
             self._lives.setdefault(pod["metadata"]["uid"], {})[name] = [life]
         return life
 
-    def _since(self, started_s: float) -> Callable[[float], float]:
-        return lambda after_s: self._real_time(started_s + after_s)
+    def _course(self, spec: Obj, around: Surroundings, started_s: float) -> Course:
+        return course(spec, around, lambda after_s: self._real_time(started_s + after_s))
 
     def _lines(self, life: Life, spec: Obj, around: Surroundings) -> ContainerLines:
-        return ContainerLines(life, unfolding(spec, around, self._since(life.started_s)), spec.get("image", ""))
+        return ContainerLines(life, self._course(spec, around, life.started_s), spec.get("image", ""))
 
     def lines_without_secrets(self, pod: Obj, name: str, life: Life) -> ContainerLines:
         """Return what a run writes if its Secrets' values and its tokens are ``REDACTED``."""
-        spec = _spec(pod, name)
+        spec = spec_of(pod, name)
         around = Surroundings(self._tables, pod, spec, lambda _: REDACTED, self._ca_pem, redacted=True)
         return self._lines(life, spec, around)
 
     def _log(self, pod: Obj, name: str, options: LogOptions) -> Log:
-        spec = _spec(pod, name)
+        spec = spec_of(pod, name)
         lines = self._lines(self.life(pod, name, options.previous), spec, self._surroundings(pod, spec))
-        lines.work_out(math.inf)
         return Log(lines, options, self._real_time)
 
     def log(self, pod: Obj, query: Query) -> Log | None:
@@ -322,7 +321,7 @@ class Containers:
         A command that ends by itself is shown from its start: it does not take the time that lets real clients attach.
         """
         pod = self._stored(target.state.pod)
-        own = course(target.spec, self._surroundings(pod, target.spec), self._since(self.wall_s()))
+        own = self._course(target.spec, self._surroundings(pod, target.spec), self.wall_s())
         if stdin and own.reads:
             return self.execute(target, command_of(target.spec, self._surroundings(pod, target.spec)), tty)
         tail = 0 if own.code is None else None

@@ -18,7 +18,7 @@ from kchaos.models.api.gotext import quote
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.times import micro, parse
 from kchaos.models.api.validation.field import forbidden, invalid, status_error
-from kchaos.models.containers.program import Course, Unfolding
+from kchaos.models.containers.program import Course
 
 Query = Mapping[str, list[str]]
 Line = tuple[float, bytes]
@@ -113,16 +113,32 @@ class Lines(Protocol):
         """Return what was written up to now and not yet taken, in order."""
 
 
+def _printed(life: Life, course: Course, image: str) -> list[Line]:
+    """Return the lines that are known at a container's start."""
+    lines: list[Line] = []
+    for after_s, data in course.output:
+        for part in data.splitlines(keepends=True):
+            if lines and not lines[-1][1].endswith(b"\n"):
+                lines[-1] = (life.started_s + after_s, lines[-1][1] + part)
+            else:
+                lines.append((life.started_s + after_s, part))
+    if not course.known:
+        begun_s = life.started_s + course.seconds
+        text = f"kchaos: started; the image {image} is not run, so this log tells of the container's simulated life\n"
+        lines.append((begun_s, text.encode(errors="replace")))
+        if life.serves_s is not None:
+            lines.append((max(begun_s, life.serves_s), b"kchaos: accepting connections\n"))
+    return lines
+
+
 class ContainerLines:
     """The lines of one run of a container."""
 
-    def __init__(self, life: Life, program: Unfolding, image: str) -> None:
+    def __init__(self, life: Life, course: Course, image: str) -> None:
         self._life = life
-        self._program = program
-        self._image = image
-        self._course: Course | None = None
-        self._reached_s = life.started_s
-        self._waiting: deque[Line] = deque()
+        self._waiting = deque(_printed(life, course, image))
+        self._tells_life = not course.known
+        self._ends_s = life.started_s + course.seconds if course.code is not None else None
         self._told = 0
 
     @property
@@ -132,52 +148,19 @@ class ContainerLines:
 
     @property
     def next_s(self) -> float:
-        """Return a time before which nothing more is written, unless something happens to the container."""
-        if self._course is None:
-            return self._waiting[0][0] if self._has_whole_line() else self._reached_s
+        """Return when the next line is written, unless something happens to the container."""
         return self._waiting[0][0] if self._waiting else math.inf
-
-    def work_out(self, until_s: float) -> None:
-        """Follow the command up to a time. Only at its end is it known whether the log tells of the simulated life."""
-        life, lines = self._life, self._waiting
-        while self._course is None and self._reached_s <= until_s:
-            try:
-                after_s, data = next(self._program)
-            except StopIteration as end:
-                self._finish(end.value)
-                return
-            self._reached_s = life.started_s + after_s
-            for part in data.splitlines(keepends=True):
-                begun = lines.pop()[1] if lines and not lines[-1][1].endswith(b"\n") else b""
-                lines.append((self._reached_s, begun + part))
-
-    def _finish(self, course: Course) -> None:
-        self._course = course
-        if not course.known:
-            begun_s = self._life.started_s + course.seconds
-            why = f"the image {self._image} is not run, so this log tells of the container's simulated life"
-            self._waiting.append((begun_s, f"kchaos: started; {why}\n".encode(errors="replace")))
-            if self._life.serves_s is not None:
-                self._waiting.append((max(begun_s, self._life.serves_s), b"kchaos: accepting connections\n"))
-
-    def _has_whole_line(self) -> bool:
-        waiting = self._waiting
-        return bool(waiting) and (self._course is not None or self.ended or waiting[0][1].endswith(b"\n"))
 
     def take(self, now_s: float) -> list[Line]:
         """Return what was written up to now and not yet taken, in order."""
         life = self._life
         until_s = now_s if life.ended_s is None else life.ended_s
-        self.work_out(until_s + self.ended)
-        course = self._course
-        if self.ended and course is not None and course.code is not None:
-            ends_s = life.started_s + course.seconds
-            if until_s + 1 >= ends_s:
-                until_s = ends_s  # it ran to its end, which the API shows in whole seconds
+        if life.ended_s is not None and self._ends_s is not None and life.ended_s + 1 >= self._ends_s:
+            until_s = self._ends_s  # it ran to its end, which the API shows in whole seconds
         lines = []
-        while self._has_whole_line() and self._waiting[0][0] <= until_s:
+        while self._waiting and self._waiting[0][0] <= until_s:
             lines.append(self._waiting.popleft())
-        if course is not None and not course.known:
+        if self._tells_life:
             lines += [(at_s, f"kchaos: {text}\n".encode()) for at_s, text in life.events[self._told :]]
             self._told = len(life.events)
         return sorted(lines, key=lambda line: line[0])

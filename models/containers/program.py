@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Generator
+from collections.abc import Callable
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -29,10 +29,6 @@ class Course(NamedTuple):
     """Whether it waits for stdin."""
 
 
-Unfolding = Generator[tuple[float, bytes], None, Course]
-"""Yields the seconds since a command's start and what it prints then. The course that it returns has no output."""
-
-
 def command_of(container: Obj, around: Surroundings) -> list[str]:
     """Return a container's command line. Without ``command``, the image is taken to have no entry point."""
     words = [*(container.get("command") or ()), *(container.get("args") or ())]
@@ -43,22 +39,11 @@ def command_of(container: Obj, around: Surroundings) -> list[str]:
 
 def course(container: Obj, around: Surroundings, real_s: Callable[[float], float]) -> Course:
     """Work out a command's course. ``real_s`` gives the real time for seconds since its start."""
-    steps, output = unfolding(container, around, real_s), []
-    try:
-        while True:
-            if (step := next(steps))[1]:
-                output.append(step)
-    except StopIteration as end:
-        found: Course = end.value
-        return found._replace(output=output)
-
-
-def unfolding(container: Obj, around: Surroundings, real_s: Callable[[float], float]) -> Unfolding:
-    """Like :func:`course`, step by step, so that an endless loop costs only what has happened of it."""
     argv = command_of(container, around)
+    output: list[tuple[float, bytes]] = []
     seconds, size = 0.0, 0
     if not argv:
-        return Course([], seconds, None, False)
+        return Course(output, seconds, None, False)
     process = Shell(around, lambda: real_s(seconds)).run(argv)
     try:
         step = next(process)
@@ -66,19 +51,18 @@ def unfolding(container: Obj, around: Surroundings, real_s: Callable[[float], fl
             if isinstance(step, Unknown) or size > MAX_OUTPUT_BYTES:
                 break
             if isinstance(step, Read) and container.get("stdin"):
-                return Course([], seconds, None, True, reads=True)
+                return Course(output, seconds, None, True, reads=True)
             if isinstance(step, Output):
-                yield seconds, step.data
+                output.append((seconds, step.data))
                 size += len(step.data)
             elif isinstance(step, Pause):
                 seconds += step.seconds
                 if seconds > 1e9:
-                    return Course([], seconds, None, True)
-                yield seconds, b""
+                    return Course(output, seconds, None, True)
             step = process.send(b"")
     except StopIteration as end:
-        return Course([], seconds, end.value, True)
-    return Course([], seconds, None, False)
+        return Course(output, seconds, end.value, True)
+    return Course(output, seconds, None, False)
 
 
 @lru_cache(maxsize=1024)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from kchaos.models.apiserver.store import Store
 from kchaos.models.cluster import Cluster
 from kchaos.models.controlplane import ControlPlane
 from kchaos.models.logs.masters import MasterLines
@@ -23,11 +24,13 @@ class ComponentLogs:
         self.writers: dict[str, Writer] = {}
         """The latest run of each component, by the name of its pod."""
         self.sinks: list[Sink] = []
+        self.has_members = type(control.store) is Store
+        """Whether the store is in memory, with simulated members. A real etcd writes its own lines."""
 
     def listen(self) -> None:
         """Begin. Components say that they start, unless the cluster has been running."""
         starting = not any(one.leading for one in self.control.managers.values())
-        masters = MasterLines(self.control, self.begin, starting)
+        masters = MasterLines(self.control, self.begin, starting, self.has_members)
         if self.cluster is not None:
             self.cluster.on_event.append(masters.event)
             NodeLines(self.cluster, self.begin, self._forget, starting)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from kchaos.models.api.pods import is_true
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.apiserver.store import Event, Store, key_of
+from kchaos.models.apiserver.store import Event, key_of
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
 from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER, ControlPlane
 from kchaos.models.logs import clients, lines
@@ -24,9 +24,9 @@ _LEASES = {f"kube-system/{one}": one for one in (MANAGER, SCHEDULER)}
 
 
 class MasterLines:
-    """Listens to a control plane. The members of a real etcd have logs of their own."""
+    """Listens to a control plane."""
 
-    def __init__(self, control: ControlPlane, begin: Begin, starting: bool) -> None:
+    def __init__(self, control: ControlPlane, begin: Begin, starting: bool, has_members: bool) -> None:
         self._control = control
         self._loop = control.world.loop
         self._begin = begin
@@ -37,7 +37,7 @@ class MasterLines:
         self._members: dict[str, Writer] = {}
         self._log_start = control.store.log_start
         for host in control.hosts:
-            if type(control.store) is Store:
+            if has_members:
                 member = self._members[host] = begin(ETCD, Process(control.world, control.world.hosts[host], ETCD))
                 if starting:
                     member.say(lines.ETCD_READY)

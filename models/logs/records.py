@@ -32,8 +32,8 @@ class Line(NamedTuple):
     keys: tuple[str, ...] = ()
 
 
-VERBATIM = Line("output", "info", "", "{}", ("line",))
-"""What a real program has written."""
+VERBATIM = {level: Line("output", level, "", "{}", ("line",)) for level in _LETTERS}
+"""What a real program has written, by level."""
 
 
 class Record(msgspec.Struct, gc=False):
@@ -57,7 +57,7 @@ class Record(msgspec.Struct, gc=False):
     def text(self, component: str, real_s: float) -> str:
         """Return the line as the component prints it. Line numbers of sources are not known, and 0."""
         line, at = self.line, micro(real_s)
-        if line is VERBATIM:
+        if not line.file:
             return self.message()
         if component != ETCD:
             return f"{_LETTERS[line.level]}{at[5:7]}{at[8:10]} {at[11:-1]}       1 {line.file}:0] {self.message()}"

@@ -3,22 +3,39 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
+from typing import TYPE_CHECKING
 
 from kchaos.engine.up.live import Live
 from kchaos.engine.up.stage import Stage
 from kchaos.models.logs.component_logs import ComponentLogs
 from kchaos.models.logs.stand_ins import StandIns
 
+if TYPE_CHECKING:
+    from kchaos.engine.up.shipping_store import Store
+
 
 @asynccontextmanager
-async def attached(stage: Stage) -> AsyncIterator[Mapping[str, str]]:
+async def attached(store: Store | None, stage: Stage) -> AsyncIterator[Mapping[str, str]]:
     """Keep logs until the block ends."""
+    async with AsyncExitStack() as stack:
+        forwarder = None
+        if store is not None:
+            from kchaos.engine.up.logs_forwarding import Forwarder
 
-    def follow(live: Live) -> None:
-        logs = ComponentLogs(live.control, live.cluster)
-        live.containers.components = StandIns(logs, live.clock.real_s)
-        logs.listen()
+            forwarder = Forwarder(store, stage.warn)
+            stack.callback(forwarder.close)
 
-    stage.each_life(follow)
-    yield {}
+        def follow(live: Live) -> None:
+            logs = ComponentLogs(live.control, live.cluster)
+            live.containers.components = StandIns(logs, live.clock.real_s)
+            if forwarder is not None:
+                forwarder.follow(live, logs)
+            logs.listen()
+            if not logs.has_members:  # a cluster on a real etcd is never replaced
+                from kchaos.engine.up.logs_etcd import MemberLogs
+
+                stack.push_async_callback(MemberLogs(live, logs, stage.warn).close)
+
+        stage.each_life(follow)
+        yield {"logs": store.shown} if store is not None else {}
