@@ -10,9 +10,9 @@ from typing import Any
 
 import click
 
-from kchaos.engine.support.durations import seconds_of
 from kchaos.engine.support.output import terminal_safe
-from kchaos.engine.up.remote import TREES, connect
+from kchaos.engine.up.fault_text import duration_of, evidence_of, named, value_of
+from kchaos.engine.up.remote import connect
 from kchaos.errors import ExitCode, InvalidScenario
 
 _EXAMPLE = "write for example `kchaos inject node-power-loss node-2`; `kchaos faults` lists all"
@@ -51,42 +51,14 @@ def _order(words: Sequence[str], duration: str | None) -> dict[str, Any]:
             raise InvalidScenario(f"{word} is not an argument", hint="write KEY=VALUE; a fault has only one target")
         if name in args:
             raise InvalidScenario(f"{name} is given twice", hint="leave one out")
-        args[name] = _value(name, text)
-    return {"fault": fault, "args": args, "for_s": None if duration is None else _seconds(duration)}
-
-
-def _value(name: str, text: str) -> Any:
-    """Return a number or a JSON object if the text is one, or else the text."""
-    if not re.fullmatch(r"-?(0|[1-9][0-9]{0,17})(\.[0-9]+)?|\{.*", text, re.DOTALL):
-        return text
-    try:
-        return json.loads(text)
-    except (ValueError, RecursionError) as error:
-        hint = f"write for example '{name}={TREES[name]}'" if name in TREES else "write a number or a word"
-        raise InvalidScenario(f"the value of {name} is not JSON: {error}", hint=hint) from None
-
-
-def _seconds(text: str) -> float:
-    if seconds := seconds_of(text, "--for"):
-        return seconds
-    raise InvalidScenario(f"--for {text}: the fault would be over before it begins", hint="write for example 30s")
-
-
-def _named(fault: dict[str, Any]) -> str:
-    args = [
-        f"{name}={value}" for name, value in fault["args"].items() if name != "target" and not isinstance(value, dict)
-    ]
-    return " ".join([fault["fault"], ", ".join(fault["targets"]) or fault["args"]["target"], *args])
-
-
-def _evidence(fault: dict[str, Any]) -> str:
-    return ", ".join(f"{name.replace('_', ' ')}: {value}" for name, value in fault["evidence"].items())
+        args[name] = value_of(name, text)
+    return {"fault": fault, "args": args, "for_s": None if duration is None else duration_of(duration, "--for")}
 
 
 def _injected(fault: dict[str, Any]) -> str:
     if not fault["targets"]:
-        return f"{_named(fault)} had no effect: {fault['why']}"
-    first = f"{_named(fault)}: {fault['summary']}"
+        return f"{named(fault)} had no effect: {fault['why']}"
+    first = f"{named(fault)}: {fault['summary']}"
     if fault["unanswered"]:
         return f"{first}\nNo API server has answered yet. The request is repeated."
     if not fault["active"]:
@@ -99,8 +71,8 @@ def _injected(fault: dict[str, Any]) -> str:
 
 def _active(fault: dict[str, Any]) -> str:
     left = f", {fault['left_s']:.0f} s left" if fault["left_s"] is not None else ""
-    return f"{fault['number']:>3}  {_named(fault)}  for {fault['age_s']:.0f} s{left}  {_evidence(fault)}".rstrip()
+    return f"{fault['number']:>3}  {named(fault)}  for {fault['age_s']:.0f} s{left}  {evidence_of(fault)}".rstrip()
 
 
 def _undone(fault: dict[str, Any]) -> str:
-    return f"undone: {_named(fault)} after {fault['age_s']:.0f} s  {_evidence(fault)}".rstrip()
+    return f"undone: {named(fault)} after {fault['age_s']:.0f} s  {evidence_of(fault)}".rstrip()

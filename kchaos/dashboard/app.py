@@ -17,7 +17,7 @@ from starlette.responses import HTMLResponse, PlainTextResponse, RedirectRespons
 from starlette.routing import Route
 from starlette.types import Message, Receive, Scope, Send
 
-from kchaos.dashboard.page import Action, Page, Refused, Shown, Visit, address
+from kchaos.dashboard.page import Action, Document, Page, Refused, Shown, Visit, address
 from kchaos.dashboard.pages import ALL
 from kchaos.dashboard.rendering import REFUSALS, Rendered, Renderer, script, sentence, style
 from kchaos.dashboard.sessions import Notice, Session, Sessions, SignedOut
@@ -60,6 +60,7 @@ class App:
             Route("/", self._home),
             *(Route(one.path, partial(self._page, one)) for one in pages),
             *(Route(one.path, partial(self._act, one), methods=["POST"]) for one in ALL if isinstance(one, Action)),
+            *(Route(one.path, partial(self._own_document, one)) for one in ALL if isinstance(one, Document)),
             Route("/{anything:path}", self._unknown),
         ]
         self._routed = Starlette(routes=routes, exception_handlers={SignedOut: self._signed_out, 500: _failed})
@@ -69,7 +70,8 @@ class App:
 
         async def guarded(message: Message) -> None:
             if message["type"] == "http.response.start":
-                message = {**message, "headers": [*message["headers"], *_HEADERS]}
+                own = dict(message["headers"])
+                message = {**message, "headers": [*message["headers"], *(one for one in _HEADERS if one[0] not in own)]}
             await send(message)
 
         # Only the end of the process cancels a request, which uvicorn would log as a bug.
@@ -133,6 +135,14 @@ class App:
         session, visit = self._visit(request, query)
         return self._document(session, visit, self._renderer.page(page, visit), updates=True)
 
+    async def _own_document(self, document: Document, request: Request) -> Response:
+        session, visit = self._visit(request, dict(request.query_params))
+        try:
+            visit.require(document.allowed)
+            return HTMLResponse(document.content(visit), headers={"content-security-policy": document.policy})
+        except REFUSALS as error:
+            return self._document(session, visit, self._renderer.refusal(visit, error))
+
     async def _unknown(self, request: Request) -> Response:
         session, visit = self._visit(request, {})
         return self._document(session, visit, self._renderer.refusal(visit, Refused("There is no such page.", 404)))
@@ -141,12 +151,12 @@ class App:
         session, visit = self._visit(request, {})
         try:
             _, visit = self._visit(request, await _form(request))
-            if not action.allowed(visit):
-                raise Refused(f"{visit.viewer.identity.user} may not do this: it takes the group system:masters.")
+            visit.require(action.allowed)
             done = await action.do(visit)
         except REFUSALS as error:
             session.notices.append(Notice(sentence(error), refused=True))
             return RedirectResponse((isinstance(error, Refused) and error.to) or _back(request), 303)
+        self._updates.forget()
         if isinstance(done, Shown):
             return self._document(session, visit, self._renderer.content(visit, *done))
         if done.text:

@@ -72,6 +72,7 @@ function say(text) {
   if (status.textContent !== text) status.textContent = text;
 }
 
+const NO_ANSWER = "kchaos does not answer, so this view may be out of date.";
 let source = null;
 const held = () => sessionStorage.getItem("held") === "yes";
 
@@ -85,11 +86,33 @@ function listen() {
   source = new EventSource(location.pathname + location.search);
   source.onopen = () => say("");
   source.onmessage = (event) => show(JSON.parse(event.data));
-  source.onerror = () => say("kchaos does not answer, so this view may be out of date.");
+  source.onerror = () => say(NO_ANSWER);
   source.addEventListener("signed-out", () => {
     source.close();
     location.reload();
   });
+}
+
+// A form that leads back to its page is sent without leaving it, so that focus and scrolling stay.
+async function send(event) {
+  const form = event.target;
+  if (!("stay" in form.dataset)) return;
+  event.preventDefault();
+  const body = new URLSearchParams(new FormData(form, event.submitter));
+  let answer;
+  try {
+    answer = await fetch(form.getAttribute("action"), { method: "POST", body });
+  } catch {
+    return say(NO_ANSWER);
+  }
+  if (answer.status === 401) return location.reload();
+  const text = await answer.text();
+  const page = new DOMParser().parseFromString(text, "text/html");
+  if (!page.getElementById("content")) return say(text);
+  document.getElementById("notices").replaceChildren();
+  show(Object.fromEntries(["nav", "bar", "notices", "content"].map((id) => [id, page.getElementById(id).innerHTML])));
+  document.querySelector("#notices .refused")?.scrollIntoView({ block: "nearest" });
+  listen();
 }
 
 for (const log of logs()) log.scrollTop = log.scrollHeight;
@@ -100,6 +123,7 @@ if ("updates" in document.body.dataset) {
     sessionStorage.setItem("held", held() ? "no" : "yes");
     listen();
   });
+  document.addEventListener("submit", send);
   document.addEventListener("visibilitychange", listen);
   listen();
 }

@@ -2,11 +2,95 @@
 
 from __future__ import annotations
 
-from kchaos.dashboard.page import Page, Values, Visit
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from kchaos.dashboard.page import Page, Values, Visit, address, takes_faults
+from kchaos.dashboard.summaries import POD_MARKS, WORKLOADS, State, Summary
+from kchaos.dashboard.tables import ZONE, filtered, ordered, paged, summaries
+from kchaos.engine.story.lanes import natural
+from kchaos.models.api.tree import get
+
+NODES = 30
+"""On one page."""
+NAMED, NAMED_IN_ALL = 24, 200
+"""With more pods on a node, or on the page, they are only counted."""
+
+
+class _Place(NamedTuple):
+    """A node. Who may not list nodes knows only its name, from their pods."""
+
+    name: str
+    state: State
+    named: Sequence[Summary]
+    counts: dict[str, int]
+
+
+class _Tile(NamedTuple):
+    name: str
+    href: str
+    count: int
+    of: int | None
+    bad: bool
+
+
+def _tiles(visit: Visit, nodes: Sequence[Summary], pods: Sequence[Summary]) -> list[_Tile]:
+    lists, kept = visit.viewer.lists, {name: visit.query.get(name) for name in ("namespace", "text")}
+
+    def tile(name: str, path: str, found: Sequence[Summary]) -> _Tile:
+        marks = Counter(one.state.mark for one in found)
+        count, total = marks["ready"], len(found) - marks["ended"]
+        return _Tile(name, path, count, total, count < total)
+
+    tiles = [tile("nodes ready", "/nodes", nodes)] if lists("nodes") else []
+    if any(map(lists, WORKLOADS)):
+        tiles.append(tile("workloads ready", address("/workloads", **kept), filtered(visit, *WORKLOADS)))
+    if lists("pods"):
+        tiles.append(tile("pods ready", address("/pods", **kept), pods))
+    if lists("events"):
+        events = visit.viewer.objects("events", visit.query.get("namespace", "")).values()
+        count = sum(one.get("type") == "Warning" for one in events)
+        href = address("/events", namespace=kept["namespace"], state="unready")
+        tiles.append(_Tile("warning" + "s" * (count != 1), href, count, None, False))
+    return tiles
 
 
 def _overview(visit: Visit) -> Values:
-    return {"title": "Overview", "nodes": sorted(visit.viewer.objects("nodes"))}
+    pods, nodes = filtered(visit, "pods"), {one.key: one for one in summaries(visit, "nodes")}
+    on: dict[str, list[Summary]] = defaultdict(list)
+    for pod in pods:
+        on[pod.node].append(pod)
+    states = {name: nodes[name].state if name in nodes else State() for name in (*nodes, *on) if name}
+    names = sorted(states, key=natural)
+    if len(names) > NODES:
+        names.sort(key=lambda name: states[name].mark == "ready")  # trouble must not hide on a later page
+    page = paged(visit, names, NODES)
+    named = sum(len(on[name]) for name in page.items if len(on[name]) <= NAMED) <= NAMED_IN_ALL
+
+    def place(name: str) -> _Place:
+        counts = Counter(one.state.mark for one in on[name])
+        shown = ordered(on[name]) if named and len(on[name]) <= NAMED else []
+        return _Place(name, states.get(name, State()), shown, {one: counts[one] for one in POD_MARKS if counts[one]})
+
+    zones: dict[str, list[_Place]] = defaultdict(list)
+    for name in page.items:
+        zone = get(nodes[name].obj, "metadata", "labels", ZONE, default="") if name in nodes else ""
+        zones[zone].append(place(name))
+    struck: dict[str, list[str]] = defaultdict(list)
+    for fault in visit.stage.faults.active() if takes_faults(visit) else ():
+        for target in fault["targets"]:
+            struck[target].append(fault["fault"])
+    return {
+        "title": "Overview",
+        "tiles": _tiles(visit, list(nodes.values()), pods),
+        "page": page,
+        "zones": sorted(zones.items()),
+        "unplaced": place("") if on[""] else None,
+        "struck": struck,
+        "injects": takes_faults(visit),
+        "is_empty": visit.live.cluster is not None and not pods and not visit.query.get("text"),
+    }
 
 
 PAGES = (Page("/overview", "overview.html.j2", _overview, nav="Overview"),)

@@ -62,6 +62,11 @@ class Visit:
         """The cluster of now."""
         return self.stage.live
 
+    def require(self, allowed: Callable[[Visit], bool]) -> None:
+        """Raise Refused unless the viewer is ``allowed``."""
+        if not allowed(self):
+            raise Refused(f"This is not open to {self.viewer.identity.user} here.")
+
     def here(self, /, **changed: object) -> str:
         """Return this page's address, with some of its query changed."""
         return address(self.path, **{**self.query, **changed})
@@ -85,6 +90,11 @@ def as_admin(visit: Visit) -> bool:
     return with_cluster(visit) and visit.viewer.is_admin
 
 
+def takes_faults(visit: Visit) -> bool:
+    """Return whether the viewer may inject faults, and the cluster is more than an API server."""
+    return as_admin(visit) and visit.live.cluster is not None
+
+
 @dataclass(frozen=True)
 class Page:
     """A page. Its template is the content of ``main``, from the ``h1`` on; its ``values`` have a ``title``.
@@ -102,8 +112,18 @@ class Page:
     allowed: Callable[[Visit], bool] = with_cluster
     """Otherwise it is refused, and not in the navigation."""
     live: bool = True
-    under: str = ""
+    under: str | Callable[[Visit], str] = ""
     """The path of the page that the navigation marks for this one."""
+
+
+@dataclass(frozen=True)
+class Document:
+    """A whole document, which brings its own Content-Security-Policy. ``content`` may raise as a page's values do."""
+
+    path: str
+    content: Callable[[Visit], str]
+    policy: str
+    allowed: Callable[[Visit], bool] = with_cluster
 
 
 class Done(NamedTuple):

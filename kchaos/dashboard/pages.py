@@ -2,10 +2,18 @@
 
 from __future__ import annotations
 
-from kchaos.dashboard import overview
-from kchaos.dashboard.page import Action, Page
+from kchaos.dashboard import clock, faults, lists, logs, objects, operations, overview
+from kchaos.dashboard.page import Action, Document, Page
+from kchaos.dashboard.runs import pages as runs
 
-ALL: tuple[Page | Action, ...] = (
+ALL: tuple[Page | Action | Document, ...] = (
     # one line for each module
     *overview.PAGES,
+    *lists.PAGES,
+    *objects.PAGES,
+    *operations.PAGES,
+    *logs.PAGES,
+    *faults.PAGES,
+    *clock.PAGES,
+    *runs.PAGES,
 )

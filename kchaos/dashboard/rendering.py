@@ -14,10 +14,12 @@ from kchaos import reports
 from kchaos.dashboard.clock import bar_values
 from kchaos.dashboard.page import Page, Refused, Values, Visit, address, object_address
 from kchaos.dashboard.sessions import Notice
+from kchaos.dashboard.summaries import POD_MARKS
 from kchaos.errors import InvalidScenario, KchaosError
 from kchaos.models.api.errors import ApiError
 from kchaos.models.tables.cells import human_duration
 from kchaos.reports.html_page import printable
+from kchaos.reports.topology import shape
 
 _OWN, _REPORTS = Path(__file__).parent, Path(reports.__file__).parent
 REFUSALS = (Refused, KchaosError, ApiError)
@@ -35,7 +37,7 @@ class Rendered(NamedTuple):
 def sentence(error: Exception) -> str:
     """Return one of ``REFUSALS`` in words."""
     if isinstance(error, ApiError):
-        return f"The API server answers: {error.message.rstrip('.')}."
+        return f"The API server did not do it: {error.message.rstrip('.')}."
     if not isinstance(error, InvalidScenario):
         return str(error)
     texts = (f"{error.location}: {error.message}" if error.location else error.message, error.hint)
@@ -75,7 +77,7 @@ class Renderer:
             undefined=StrictUndefined,
             auto_reload=False,
         )
-        self._templates.globals.update(address=address, object_address=object_address)
+        self._templates.globals.update(address=address, object_address=object_address, shape=shape, POD_MARKS=POD_MARKS)
         self._templates.filters.update(zip=zip, duration=human_duration, with_code=_with_code)
 
     def home(self, visit: Visit) -> str:
@@ -85,8 +87,7 @@ class Renderer:
     def page(self, page: Page, visit: Visit) -> Rendered:
         """Return a page, or why it can't be shown."""
         try:
-            if not page.allowed(visit):
-                raise Refused(f"This page is not open to {visit.viewer.identity.user}.")
+            visit.require(page.allowed)
             values = page.values(visit)
         except REFUSALS as error:
             return self.refusal(visit, error, page)
@@ -101,11 +102,11 @@ class Renderer:
     def content(self, visit: Visit, template: str, values: Values, page: Page | None = None) -> Rendered:
         """Return a template with what surrounds it."""
         main = self.text(template, {"visit": visit, "viewer": visit.viewer, **values})
-        return Rendered(values["title"], {**self.surroundings(visit, page, values.get("under", "")), "content": main})
+        return Rendered(values["title"], {**self.surroundings(visit, page), "content": main})
 
-    def surroundings(self, visit: Visit, page: Page | None, under: str = "") -> dict[str, str]:
+    def surroundings(self, visit: Visit, page: Page | None) -> dict[str, str]:
         """Return the navigation and the bar."""
-        current = under or (page and (page.under or page.path))
+        current = page and (page.under(visit) if callable(page.under) else page.under or page.path)
         pages = [one for one in self._navigation if one.allowed(visit)]
         return {
             "nav": self.text("nav.html.j2", {"visit": visit, "pages": pages, "current": current}),

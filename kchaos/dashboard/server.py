@@ -15,6 +15,8 @@ from uvicorn.config import Config
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.server import ServerState
 
+from kchaos.dashboard import runs
+
 if TYPE_CHECKING:
     from kchaos.dashboard.app import App
     from kchaos.engine.up.stage import Stage
@@ -34,6 +36,8 @@ class Dashboard:
         """Signs in the administrator."""
         self.kept: dict[object, Any] = {}
         """What pages keep between requests, by its class."""
+        self.tasks: set[asyncio.Task[None]] = set()
+        """Requests, and work that outlasts one. They are cancelled at the end."""
 
     @cached_property
     def _app(self) -> App:
@@ -67,6 +71,7 @@ async def serving(stage: Stage | None, port: int, warn: Callable[[str], None]) -
             dashboard.answer, ws="none", interface="asgi3", log_config=None, proxy_headers=False, access_log=False
         )
         state = ServerState()
+        state.tasks = dashboard.tasks
         loop = asyncio.get_running_loop()
         listener = await loop.create_server(lambda: HttpToolsProtocol(config, state, {}), sock=sock)
         try:
@@ -86,4 +91,5 @@ async def serving(stage: Stage | None, port: int, warn: Callable[[str], None]) -
 async def attached(port: int, stage: Stage) -> AsyncIterator[Mapping[str, str]]:
     """Serve the dashboard of `kchaos up`, and yield its link."""
     async with serving(stage, port, stage.warn) as dashboard:
+        runs.attach(dashboard, stage)
         yield {"dashboard": dashboard.link}

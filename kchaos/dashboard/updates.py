@@ -26,6 +26,10 @@ class Updates:
         self._shared: dict[Hashable, tuple[float, dict[str, str]]] = {}
         """The newest parts, and until when they count, by viewer and address."""
 
+    def forget(self) -> None:
+        """Share nothing that was rendered before now."""
+        self._shared.clear()
+
     async def stream(self, page: Page, visit_now: Callable[[], Visit]) -> AsyncIterator[str]:
         """Yield the parts of a page whenever they differ, until its viewer is signed out."""
         sent: dict[str, str] = {}

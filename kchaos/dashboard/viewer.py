@@ -5,9 +5,11 @@ It reads the store and not an API server, so it works while they are down. Times
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.security.attributes import Attributes
@@ -19,6 +21,8 @@ if TYPE_CHECKING:
     from kchaos.models.openapi.kind import Kind
 
 AGENT = "kchaos-dashboard"
+ANSWER_S = 10.0
+_USUAL = ("pods", "deployments", "services", "events", "configmaps", "secrets")
 
 
 class Viewer:
@@ -35,10 +39,20 @@ class Viewer:
         self.is_admin = MASTERS in identity.groups
         """Whether they may see and inject faults, and control time."""
         self._decided: dict[tuple[str, ...], bool] = {}
+        self._named: dict[tuple[str, str], Kind | None] = {}
 
     def kind(self, table: str) -> Kind | None:
         """Return the kind of a table, or None if it is not served."""
         return self._live.backend.catalog.of_table(table) if self._live is not None else None
+
+    def kind_named(self, api_version: str, name: str) -> Kind | None:
+        """Return the kind that a reference names, or None if it is not served."""
+        if (api_version, name) not in self._named:
+            wanted = (api_version.rpartition("/")[0], name)
+            kinds = self._live.backend.catalog.kinds() if self._live is not None else ()
+            found = (one for one in kinds if (one.resource.group, one.resource.kind) == wanted)
+            self._named[api_version, name] = next(found, None)
+        return self._named[api_version, name]
 
     def may(self, verb: str, table: str, namespace: str = "", name: str = "", subresource: str = "") -> bool:
         """Return whether an API server would authorise this. No namespace means in all of them."""
@@ -88,6 +102,10 @@ class Viewer:
             return sorted(self._table("namespaces"))
         return [one for one in self._bound_in() if any(self.may("list", table, one) for table in _USUAL)]
 
+    def creates_in(self, table: str) -> list[str]:
+        """Return those of their namespaces where they may create objects of a table."""
+        return [one for one in self.namespaces() if self.may("create", table, one)]
+
     async def request(
         self, verb: str, table: str, key: str = "", subresource: str = "", body: Any = None, **options: Any
     ) -> Obj:
@@ -98,7 +116,11 @@ class Viewer:
         namespace, _, name = key.rpartition("/")
         sent = {"api_version": kind.api_version, "query": {}, "user_agent": AGENT, "warnings": [], "reply": {}}
         request = Request(verb, table, namespace, name, subresource, body, sent | options, ANONYMOUS, self._credential)
-        return await self._live.backend.request(request)
+        try:
+            async with asyncio.timeout(ANSWER_S):
+                return await self._live.backend.request(request)
+        except TimeoutError:
+            raise ApiError("Timeout", f"no answer within {ANSWER_S:g} s; the request may still take effect") from None
 
     def _table(self, table: str) -> Mapping[str, Obj]:
         return self._live.control.store.table(table) if self._live is not None else {}
@@ -111,6 +133,3 @@ class Viewer:
         if kind is None or not kind.resource.namespaced:
             return set()
         return {one for one in self._bound_in() if self.may("list", table, one)}
-
-
-_USUAL = ("pods", "deployments", "services", "events", "configmaps", "secrets")

@@ -14,7 +14,7 @@ from kchaos.models.cluster import Cluster
 from kchaos.models.faults.cordon import Cordon
 from kchaos.models.faults.targets import owner_of
 from kchaos.models.node.static_pods import is_mirror
-from kchaos.nemesis.fault import Evidence, Kind, Trait
+from kchaos.nemesis.fault import RESUMED, Evidence, Kind, Trait
 
 RETRY_S = 5.0
 """kubectl drain retries a refused eviction after five seconds (k8s.io/kubectl/pkg/drain/drain.go)."""
@@ -39,10 +39,16 @@ def drain_flags(pods: Iterable[Obj]) -> tuple[str, ...]:
     return tuple(sorted(flags, key=("--ignore-daemonsets", "--delete-emptydir-data", "--force").index))
 
 
+def stays(pod: Obj) -> bool:
+    """Return whether a drain leaves a pod on its node."""
+    ref = controller_of(pod)
+    return (ref is not None and ref["kind"] == "DaemonSet") or is_mirror(pod)
+
+
 class _Drain:
     """`kubectl drain` with the flags it needs: cordon, evict all pods at once, wait. Healing uncordons the node."""
 
-    def __init__(self, cluster: Cluster, node: str) -> None:
+    def __init__(self, cluster: Cluster, node: str, memory: tuple[bool, bool] | None) -> None:
         self._cluster = cluster
         self._node = node
         self._rt = cluster.user.client._rt
@@ -51,8 +57,13 @@ class _Drain:
         self._remaining: dict[str, None] = {}
         self._ended = False
         self._cordon = Cordon.of(cluster, node)
-        self._cordon.hold()
-        self._rt.spawn(self._run(), f"drain {node}")
+        cordoned, self._done = memory or (None, False)
+        self._cordon.hold(cordoned)
+        if not self._done:
+            self._rt.spawn(self._run(), f"drain {node}")
+
+    def memory(self) -> tuple[bool, bool]:
+        return self._cordon.memory(), self._done
 
     async def _run(self) -> None:
         mark = self._cluster.recorder.mark
@@ -61,11 +72,12 @@ class _Drain:
         listed = await self._list_pods()
         command = " ".join(("kubectl drain", self._node, *drain_flags(listed["items"])))
         mark("operation", what="drain", target=self._node, state="listed", command=command)
-        pods = [pod for pod in listed["items"] if not self._skipped(pod)]
+        pods = [pod for pod in listed["items"] if not stays(pod)]
         self._remaining = {uid(pod): None for pod in pods}
         for pod in pods:
             self._rt.spawn(self._evict(pod), f"evict {name(pod)}")
         if not pods:
+            self._done = True
             mark("operation", what="drain", target=self._node, state="done")
 
     async def _list_pods(self) -> Obj:
@@ -74,10 +86,6 @@ class _Drain:
                 return await self._cluster.user.list("pods", fields=f"spec.nodeName={self._node}")
             except ApiError:  # the control plane has been down for minutes; the user tries again
                 await self._rt.sleep(RETRY_S, background=True)
-
-    def _skipped(self, pod: Obj) -> bool:
-        ref = controller_of(pod)
-        return (ref is not None and ref["kind"] == "DaemonSet") or is_mirror(pod)
 
     async def _evict(self, pod: Obj) -> None:
         reported = ""
@@ -113,6 +121,7 @@ class _Drain:
             return
         self._remaining.pop(uid(pod), None)
         if not self._remaining:
+            self._done = True
             self._cluster.recorder.mark("operation", what="drain", target=self._node, state="done")
 
     @staticmethod
@@ -142,6 +151,6 @@ KINDS: tuple[Kind[Cluster], ...] = (
         operation=True,
         traits=Trait.TAKES_NODE | Trait.KEEPS_VIEWS_FRESH,
         column="drain",
-        inject=lambda cluster, args: _Drain(cluster, args["target"]),
+        inject=lambda cluster, args: _Drain(cluster, args["target"], args.get(RESUMED)),
     ),
 )
