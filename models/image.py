@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj
-from kchaos.models.apiserver.store import StoreImage
+from kchaos.models.apiserver.store import StoreImage, at_version
 from kchaos.models.assumption_table import AssumptionTable
 from kchaos.models.node.pod_state import PodState
 from kchaos.models.security.bootstrap import is_bootstrap
@@ -32,6 +32,17 @@ class Image(NamedTuple):
 def copy_states(states: Mapping[str, PodState]) -> dict[str, PodState]:
     """Copy the states of a node's pods. The API objects never change, so they are shared."""
     return {key: one.copy() for key, one in states.items()}
+
+
+def renumbered(image: Image, after: int) -> Image:
+    """Return an image whose resourceVersions are all later than a revision, and in the same order as before."""
+    tables = {plural: dict(table) for plural, table in image.store.tables.items()}
+    places = [
+        (int(obj["metadata"]["resourceVersion"]), name, key) for name in tables for key, obj in tables[name].items()
+    ]
+    for revision, (_, plural, key) in enumerate(sorted(places), after + 1):
+        tables[plural][key] = at_version(tables[plural][key], str(revision))
+    return image._replace(store=StoreImage(after + len(places), tables))
 
 
 def assumed_anew(image: Image, before: AssumptionTable, after: AssumptionTable) -> Image:

@@ -42,6 +42,18 @@ class SelfEnding(Protocol):
         """Return whether it has ended."""
 
 
+RESUMED = "resumed"
+"""An argument that only a fault from a saved moment has. What it did to objects is there already."""
+
+
+@runtime_checkable
+class Remembering(Protocol):
+    """An :class:`Active` that cannot be undone, or go on, without what it knows. Only a served cluster asks."""
+
+    def memory(self) -> Any:
+        """Return what ``inject`` gets as ``args[RESUMED]``. It never changes, and refers to no cluster."""
+
+
 class Once:
     """An :class:`Active` for a fault that is over immediately and cannot be undone."""
 

@@ -16,7 +16,7 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from kchaos.nemesis.fault import Active, Catalog, Evidence, Kind, Together, had_effect
+from kchaos.nemesis.fault import RESUMED, Active, Catalog, Evidence, Kind, Remembering, Together, had_effect
 from kchaos.scenario import At, Nth, Step
 
 C = TypeVar("C")
@@ -35,6 +35,7 @@ class _Fired:
         self.step = step
         self.targets: list[str] = []
         self.actives: list[Active] = []
+        self.arguments: list[dict[str, Any]] = []
         self.why = ""
         self.healed = False
 
@@ -140,12 +141,36 @@ class Nemesis(Generic[C]):
                 "fault", step=index, name=step.do, action="injected", args=args, planned=kind.planned, **symbolic
             )
             fired.targets.append(name)
+            fired.arguments.append(args)
             fired.actives.append(kind.inject(self._cluster, kind.complete(args)))
         if not fired.actives:
             self._mark("fault", step=index, name=step.do, action="unresolved", args=step.args, why=fired.why)
         self._fired.append(fired)
         if step.for_s is not None and isinstance(step.when, Nth):
             self._later(step.for_s, lambda: self._heal(fired))
+
+    def memories(self, index: int) -> list[tuple[dict[str, Any], Any]]:
+        """Return the resolved arguments and the memory of each part of :meth:`injected`."""
+        return [
+            (args, active.memory() if isinstance(active, Remembering) else None)
+            for fired in self._fired
+            if fired.index == index
+            for args, active in zip(fired.arguments, fired.actives, strict=True)
+        ]
+
+    def resume(self, index: int, memories: Sequence[tuple[dict[str, Any], Any]]) -> None:
+        """Go on with a step that has fired in the cluster whose moment this one starts from."""
+        self._timed.pop(index, None)
+        fired = _Fired(index, self._steps[index])
+        kind = self._catalog.get(fired.step.do)
+        for args, memory in memories:
+            self._mark(
+                "fault", step=index, name=kind.name, action="injected", args=args, planned=kind.planned, restored=True
+            )
+            fired.targets.append(args["target"])
+            fired.arguments.append(args)
+            fired.actives.append(kind.inject(self._cluster, {**kind.complete(args), RESUMED: memory}))
+        self._fired.append(fired)
 
     def undo(self, index: int) -> None:
         """Heal what a step has done, if it has fired and is not healed."""

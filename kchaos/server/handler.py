@@ -49,12 +49,20 @@ class Handler:
     ) -> None:
         self._pages = pages
         self._audit = audit
-        self._backend = backend
         self._anonymous = anonymous
         self._routes = routes
-        watches = Watches(backend, limits)
+        self._address, self._limits = address, limits
+        self._streams: set[Exchange] = set()
+        self.serve(backend)
+
+    def serve(self, backend: Backend) -> None:
+        """Answer from a backend from now on. Logs, commands and ports of the last one are cut off."""
+        self._backend = backend
+        watches = Watches(backend, self._limits)
         self._resources = Resources(backend, watches)
-        self._paths = Paths(backend, address, watches)
+        self._paths = Paths(backend, self._address, watches)
+        for exchange in list(self._streams):
+            exchange.link.transport.abort()
 
     async def handle(self, exchange: Exchange) -> None:
         """Answer a request. Raises only what is a bug."""
@@ -79,6 +87,8 @@ class Handler:
 
     def _answer(self, caller: Caller, route: Route | None) -> Awaitable[None]:
         if route is not None:
+            if route.subresource and _runs_long(route):
+                return self._stream(caller, route)
             return self._resources.answer(caller, route)
         path = caller.exchange.path
         for prefix, page in (self._pages or {}).items():
@@ -87,6 +97,13 @@ class Handler:
         if self._routes is not None and path.startswith(OWN):
             return self._own(caller, self._routes)
         return self._paths.answer(caller)
+
+    async def _stream(self, caller: Caller, route: Route) -> None:
+        self._streams.add(caller.exchange)
+        try:
+            await self._resources.answer(caller, route)
+        finally:
+            self._streams.discard(caller.exchange)
 
     async def _in_time(self, caller: Caller, route: Route | None, timeout_s: float) -> None:
         await become_task()

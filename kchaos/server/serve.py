@@ -25,7 +25,8 @@ _SPARE_FILES = TOLD_TO_WAIT + 100
 class Server:
     """A listening server."""
 
-    def __init__(self, listener: asyncio.Server, site: Site) -> None:
+    def __init__(self, listener: asyncio.Server, site: Site, handler: Handler) -> None:
+        self.handler = handler
         self._listener = listener
         self.site = site
         self._tick()
@@ -91,7 +92,7 @@ async def start(
         ssl=server_context(pki) if pki else None,
         ssl_handshake_timeout=_HANDSHAKE_S if pki else None,
     )
-    return Server(listener, site)
+    return Server(listener, site, handler)
 
 
 def _within_open_files(limits: Limits) -> Limits:

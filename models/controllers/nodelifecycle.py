@@ -35,6 +35,7 @@ class _Zone:
         self.tokens_at = now
         """When the next token is available."""
         self.state = health.ZoneState.NORMAL
+        self.tainted = 0
 
     def swap(self, rate: float, now: float) -> None:
         """Change the rate; a bucket that was empty stays empty (SwapLimiter)."""
@@ -204,6 +205,11 @@ class NodeLifecycleController(Controller):
             for place, key in enumerate(zone.queue)
         }
 
+    def resume(self, silences: Mapping[str, float]) -> None:
+        """Go on from the :meth:`silences` of a saved moment."""
+        for key in silences.keys() & self._health.keys():
+            self._health[key] = self._health[key]._replace(probe_s=self.rt.now() - silences[key])
+
     def _lease_of(self, node: str) -> Obj | None:
         return self._leases.get(f"{LEASES}/{node}")
 
@@ -303,6 +309,10 @@ class NodeLifecycleController(Controller):
 
     # -- zones -------------------------------------------------------------------------------------------------------
 
+    def zones(self) -> list[tuple[str, int, int, int]]:
+        """Return each zone, its ready and unready nodes in the last pass, and how many have been tainted so far."""
+        return [(key, ready, unready, self._zones[key].tainted) for key, (ready, unready) in self._states.items()]
+
     def _zone(self, node: Obj) -> _Zone:
         key = health.zone_of(node)
         found = self._zones.get(key)
@@ -374,6 +384,8 @@ class NodeLifecycleController(Controller):
         if not await self._change_taints(key, health.no_execute_swap(node, health.ready_status(node)), "NoExecute"):
             self._zone(node).queue[key] = None
             self._schedule_taint(health.zone_of(node))
+        else:
+            self._zone(node).tainted += 1
 
     async def _taint_no_schedule(self, key: str) -> None:
         node = self._nodes.get(key)

@@ -5,6 +5,7 @@ Source: pkg/controller/tainteviction/taint_eviction.go.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import partial
 
 from kchaos.models.api.errors import ApiError
@@ -49,6 +50,7 @@ class TaintEvictionController(Controller):
         self._pods = ctx.informer("pods")
         self._pods.add_index("node", lambda pod: (pod["spec"]["nodeName"],) if pod["spec"].get("nodeName") else ())
         self._due: dict[str, Timer] = {}
+        self._due_s: dict[str, float] = {}
         self._gone: dict[str, None] = {}
         """Pods whose eviction has been requested."""
 
@@ -56,6 +58,17 @@ class TaintEvictionController(Controller):
         """Watch nodes' taints and pods' placement."""
         self._nodes.add_handler(self._node_changed)
         self._pods.add_handler(self._pod_changed)
+
+    def waits(self) -> dict[str, float]:
+        """Return the seconds until each pod's eviction, by its uid."""
+        return {key: at_s - self.rt.now() for key, at_s in self._due_s.items()}
+
+    def resume(self, waits: Mapping[str, float]) -> None:
+        """Go on from the :meth:`waits` of a saved moment."""
+        for pod in self._pods.items.values() if waits else ():
+            if uid(pod) in waits and uid(pod) in self._due:
+                self._due[uid(pod)].cancel()
+                self._evict_after(waits[uid(pod)], pod)
 
     @staticmethod
     def _taints(node: Obj | None) -> list[Obj]:
@@ -104,10 +117,15 @@ class TaintEvictionController(Controller):
             return
         if uid(pod) in self._due or uid(pod) in self._gone:
             return  # another taint never moves a scheduled eviction earlier (processPodOnNode)
-        self._due[uid(pod)] = self.rt.call_later(wait, self._evict, pod)
+        self._evict_after(wait, pod)
+
+    def _evict_after(self, wait_s: float, pod: Obj) -> None:
+        self._due[uid(pod)] = self.rt.call_later(wait_s, self._evict, pod)
+        self._due_s[uid(pod)] = self.rt.now() + wait_s
 
     def _cancel(self, pod: Obj) -> None:
         self._gone.pop(uid(pod), None)
+        self._due_s.pop(uid(pod), None)
         found = self._due.pop(uid(pod), None)
         if found is not None:
             found.cancel()
@@ -117,6 +135,7 @@ class TaintEvictionController(Controller):
 
     def _evict(self, pod: Obj) -> None:
         self._due.pop(uid(pod), None)
+        self._due_s.pop(uid(pod), None)
         self._gone[uid(pod)] = None
         self.spawn(partial(self._delete, pod), f"evict {name(pod)}")
 
@@ -146,4 +165,4 @@ class TaintEvictionController(Controller):
                 await self.rt.sleep(0.01 * 2**attempt)
         # Five attempts in a row failed, so try again later.
         self._gone.pop(uid(pod), None)
-        self._due[uid(pod)] = self.rt.call_later(10.0, self._evict, pod)
+        self._evict_after(10.0, pod)

@@ -15,7 +15,7 @@ from kchaos.models.faults.targets import pods_of, restart, selects
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.node.pod_state import PodState
 from kchaos.nemesis.arguments import Argument
-from kchaos.nemesis.fault import Active, Evidence, Kind, Needs, Once, Trait
+from kchaos.nemesis.fault import RESUMED, Active, Evidence, Kind, Needs, Once, Trait
 
 
 def _running_pods(cluster: Cluster, target: str) -> list[tuple[Kubelet, PodState]]:
@@ -70,12 +70,13 @@ class _PodKill:
 class _SlowStart:
     """Makes new containers of the workload start slowly, and restarts the workload so that this has an effect."""
 
-    def __init__(self, cluster: Cluster, target: str, extra_s: float) -> None:
+    def __init__(self, cluster: Cluster, target: str, extra_s: float, resumed: bool) -> None:
         self._cluster = cluster
         self._entry = (selects(cluster, target), extra_s)
         for kubelet in cluster.kubelets.values():
             kubelet.runtime.slow_starts.append(self._entry)
-        restart(cluster, target, "slow-start")
+        if not resumed:
+            restart(cluster, target, "slow-start")
 
     def undo(self) -> None:
         for kubelet in self._cluster.kubelets.values():
@@ -89,12 +90,13 @@ class _SlowStart:
 class _BadImage:
     """Makes the workload's image pulls fail, and restarts the workload so that this has an effect."""
 
-    def __init__(self, cluster: Cluster, target: str) -> None:
+    def __init__(self, cluster: Cluster, target: str, resumed: bool) -> None:
         self._cluster = cluster
         self._matches = selects(cluster, target)
         for kubelet in cluster.kubelets.values():
             kubelet.runtime.bad_images.append(self._matches)
-        restart(cluster, target, "image-pull-failure")
+        if not resumed:
+            restart(cluster, target, "image-pull-failure")
 
     def undo(self) -> None:
         for kubelet in self._cluster.kubelets.values():
@@ -151,7 +153,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         needs=Needs(kinds=ROLLED),
         column="slow start",
         weakness="rollout",
-        inject=lambda cluster, args: _SlowStart(cluster, args["target"], float(args["extra_s"])),
+        inject=lambda cluster, args: _SlowStart(cluster, args["target"], float(args["extra_s"]), RESUMED in args),
     ),
     _kind(
         name="probe-flap",
@@ -173,6 +175,6 @@ KINDS: tuple[Kind[Cluster], ...] = (
         needs=Needs(kinds=ROLLED),
         column="bad image",
         weakness="rollout",
-        inject=lambda cluster, args: _BadImage(cluster, args["target"]),
+        inject=lambda cluster, args: _BadImage(cluster, args["target"], RESUMED in args),
     ),
 )

@@ -43,9 +43,15 @@ class Setting(ABC):
         found = self._cluster.control.store.get("nodes", self._node)
         return found is not None and self._read(found)
 
-    def hold(self) -> None:
+    def memory(self) -> bool:
+        """Return whether the node had the setting before any step asked for it."""
+        return self._before
+
+    def hold(self, memory: bool | None = None) -> None:
         """Request the setting; `settle` applies it."""
-        if not self._holders and not self._busy:
+        if memory is not None:
+            self._before = memory
+        elif not self._holders and not self._busy:
             self._before = self.is_set()
         self._holders += 1
 

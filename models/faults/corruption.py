@@ -29,7 +29,7 @@ from kchaos.models.apiserver.store import Event, Key, Store
 from kchaos.models.cluster import Cluster
 from kchaos.models.controllers.volumes_decide import claims_of
 from kchaos.models.faults.targets import parse_workload_target
-from kchaos.nemesis.fault import Evidence, Kind
+from kchaos.nemesis.fault import RESUMED, Evidence, Kind
 
 Path = tuple[str | int, ...]
 
@@ -240,10 +240,12 @@ def applies(fault: str, target: str, store: Store) -> bool:
 class _Corrupted:
     """Corrupts one field of one object until it is overwritten or the fault is healed."""
 
-    def __init__(self, cluster: Cluster, kind: _Corruption, target: str) -> None:
+    def __init__(
+        self, cluster: Cluster, kind: _Corruption, target: str, memory: tuple[Field | None, Any] | None
+    ) -> None:
         self._store = cluster.control.store
         self._now = cluster.world.loop.time
-        self._field = next(iter(kind.fields(self._store, target)), None)
+        self._field, self._before = memory or (next(iter(kind.fields(self._store, target)), None), None)
         self._target, self._repairs = target, kind.repairs
         self._healed = False
         self._overwritten_by = ""
@@ -255,7 +257,8 @@ class _Corrupted:
         resource, key, path = self._field
         obj = self._store.get(resource, key)
         assert obj is not None
-        self._before = value_at(obj, path)
+        if memory is None:
+            self._before = value_at(obj, path)
         if self._field in self._corrupted and self._corrupted[self._field] == self._before:
             self._field = None
             return
@@ -276,8 +279,13 @@ class _Corrupted:
         )
         self._mark = cluster.recorder.mark
         self._store.subscribe(self._on_event)
-        self._store.put(resource, key, with_value(obj, path, self._wrong), CORRUPTION)
+        if memory is None:
+            self._store.put(resource, key, with_value(obj, path, self._wrong), CORRUPTION)
         cluster.disturbed()
+
+    def memory(self) -> tuple[Field | None, Any]:
+        """Return the field, unless it has been repaired, and its right value."""
+        return None if self.over() else self._field, self._before
 
     def _on_event(self, event: Event) -> None:
         """Record the first regular write that replaces the wrong value or deletes the object."""
@@ -342,7 +350,7 @@ class _Corrupted:
 
 def _kind(one: _Corruption) -> Kind[Cluster]:
     def inject(cluster: Cluster, args: dict[str, Any]) -> _Corrupted:
-        return _Corrupted(cluster, one, args["target"])
+        return _Corrupted(cluster, one, args["target"], args.get(RESUMED))
 
     return Kind(
         name=one.name,

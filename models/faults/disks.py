@@ -10,7 +10,7 @@ from kchaos.models.cluster import Cluster
 from kchaos.models.node.eviction import critical
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.disks import FullDisk
-from kchaos.nemesis.fault import Evidence, Kind, Trait
+from kchaos.nemesis.fault import RESUMED, Evidence, Kind, Trait
 
 HOST, POD = "host", "pod"
 
@@ -18,26 +18,29 @@ HOST, POD = "host", "pod"
 class _DiskFull:
     """Fills the disk with host files, which no eviction frees, or with one pod's files, which go when it stops."""
 
-    def __init__(self, cluster: Cluster, node: str, filler: str, free: float) -> None:
+    def __init__(self, cluster: Cluster, node: str, filler: str, free: float, uid: str | None) -> None:
         self._cluster = cluster
         self._node = node
         self._evicted = 0
         self._rejected = 0
         self._freed = False
         self._full = FullDisk(cluster.world, node, free)
-        self._uid = self._filler() if filler == POD else ""
+        self._uid = uid if uid is not None else self._filler() if filler == POD else ""
+        if self._uid:
+            cluster.kubelets[node].eviction.written[self._uid] = 1 << 62
         cluster.recorder.listeners.append(self._on_entry)
         self._notify_kubelet()
 
     def _filler(self) -> str:
-        """Attribute all used space to the first evictable running pod, by name, and return its uid."""
+        """Return the uid of the pod that has used all space: the first evictable running one, by name."""
         kubelet = self._cluster.kubelets[self._node]
         running = [one for one in kubelet.pod_states.values() if one.running and not critical(one.pod)]
         best = min(running, key=lambda one: one.key, default=None)
-        if best is None:
-            return ""
-        kubelet.eviction.written[best.uid] = 1 << 62
-        return best.uid
+        return best.uid if best is not None else ""
+
+    def memory(self) -> str:
+        """Return the uid of the pod that fills the disk."""
+        return self._uid
 
     def _notify_kubelet(self) -> None:
         """Make the kubelet notice the full disk at its next check. A powered-off node notices it when it boots."""
@@ -90,7 +93,7 @@ class _DiskFull:
 
 
 def _inject(cluster: Cluster, args: dict[str, Any]) -> _DiskFull:
-    return _DiskFull(cluster, args["target"], args["filler"], float(args["free"]))
+    return _DiskFull(cluster, args["target"], args["filler"], float(args["free"]), args.get(RESUMED))
 
 
 KINDS: tuple[Kind[Cluster], ...] = (

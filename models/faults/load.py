@@ -12,7 +12,7 @@ from kchaos.models.load.addon import UnderLoad
 from kchaos.models.load.curves import Stage, day_stages, spike_stages
 from kchaos.models.load.plan import Plan
 from kchaos.models.metrics import SCRAPE_S
-from kchaos.nemesis.fault import Active, Evidence, Kind, Once, Trait
+from kchaos.nemesis.fault import RESUMED, Active, Evidence, Kind, Once, Trait
 
 LOAD = "load"
 SPIKE, DAY, REAPPLY = "load-spike", "load-day", "reapply"
@@ -23,22 +23,28 @@ LONGEST_STAGE_S = 1200.0
 class _Stages:
     """Plays stages of rates. With ``skip``, the rest of a stage is left out once the cluster has adapted to it."""
 
-    def __init__(self, cluster: Cluster, load: UnderLoad, stages: Sequence[Stage], skip: bool) -> None:
+    def __init__(
+        self, cluster: Cluster, load: UnderLoad, stages: Sequence[Stage], skip: bool, memory: tuple[int, float] | None
+    ) -> None:
         self._cluster = cluster
         self._load = load
         self._stages = stages
         self._skip = skip
-        self._played = 0
-        self._next()
+        self._played, spent_s = memory or (0, 0.0)
+        self._next(spent_s)
 
-    def _next(self) -> None:
+    def memory(self) -> tuple[int, float]:
+        return self._played - 1, self._cluster.world.loop.time() - self._began_s
+
+    def _next(self, spent_s: float = 0.0) -> None:
+        self._began_s = self._cluster.world.loop.time() - spent_s
         if self._played == len(self._stages):
             self.undo()
             return
         self._load.playing[self] = self._stages[self._played].rates
         self._played += 1
         self._load.recompute()
-        self._wait(0.0)
+        self._wait(spent_s)
 
     def _wait(self, spent_s: float) -> None:
         loop, left_s = self._cluster.world.loop, self._stages[self._played - 1].for_s - spent_s
@@ -75,7 +81,7 @@ def _spike(cluster: Cluster, args: dict[str, Any]) -> Active:
     load, key = cluster.addon(UnderLoad), args["target"]
     if load is None or key not in load_targets(SPIKE, load.plan):
         return Once({})
-    return _Stages(cluster, load, spike_stages(key, load.plan.entries[key]), skip=False)
+    return _Stages(cluster, load, spike_stages(key, load.plan.entries[key]), skip=False, memory=args.get(RESUMED))
 
 
 def _day(cluster: Cluster, args: dict[str, Any]) -> Active:
@@ -84,7 +90,7 @@ def _day(cluster: Cluster, args: dict[str, Any]) -> Active:
     if load is None or not stages:
         return Once({})
     cluster.recorder.mark("load-day", time_of_day_s=start_s)
-    return _Stages(cluster, load, stages, skip=True)
+    return _Stages(cluster, load, stages, skip=True, memory=args.get(RESUMED))
 
 
 def _reapply(cluster: Cluster, args: dict[str, Any]) -> Active:

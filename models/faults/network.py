@@ -8,7 +8,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.cordon import Setting
 from kchaos.models.network.overlay import BACKEND_DATA, MANAGED, PUBLIC_IP
-from kchaos.nemesis.fault import Evidence, Kind
+from kchaos.nemesis.fault import RESUMED, Evidence, Kind
 
 READINESS_S = 30.0
 """A replica that is dead is taken out of the DNS Service after three failed probes, ten seconds apart."""
@@ -86,13 +86,16 @@ class _StoppedProxy:
 class _DeadDns:
     """One of two DNS replicas stops responding. It still receives lookups until its readiness probe fails."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, since_s: float | None) -> None:
         self._cluster = cluster
-        self._since_s = cluster.world.loop.time()
+        self._since_s = cluster.world.loop.time() if since_s is None else since_s
         self._ended_s: float | None = None
         self._has_clients = bool(cluster.traffic.services)
         self._set(cluster.holds.take("dns", 1))
         cluster.world.loop.schedule(self._since_s + READINESS_S, self._end, (), None)
+
+    def memory(self) -> float:
+        return self._since_s
 
     def _end(self) -> None:
         if self._ended_s is None:
@@ -126,14 +129,14 @@ class _NoLease(Setting):
     def __init__(self, cluster: Cluster, node: str) -> None:
         super().__init__(cluster, node)
         found = get(cluster.control.store.get("nodes", node), "metadata", "annotations", default={})
-        self._annotations = {key: found[key] for key in (PUBLIC_IP, BACKEND_DATA, MANAGED) if key in found}
+        self.annotations = {key: found[key] for key in (PUBLIC_IP, BACKEND_DATA, MANAGED) if key in found}
         self.removals = 0
 
     def _read(self, node: Obj) -> bool:
-        return not self._annotations.keys() & get(node, "metadata", "annotations", default={}).keys()
+        return not self.annotations.keys() & get(node, "metadata", "annotations", default={}).keys()
 
     async def _write(self, on: bool) -> None:
-        body = {"metadata": {"annotations": dict.fromkeys(self._annotations) if on else self._annotations}}
+        body = {"metadata": {"annotations": dict.fromkeys(self.annotations) if on else self.annotations}}
         await self._cluster.user.patch("nodes", "", self._node, body, patch_type="merge")
         self.removals += on
 
@@ -141,12 +144,16 @@ class _NoLease(Setting):
 class _LostLease:
     """Deletes a node's subnet lease, so other nodes remove their route, ARP and FDB entries for its pods."""
 
-    def __init__(self, cluster: Cluster, node: str) -> None:
+    def __init__(self, cluster: Cluster, node: str, memory: tuple[bool, Obj] | None) -> None:
         self._setting = _NoLease.of(cluster, node)
         self._lost = 0
-        self._setting.hold()
+        was_lost, self._setting.annotations = memory or (None, self._setting.annotations)
+        self._setting.hold(was_lost)
         cluster.network.touched = True
         cluster.user.client._rt.spawn(self._remove(), f"lose the lease of {node}")
+
+    def memory(self) -> tuple[bool, Obj]:
+        return self._setting.memory(), self._setting.annotations
 
     async def _remove(self) -> None:
         before = self._setting.removals
@@ -193,7 +200,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         target="cluster",
         column="network",
         weakness="network",
-        inject=lambda cluster, args: _DeadDns(cluster),
+        inject=lambda cluster, args: _DeadDns(cluster, args.get(RESUMED)),
     ),
     _kind(
         name="lease-lost",
@@ -201,6 +208,6 @@ KINDS: tuple[Kind[Cluster], ...] = (
         evidence="leases lost",
         column="network",
         weakness="network",
-        inject=lambda cluster, args: _LostLease(cluster, args["target"]),
+        inject=lambda cluster, args: _LostLease(cluster, args["target"], args.get(RESUMED)),
     ),
 )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.cordon import OutOfService
-from kchaos.nemesis.fault import Evidence, Kind, Trait
+from kchaos.nemesis.fault import RESUMED, Evidence, Kind, Trait
 
 
 class _Power:
@@ -95,12 +95,19 @@ class _Cut:
 class _OutOfService:
     """Powers off a node. Once it is reported unreachable, an operator sets the out-of-service taint (KEP-2268)."""
 
-    def __init__(self, cluster: Cluster, node: str) -> None:
+    def __init__(self, cluster: Cluster, node: str, had_taint: bool | None) -> None:
         self._cluster = cluster
         self._power = _Power(cluster, [node])
         self._taint = OutOfService.of(cluster, node)
-        self._tainted = self._done = False
-        cluster.user.client._rt.spawn(self._wait(node), f"out-of-service {node}")
+        self._tainted, self._done = had_taint is not None, False
+        if self._tainted:
+            self._taint.hold(had_taint)
+        cluster.user.client._rt.spawn(
+            self._taint.settle() if self._tainted else self._wait(node), f"out-of-service {node}"
+        )
+
+    def memory(self) -> bool | None:
+        return self._taint.memory() if self._tainted else None
 
     async def _wait(self, name: str) -> None:
         rt = self._cluster.user.client._rt
@@ -188,6 +195,6 @@ KINDS: tuple[Kind[Cluster], ...] = (
         column="node lost",
         weakness="node lost",
         node_state="off",
-        inject=lambda cluster, args: _OutOfService(cluster, args["target"]),
+        inject=lambda cluster, args: _OutOfService(cluster, args["target"], args.get(RESUMED)),
     ),
 )

@@ -5,7 +5,6 @@ They record ``operation`` marks with the states begun, refused (with the reason)
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 
 from kchaos.models.api.errors import ApiError
@@ -14,9 +13,20 @@ from kchaos.models.api.workloads import ROLLED
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.targets import parse_workload_target, plural_of, restart
 from kchaos.nemesis.arguments import Argument
-from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
+from kchaos.nemesis.fault import RESUMED, Evidence, Kind, Needs, Trait
 
 BROKEN_IMAGE = "registry.invalid/kchaos/broken:0"
+
+
+def _has_broken_image(pod: Obj) -> bool:
+    return any(c.get("image") == BROKEN_IMAGE for c in pod["spec"]["containers"])
+
+
+def hide_broken_image(cluster: Cluster) -> None:
+    """Let no node pull the image of a bad rollout, for good."""
+    for kubelet in cluster.kubelets.values():
+        if _has_broken_image not in kubelet.runtime.bad_images:
+            kubelet.runtime.bad_images.append(_has_broken_image)
 
 
 class _Restart:
@@ -48,7 +58,7 @@ class _Restart:
 class _BadRollout:
     """Rolls out an image that does not exist, and restores the previous template after ``after_s``."""
 
-    def __init__(self, cluster: Cluster, target: str, after_s: float) -> None:
+    def __init__(self, cluster: Cluster, target: str, after_s: float, image: str | None) -> None:
         self._cluster = cluster
         self._target = target
         _, space, owner = parse_workload_target(target)
@@ -56,17 +66,17 @@ class _BadRollout:
         self._changed = 0
         self._after_s = after_s
         self._ended = self._reverted = False
-        self._image: str | None = None
+        self._image = image
         """The original image; set once the patch with the broken image has had a response."""
-        self._matches: Callable[[Obj], bool] = lambda pod: any(
-            c.get("image") == BROKEN_IMAGE for c in pod["spec"]["containers"]
-        )
-        for kubelet in cluster.kubelets.values():
-            kubelet.runtime.bad_images.append(self._matches)
+        hide_broken_image(cluster)
         cluster.recorder.mark("operation", what="rollback", target=target, state="begun")
         rt = cluster.user.client._rt
-        rt.spawn(self._break(), f"bad rollout {target}")
+        if image is None:
+            rt.spawn(self._break(), f"bad rollout {target}")
         rt.call_later(after_s, self._revert)
+
+    def memory(self) -> str | None:
+        return self._image
 
     async def _break(self) -> None:
         try:
@@ -144,6 +154,6 @@ KINDS: tuple[Kind[Cluster], ...] = (
         needs=Needs(kinds=ROLLED),
         column="bad image",
         weakness="rollout",
-        inject=lambda cluster, args: _BadRollout(cluster, args["target"], float(args["after_s"])),
+        inject=lambda cluster, args: _BadRollout(cluster, args["target"], float(args["after_s"]), args.get(RESUMED)),
     ),
 )

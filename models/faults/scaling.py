@@ -15,7 +15,7 @@ from kchaos.models.api.workloads import SCALED
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.targets import parse_workload_target, plural_of
 from kchaos.nemesis.arguments import Argument
-from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
+from kchaos.nemesis.fault import RESUMED, Evidence, Kind, Needs, Trait
 
 
 class _Replicas:
@@ -54,6 +54,18 @@ class _Replicas:
         self._deltas[step] = by
         self._request(step)
         return before, self._sum()
+
+    def memory(self, step: Scale) -> tuple[int, bool]:
+        """Return the baseline, and whether a step's change still counts."""
+        self._refresh_baseline()
+        return self._baseline, step in self._deltas
+
+    def resume(self, step: Scale, by: int, baseline: int, counts: bool) -> None:
+        """Take over a step from a saved moment."""
+        self._baseline = baseline
+        if counts:
+            self._deltas[step] = by
+            self._request(step)
 
     def end(self, step: Scale) -> None:
         """Undo the change of a step."""
@@ -94,12 +106,19 @@ class _Replicas:
 class Scale:
     """A step that adds or removes replicas of a workload until it is undone."""
 
-    def __init__(self, cluster: Cluster, target: str, by: int) -> None:
+    def __init__(self, cluster: Cluster, target: str, by: int, memory: tuple[int, bool] | None = None) -> None:
         self.changed = 0
         self._replicas = cluster.holds.shared(("replicas", target), lambda: _Replicas(cluster, target))
+        if memory is not None:
+            self._replicas.resume(self, by, *memory)
+            return
         before, after = self._replicas.add(self, by)
         what = "scale-up" if by > 0 else "scale-down"
         cluster.recorder.mark("operation", what=what, target=target, state="begun", replicas=after, before=before)
+
+    def memory(self) -> tuple[int, bool]:
+        """Return what :meth:`undo` goes back to."""
+        return self._replicas.memory(self)
 
     def undo(self) -> None:
         """Remove this step's change from the replica count."""
@@ -122,7 +141,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         needs=Needs(kinds=SCALED),
         column="scaling",
         weakness="scaling",
-        inject=lambda cluster, args: Scale(cluster, args["target"], args["by"]),
+        inject=lambda cluster, args: Scale(cluster, args["target"], args["by"], args.get(RESUMED)),
     ),
     _kind(
         name="scale-down",
@@ -134,6 +153,6 @@ KINDS: tuple[Kind[Cluster], ...] = (
         needs=Needs(kinds=SCALED, replicas=2),
         column="scaling",
         weakness="scaling",
-        inject=lambda cluster, args: Scale(cluster, args["target"], -args["by"]),
+        inject=lambda cluster, args: Scale(cluster, args["target"], -args["by"], args.get(RESUMED)),
     ),
 )

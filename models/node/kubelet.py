@@ -103,19 +103,23 @@ class Kubelet:
 
     def start(self, adopted: dict[str, PodState] | None = None) -> None:
         """Register and start. ``adopted`` pods are already running, after a kubelet restart or from a boot image."""
-        for key, state in (adopted or {}).items():
-            self.pod_states[key] = state
-            self._by_key[state.key] = key
-            self._addresses = max(self._addresses, int(state.ip.rpartition(".")[2] or 0) if state.ip else 0)
-            self.runtime.adopt(state)
-            self.static.remember(state.pod)
-            self._arm_deadline(state)
+        self.adopt(adopted or {})
         self.rt.launch(self._node_status.register(), f"register {self.node}")
         self._node_status.start_heartbeats()
         self._node_status.schedule_report()
         self._pods.add_handler(self._pod_changed)
         self._pods.start()
         self.eviction.look()  # the disk may already be full
+
+    def adopt(self, states: dict[str, PodState]) -> None:
+        """Take over pods that are already running, by their uids."""
+        for key, state in states.items():
+            self.pod_states[key] = state
+            self._by_key[state.key] = key
+            self._addresses = max(self._addresses, int(state.ip.rpartition(".")[2] or 0) if state.ip else 0)
+            self.runtime.adopt(state)
+            self.static.remember(state.pod)
+            self._arm_deadline(state)
 
     def register_as(self, node: Obj) -> None:
         """Replace the Node that it creates if there is none."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
 
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.live import Live
@@ -14,9 +15,13 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import annotations_of, is_true
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, drop, get, put
+from kchaos.models.cluster import Cluster
 from kchaos.models.manifests.redact import LAST_APPLIED
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.rest.catalog import DEFINITIONS
+
+if TYPE_CHECKING:
+    from kchaos.engine.simulation.boot import System
 
 POLL_S = 0.005
 ESTABLISHED_S = 10.0
@@ -42,7 +47,6 @@ class Applier:
         InvalidScenario if all manifests are refused, or all of a file that the user has named.
         """
         # A cluster without files needs none of these, and they take long to import.
-        from kchaos.engine.simulation.addons import start_addons
         from kchaos.engine.simulation.boot import (
             BACKENDS_S,
             install_order,
@@ -50,7 +54,6 @@ class Applier:
             ready_counts,
             webhook_backends,
         )
-        from kchaos.models.load.addon import UnderLoad
 
         system, cluster = application.system, self._live.cluster
         assert system is not None
@@ -70,13 +73,7 @@ class Applier:
         if lost := sorted(refused.intersection(application.files) if accepted else refused):
             hint = "correct what the warnings above name, or leave the file out"
             raise InvalidScenario("none of its objects was accepted", location=Location(lost[0]), hint=hint)
-
-        def start() -> None:
-            start_addons(cluster, system.inputs, system.load)
-            if (load := cluster.addon(UnderLoad)) is not None:
-                load.begin()
-
-        self._live.pump.do(start)
+        self._live.pump.do(start_system, cluster, system)
         return len(accepted)
 
     async def _until(self, condition: Callable[[], object], within_s: float) -> None:
@@ -159,6 +156,16 @@ class Applier:
     async def _make_namespace(self, name: str) -> None:
         if self._store.get("namespaces", name) is None:
             await self.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}, "")
+
+
+def start_system(cluster: Cluster, system: System) -> None:
+    """Start the add-ons and the load of a system whose objects exist."""
+    from kchaos.engine.simulation.addons import start_addons  # slow to import
+    from kchaos.models.load.addon import UnderLoad
+
+    start_addons(cluster, system.inputs, system.load)
+    if (load := cluster.addon(UnderLoad)) is not None:
+        load.begin()
 
 
 def _noted(obj: Obj) -> Obj:

@@ -22,6 +22,7 @@ from kchaos.models.rest.catalog import Catalog
 from kchaos.models.served.clock import Clock
 from kchaos.models.served.timestamps import to_cluster, to_real
 from kchaos.runtime import Disconnected, Refused
+from kchaos.server.backend import Scraper
 
 HOST = "user-host"
 TIMEOUT_S = 60.0
@@ -29,6 +30,7 @@ TIMEOUT_S = 60.0
 MAX_CONVERTED = 4096
 """Objects whose converted form is kept, because all watchers of a kind get the same ones."""
 NO_SERVER = "the server is currently unable to handle the request"
+REPLACED = "too old resource version: the cluster has gone to another moment"
 
 
 @dataclass(slots=True)
@@ -53,11 +55,13 @@ class ClusterBackend:
     def __init__(self, control: ControlPlane, pump: Pump, clock: Clock, containers: Containers) -> None:
         self.catalog = Catalog(control.store.table)
         self.containers = containers
+        self.scraper: Scraper | None = None
         self._store = control.store
         self._servers = control.servers
         self._first = 0
         self._pump = pump
-        self._clock = None if clock.is_real else clock
+        self._clock = clock
+        self._closed = False
         self._ids = itertools.count(1)
         self._calls: dict[int, _Call] = {}
         self._converted: dict[int, tuple[Obj, Obj]] = {}
@@ -75,7 +79,9 @@ class ClusterBackend:
 
     async def request(self, request: Request) -> Obj:
         """Send a request to an API server as a message, and return the answer. Raises ApiError."""
-        if self._clock is not None and isinstance(request.body, dict | list):
+        if self._closed:
+            raise ApiError("ServiceUnavailable", NO_SERVER)
+        if not self._clock.is_real and isinstance(request.body, dict | list):
             stored = self._store.get(request.resource, f"{request.namespace}/{request.name}".lstrip("/"))
             request = replace(request, body=to_cluster(self._clock, request.resource, request.body, stored))
         key = next(self._ids)
@@ -88,7 +94,7 @@ class ClusterBackend:
         if response is None:
             assert status is not None
             raise ApiError.from_status(status)
-        if self._clock is not None:
+        if not self._clock.is_real:
             response = to_real(self._clock, request.resource, response)
         return response
 
@@ -118,7 +124,10 @@ class ClusterBackend:
         """Open a watch, and return a function that closes it."""
         key = next(self._ids)
         call = self._calls[key] = _Call(("watch-request", key, request), opened=opened, events=events, ended=ended)
-        self._pump.send(self._send, call)
+        if self._closed:
+            self.close()
+        else:
+            self._pump.send(self._send, call)
 
         def close() -> None:
             call.closed = True
@@ -126,6 +135,20 @@ class ClusterBackend:
                 self._pump.soon(self._rt.send, call.server, ("unwatch", key), key)
 
         return close
+
+    def clock_changed(self) -> None:
+        """Forget how times were converted."""
+        self._converted.clear()
+
+    def close(self) -> None:
+        """End all requests and watches, because another cluster takes this one's place."""
+        self._closed = True
+        for key, call in list(self._calls.items()):
+            if call.ended is None:
+                self._end(key, None, None)
+            else:
+                self._calls.pop(key, None)
+                self._end_watch(call, ApiError("Expired", REPLACED).status())
 
     # -- within the world ----------------------------------------------------------------------------------------------
 
@@ -185,7 +208,7 @@ class ClusterBackend:
             call.opened()
         if changes and not call.closed:
             table = call.message[2].resource
-            call.events(changes if self._clock is None else [(how, self._real(table, obj)) for how, obj in changes])
+            call.events(changes if self._clock.is_real else [(how, self._real(table, obj)) for how, obj in changes])
 
     def _end_watch(self, call: _Call, status: Obj | None) -> None:
         assert call.ended is not None
@@ -193,7 +216,6 @@ class ClusterBackend:
             call.ended(status if status or call.is_open else _unavailable())
 
     def _real(self, table: str, obj: Obj) -> Obj:
-        assert self._clock is not None
         found = self._converted.get(id(obj))
         if found is None:
             if len(self._converted) >= MAX_CONVERTED:

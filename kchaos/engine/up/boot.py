@@ -75,11 +75,16 @@ def clock_from_now(speed: float) -> Clock:
 def boot_api_only(port: int, image: Image | None, speed: float, stack: ExitStack) -> Booted:
     """Return a control plane in which only the API server runs."""
     world = stack.enter_context(closing(new_world(image)))
+    return Booted(api_only_in(world, port, image), None, clock_from_now(speed))
+
+
+def api_only_in(world: World, port: int, image: Image | None) -> ControlPlane:
+    """Start an API server alone."""
     control = ControlPlane(world, store=Store.from_image(image.store) if image is not None else None)
     serve(control, controllers=False, port=port)
     keep_api_controllers(control)
     SystemObjects(control, port)
-    return Booted(control, None, clock_from_now(speed))
+    return control
 
 
 def boot_in_memory(application: Application, port: int, image: Image | None, speed: float, stack: ExitStack) -> Booted:
@@ -115,7 +120,8 @@ def new_cluster(
         world=world,
         control=control,
     )
-    for kubelet in cluster.kubelets.values() if image is not None else ():
+    adopting = [node for node, states in image.pod_states.items() if states] if image is not None else []
+    for kubelet in map(cluster.kubelets.__getitem__, adopting):
         world.loop.soon(kubelet.resume, (), world.processes[kubelet.rt.address].owner)
     return cluster
 

@@ -10,12 +10,11 @@ Each answers ``{"faults": […]}`` with those that it concerned.
 from __future__ import annotations
 
 import asyncio
-import itertools
 import re
 import time
 from dataclasses import dataclass
 from functools import partial
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
@@ -34,6 +33,7 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.jobs import rerunnable_jobs
 from kchaos.models.faults.objects import KLASS, ObjectOperation
+from kchaos.models.faults.rollouts import hide_broken_image
 from kchaos.models.load.plan import Plan
 from kchaos.models.security.escalation import MASTERS
 from kchaos.nemesis.fault import Active, Catalog, Kind, Once, SelfEnding, had_effect
@@ -42,6 +42,11 @@ from kchaos.scenario import Step, wrong
 
 ANSWER_S = 5.0
 _GENERATED = ("controller-uid", "job-name", "batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name")
+
+_OF_PROCESSES = ("process", "watch")
+"""The classes of faults that need running controllers to get hold of."""
+_RUNNING_DOWN = ("after_s", "open_s")
+"""Arguments that count from the injection."""
 
 
 class _Order(msgspec.Struct, forbid_unknown_fields=True):
@@ -56,11 +61,34 @@ class _Injected:
     index: int
     since_s: float
     until_s: float | None = None
+    resumed_s: float | None = None
 
     @property
     def parts(self) -> tuple[Active, ...]:
         """What was injected, one for each target."""
         return self.nemesis.injected(self.index)
+
+
+class KeptFault(NamedTuple):
+    """An active fault in a saved moment."""
+
+    number: int
+    step: Step
+    memories: list[tuple[dict[str, Any], Any]]
+    since_s: float
+    until_s: float | None
+
+    @property
+    def words(self) -> str:
+        """Its name and targets."""
+        return f"{self.step.do} {', '.join(args['target'] for args, _ in self.memories)}"
+
+
+class KeptFaults(NamedTuple):
+    """The faults of a saved moment."""
+
+    active: tuple[KeptFault, ...]
+    last_number: int
 
 
 class Faults:
@@ -70,27 +98,67 @@ class Faults:
         self._live = live
         self._booted = booted
         self._loop = live.control.world.loop
-        self._catalog: Catalog[Cluster] = catalog()
+        self.catalog: Catalog[Cluster] = catalog()
+        self.members = booted.members
+        """Those of a real etcd."""
         self._kind_of: KindOf = kind_in_memory
         if booted.members:
             from kchaos.models.faults.etcd import etcd_catalog
 
-            self._catalog = etcd_catalog()
+            self.catalog = etcd_catalog()
             self._kind_of = self._kind_on_etcd
-        self._numbers = itertools.count(1)
+        self._last_number = 0
         self._active: dict[int, _Injected] = {}
         if booted.nemesis is not None:
             for index in booted.nemesis.unhealed():
                 found = _Injected(booted.nemesis, index, booted.fired_s[index])
                 if self._lasts(found):
-                    self._active[next(self._numbers)] = found
+                    self._active[self._next_number()] = found
+
+    def active(self) -> list[Obj]:
+        """Return the active faults, as the endpoint lists them."""
+        return [self._described(number, found) for number, found in self._active.items() if self._lasts(found)]
+
+    def kept(self) -> KeptFaults:
+        """Return what another cluster needs to go on with the faults of now."""
+        kept = []
+        for number, found in self._active.items():
+            if self._lasts(found) and found.index in found.nemesis.unhealed():
+                spent_s = self._loop.time() - (found.since_s if found.resumed_s is None else found.resumed_s)
+                parts = zip(found.nemesis.memories(found.index), found.parts, strict=True)
+                step = Step(do=(given := found.nemesis.steps[found.index]).do, args=given.args)
+                kind = self.catalog.get(step.do)
+                memories = [(_left(kind, args, spent_s, part), memory) for (args, memory), part in parts]
+                kept.append(KeptFault(number, step, memories, found.since_s, found.until_s))
+        return KeptFaults(tuple(kept), self._last_number)
+
+    def resume(self, kept: KeptFaults, of_processes: bool) -> None:
+        """Go on with the faults of a moment: either those that need running controllers, or the others."""
+        cluster, self._last_number = self._live.cluster, kept.last_number
+        assert cluster is not None
+        hide_broken_image(cluster)  # it outlasts its fault
+        for one in kept.active:
+            kind = self.catalog.get(one.step.do)
+            # The autoscaler may have removed a node.
+            memories = [part for part in one.memories if kind.target != "node" or part[0]["target"] in cluster.kubelets]
+            if (kind.klass in _OF_PROCESSES) == of_processes and memories:
+                nemesis = Nemesis(cluster, self.catalog, (one.step,), self._later, cluster.recorder.mark)
+                nemesis.resume(0, memories)
+                self._active[one.number] = _Injected(nemesis, 0, one.since_s, one.until_s, self._loop.time())
+                if one.until_s is not None:
+                    self._later(one.until_s - self._loop.time(), partial(self._undo, one.number))
+        self._active = dict(sorted(self._active.items()))
+
+    def _next_number(self) -> int:
+        self._last_number += 1
+        return self._last_number
 
     def _kind_on_etcd(self, name: str) -> Any:
-        if name in catalog() and name not in self._catalog:
+        if name in catalog() and name not in self.catalog:
             simulates = catalog().get(name).klass == CERTIFICATES
             what = "simulates the members of the store" if simulates else "writes past the API servers"
             raise InvalidScenario(f"{name} {what}, which etcd rules out", hint="use --store memory")
-        return self._catalog.get(name)
+        return self.catalog.get(name)
 
     async def answer(self, method: str, path: str, credential: Any, body: bytes) -> Obj:
         """Answer an administrator's request. Raises ApiError."""
@@ -129,7 +197,7 @@ class Faults:
             await asyncio.sleep(0.005)
         for one in operations:
             if one.refusal:
-                hint = example(self._catalog.get("taint"), cluster, one.target) if one.what == "taint" else ""
+                hint = example(self.catalog.get("taint"), cluster, one.target) if one.what == "taint" else ""
                 raise InvalidScenario(f"the API server refuses it: {one.refusal}", hint=hint)
         return self._described(number, found)
 
@@ -137,7 +205,7 @@ class Faults:
         for ended in [one for one, found in self._active.items() if not self._lasts(found)]:
             self._undo(ended)
         if method == "GET":
-            return [self._described(*one) for one in self._active.items()]
+            return self.active()
         if number and int(number) not in self._active:
             raise InvalidScenario(f"no fault {number} is active", hint="`kchaos inject --list` shows the numbers")
         numbers = [int(number)] if number else list(reversed(self._active))
@@ -150,9 +218,9 @@ class Faults:
             raise InvalidScenario(f"{kind.name} happens once, and is not undone", hint="leave out --for")
         cluster.jobs = _jobs(cluster)
         self._check(cluster, kind, step)
-        nemesis = Nemesis(cluster, self._catalog, (step,), self._later, cluster.recorder.mark)
+        nemesis = Nemesis(cluster, self.catalog, (step,), self._later, cluster.recorder.mark)
         nemesis.fire(0)
-        number, found = next(self._numbers), _Injected(nemesis, 0, self._loop.time())
+        number, found = self._next_number(), _Injected(nemesis, 0, self._loop.time())
         if self._lasts(found):
             self._active[number] = found
             if order.for_s is not None:
@@ -168,7 +236,7 @@ class Faults:
         if kind.target == "actor":
             check_client(target, self._live)
         check_types(step, cluster)
-        for name in self._catalog.resolve(cluster, kind, kind.target, target, "").names:
+        for name in self.catalog.resolve(cluster, kind, kind.target, target, "").names:
             check_needs(kind, kind.complete({**step.args, "target": name}), cluster, len(members))
 
     def _later(self, delay_s: float, callback: Any) -> None:
@@ -180,7 +248,7 @@ class Faults:
         return System((), cluster.topology, cluster.constants, cluster.assumptions, {}, load=load)
 
     def _lasts(self, found: _Injected) -> bool:
-        kind = self._catalog.get(found.nemesis.steps[found.index].do)
+        kind = self.catalog.get(found.nemesis.steps[found.index].do)
         over = (isinstance(one, Once) or (isinstance(one, SelfEnding) and one.over()) for one in found.parts)
         return not is_one_shot(kind) and not all(over)
 
@@ -196,7 +264,7 @@ class Faults:
     def _described(self, number: int, found: _Injected) -> Obj:
         step, now_s = found.nemesis.steps[found.index], self._loop.time()
         line = found.nemesis.report()[found.index]
-        kind, active = self._catalog.get(step.do), number in self._active
+        kind, active = self.catalog.get(step.do), number in self._active
         why = line.get("why", "")
         if not why and not had_effect(line["evidence"]) and not self._lasts(found) and _is_complete(found):
             why = why_no_effect(kind)
@@ -214,6 +282,15 @@ class Faults:
             "left_s": round(found.until_s - now_s, 3) if active and found.until_s is not None else None,
             "evidence": line["evidence"],
         }
+
+
+def _left(kind: Kind[Cluster], args: dict[str, Any], spent_s: float, part: Active) -> dict[str, Any]:
+    """Return a fault's arguments with what is left of its times, and of its number of failures."""
+    given = kind.complete(args)
+    left = {name: max(given[name] - spent_s, 0.001) for name in _RUNNING_DOWN if name in given}
+    if given.get("n"):
+        left["n"] = max(given["n"] - int(part.evidence()["requests_failed"]), 1)
+    return args | left
 
 
 def _is_complete(found: _Injected) -> bool:

@@ -7,11 +7,12 @@ import logging
 import time
 import traceback
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from kchaos.engine.up.backend import ClusterBackend
 from kchaos.engine.up.pump import Pump
 from kchaos.models.api.request import Identity, Request
+from kchaos.models.apiserver.server import ApiServer
 from kchaos.models.cluster import Cluster
 from kchaos.models.containers.access import Containers
 from kchaos.models.controlplane import APISERVER, MANAGER, RESTART_S, SCHEDULER, ControlPlane
@@ -19,13 +20,17 @@ from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.security.jwt import KeyPair, Signer
 from kchaos.models.served import api_controllers
 from kchaos.models.served.clock import Clock
-from kchaos.sim.loop import Owner
+from kchaos.sim.loop import Handle, Owner
 
 LOG = logging.getLogger("kchaos.up")
 TIDY_S = 1.0
+POLL_S = 0.005
 MAX_CLIENTS = 20_000
 COMPACT_S = 300.0
 """Real seconds between two compactions, each of which keeps this much of the log (--etcd-compaction-interval)."""
+
+_FOR_CLIENTS = (ApiServer._update_cache, ApiServer._hold, ApiServer._respond)
+"""What an API server puts off: telling watches of a write, and requests that wait for something."""
 
 
 class Trust(NamedTuple):
@@ -53,9 +58,12 @@ class Live:
         self.clock = clock
         self.loop = loop
         self.pump = Pump(control.world, clock, loop, self._failed)
+        self.pump.urgent = _holds_up_clients
         self.chores: list[Callable[[], None]] = []
         """Called every second, to release memory."""
-        real_time = clock.seen_by_hosts(lambda: control.world.epoch_s + control.world.loop.time())
+        self.kept: Mapping[str, Any] = {}
+        """What attachments have kept in the moment that this cluster goes on from."""
+        real_time = clock.seen_by_hosts(self.reached_s, time.time)
         self.signer = Signer(trust.signing_key, real_time, trust.token_key)
         security = control.security
         security.authenticator.signer = self.signer
@@ -98,7 +106,37 @@ class Live:
 
     def wall_s(self) -> float:
         """Return what the cluster's clock shows now, also between two turns of its world."""
-        return self.clock.cluster_s(time.time())
+        return self.reached_s() if self.clock.paused else self.clock.cluster_s(time.time())
+
+    def reached_s(self) -> float:
+        """Return the time on the cluster's clock up to which its world has run."""
+        return self.control.world.epoch_s + self.control.world.loop.time()
+
+    def run_at(self, speed: float) -> None:
+        """Go on at a speed, also after a pause."""
+        self.clock.run(now_s := time.time(), speed)
+        self.backend.clock_changed()
+        self.pump.run_to(self.clock.cluster_s(now_s))
+
+    def pause(self) -> None:
+        """Finish the cluster's present second at once, and stand still. This also ends a step."""
+        if self.clock.paused:
+            self.clock.stand_after(self.reached_s())
+        else:
+            self.pump.turn()  # it skips what it has missed
+            self.clock.step(time.time(), 0.0)
+        self.backend.clock_changed()
+        self.pump.run_to(self.clock.until_s)
+
+    async def step(self, seconds: float) -> None:
+        """Let time pass as fast as the machine can, in turns with the clients, and then stand still."""
+        self.pause()
+        self.clock.step(time.time(), seconds)
+        self.backend.clock_changed()
+        world = self.control.world
+        while world.loop.time() < self.clock.until_s - world.epoch_s:
+            self.pump.turn()
+            await asyncio.sleep(POLL_S)
 
     def _note_client(self, request: Request) -> None:
         if request.identity.user not in self.clients:
@@ -162,6 +200,10 @@ class Live:
         ]
         store.compact(min([self._revision, *(api.cache.applied for api in running)]))
         self._revision = store.revision
+
+
+def _holds_up_clients(timer: Handle) -> bool:
+    return getattr(timer.callback, "__func__", None) in _FOR_CLIENTS
 
 
 def _log_request(request: Request, error: Exception) -> None:

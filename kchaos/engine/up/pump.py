@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from kchaos.models.served.clock import Clock
-from kchaos.sim.loop import Owner, SimLoop
+from kchaos.sim.loop import Handle, Owner, SimLoop
 from kchaos.sim.world import World
 
 T = TypeVar("T")
@@ -43,6 +43,10 @@ class Pump:
         self._failed = failed
         self.limit: Callable[[], float] | None = None
         """Returns the virtual time that the world must not pass yet."""
+        self.calls = 0
+        """How many calls to the outside are under way. A step waits for them, or they would all time out."""
+        self.urgent: Callable[[Handle], bool] = lambda _: False
+        """Tells the timers that clients wait for. While the clock stands, they run at once."""
         self._timer: asyncio.Handle | None = None
         self._armed_for = math.inf
         self._rested_at = 0.0
@@ -73,7 +77,7 @@ class Pump:
         """Like :meth:`do`, but cheaper, for a function that only sends or schedules something and cannot fail."""
         sim, wait_s = self._sim, 0.0
         target = self._clock.cluster_s(time.time()) - self._world.epoch_s
-        if self.limit is not None or not sim.skip_to(target):
+        if self.limit is not None or self._clock.paused or not sim.skip_to(target):
             wait_s = self._catch_up()
         sender(*args)
         self._run(sim.time())
@@ -97,18 +101,31 @@ class Pump:
         self._armed_for = math.inf
         self._rest(self._catch_up())
 
+    def run_to(self, wall_s: float) -> None:
+        """Run until a time on the world's wall clock, without a break. It must not be far."""
+        self._run(max(wall_s - self._world.epoch_s, self._sim.time()))
+        self.turn()
+
     def _catch_up(self) -> float:
         """Run towards the present. Return the least real seconds to wait before the next turn."""
         sim, world, now = self._sim, self._world, time.time()
         target = self._clock.cluster_s(now) - world.epoch_s
         allowed = target if self.limit is None else min(target, self.limit())
         until = now + min(max(now - self._rested_at, SHORTEST_TURN_S), LONGEST_TURN_S)
-        while (due := sim.next_due()) <= max(allowed, sim.time()):
+        paused = self._clock.paused
+        while True:
+            if paused and self.calls:
+                allowed = min(allowed, sim.time())
+            if (due := sim.next_due()) > max(allowed, sim.time()):
+                sim.skip_to(allowed)
+                break
             self._run(max(min(due + SLICE_S, allowed), sim.time()))
+            if paused and self.limit is not None:
+                allowed = min(target, self.limit())
             if time.time() > until:
                 break
-        else:
-            sim.skip_to(allowed)
+        if paused:  # a step leaves nothing out, however long it takes
+            return HELD_S if allowed < target else 0.0
         lag_s, most_s = target - sim.time(), MAX_LAG_S * self._clock.speed
         if lag_s > most_s:
             world.epoch_s += lag_s - most_s
@@ -123,7 +140,18 @@ class Pump:
             except Exception as error:
                 self._failed(self._sim.last_owner, error)
 
+    def _run_urgent(self) -> None:
+        sim = self._sim
+        while timers := sorted(filter(self.urgent, sim.timers()), key=Handle.when):
+            for timer in timers:
+                assert timer.callback is not None
+                sim.soon(timer.callback, timer.args, timer.owner)
+                timer.cancel()
+            self._run(sim.time())
+
     def _rest(self, at_least_s: float) -> None:
+        if self._clock.paused and self._sim.time() >= self._clock.until_s - self._world.epoch_s:
+            self._run_urgent()
         self._arm(self._sim.next_due(), at_least_s)
         self._rested_at = time.time()
         if self._after and not self._calling_back:  # a callback may come back here, and must not overtake the others
@@ -140,9 +168,13 @@ class Pump:
     def _arm(self, due: float, at_least_s: float) -> None:
         if due >= self._armed_for or self._stopped:
             return
+        if self._clock.paused and due > max(self._clock.until_s - self._world.epoch_s, self._sim.time()):
+            return
         if self._timer is not None:
             self._timer.cancel()
         self._armed_for = due
-        wait_s = max(self._clock.real_s(self._world.epoch_s + due) - time.time(), at_least_s)
+        wait_s = at_least_s
+        if due > self._sim.time():
+            wait_s = max(self._clock.real_s(self._world.epoch_s + due) - time.time(), at_least_s)
         # Timers count whole milliseconds, and one that fires early would spin.
         self._timer = self._loop.call_later(wait_s + 0.001, self.turn) if wait_s else self._loop.call_soon(self.turn)

@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
+import gc
 import math
+import threading
 import time
+from concurrent.futures import Future
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
+from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.scenario_checks import load_system
 from kchaos.engine.simulation.session import Outcome, Session, run
 from kchaos.engine.up.boot import Booted
+from kchaos.models.image import renumbered
 from kchaos.models.rest.serving import serve
 from kchaos.models.served.clock import Clock
 from kchaos.properties.model_checks import downgrade_model_bugs
@@ -27,10 +33,15 @@ def _stop() -> None:
     raise _Reached
 
 
-def boot_replay(file: Path, port: int, speed: float, stack: ExitStack) -> Booted:
-    """Run the scenario twice: to find its worst violation, and up to there. Raises InvalidScenario."""
+def boot_replay(file: Path, port: int, speed: float, stack: ExitStack, revision: int = 0) -> Booted:
+    """Run the scenario twice: to find its worst violation, and up to there. Raises InvalidScenario.
+
+    All resourceVersions are later than ``revision``, which clients may have seen of another cluster.
+    """
     scenario, system = load_system(file)
     booted = boot(system, scenario.seed)
+    if revision:
+        booted = booted._replace(image=renumbered(booted.image, revision))
     at_s, moment = _moment(run(system, booted, scenario))
     session = stack.enter_context(closing(Session(system, booted, scenario, properties=())))
     cluster = session.cluster
@@ -45,6 +56,30 @@ def boot_replay(file: Path, port: int, speed: float, stack: ExitStack) -> Booted
     serve(cluster.control, port=port)
     clock = Clock(math.ceil(cluster.world.epoch_s + cluster.world.loop.time()), math.floor(time.time()), speed)
     return Booted(cluster.control, cluster, clock, system, nemesis=session.nemesis, fired_s=fired_s, moment=moment)
+
+
+async def boot_replay_aside(file: Path, port: int, speed: float, stack: ExitStack, revision: int) -> Booted:
+    """Like :func:`boot_replay`, in a thread that holds up neither the clients nor the exit."""
+    outcome: Future[Booted] = Future()
+    outcome.set_running_or_notify_cancel()
+    own, collecting = ExitStack(), gc.isenabled()
+
+    def work() -> None:
+        try:
+            reject_special_file(file)
+            outcome.set_result(boot_replay(file, port, speed, own, revision))
+        except Exception as error:
+            own.close()
+            outcome.set_exception(error)
+
+    threading.Thread(target=work, name="replay", daemon=True).start()
+    try:
+        booted = await asyncio.wrap_future(outcome)
+    finally:
+        if collecting:  # two worlds have switched it off and on, each unaware of the other
+            gc.enable()
+    stack.enter_context(own)
+    return booted
 
 
 def _moment(outcome: Outcome) -> tuple[float, str]:

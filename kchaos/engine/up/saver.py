@@ -6,7 +6,7 @@ import asyncio
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -16,6 +16,7 @@ from kchaos.engine.up.state import Encrypted, Saved, StateFolder, encoded, saved
 from kchaos.errors import HarnessError
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event, Key
+from kchaos.models.served.clock import Clock
 from kchaos.models.served.timestamps import to_real
 from kchaos.models.storage.encryption import Encryption
 from kchaos.models.storage.layout import Unreadable, parsed, path_of
@@ -25,6 +26,11 @@ SHARE = 0.05
 """A large cluster is saved less often, so that saving takes no more than this part of the time."""
 
 
+class _Snapshot(NamedTuple):
+    saved: Saved
+    clock: Clock
+
+
 class Saver:
     """``base`` has what does not change while the cluster runs."""
 
@@ -32,10 +38,21 @@ class Saver:
         self._folder = folder
         self._live = live
         self._keys = keys
+        self._at_rest = keys.at_rest
+        self._aside: _Snapshot | None = None
+        """The folder's cluster, while that of a replay is served."""
         self._base = msgspec.structs.replace(base, inputs=_public(base.inputs, keys.encryption))
         self._changed = False
         self._thread = ThreadPoolExecutor(1, "save")
         live.control.store.subscribe(self._committed)
+
+    def follow(self, live: Live, replayed: bool) -> None:
+        """Save another cluster from now on. One that is ``replayed`` never gets into the folder."""
+        if live is not self._live:
+            self._aside = self._snapshot(False) if replayed else None
+            self._live, self._at_rest, self._changed = live, self._keys.at_rest, True
+            if not replayed:
+                live.control.store.subscribe(self._committed)
 
     def _committed(self, event: Event) -> None:
         if event.type != "MODIFIED" or event.resource != "leases":
@@ -66,11 +83,17 @@ class Saver:
         with self._thread:
             self.save(final=True)
 
-    def _snapshot(self, final: bool) -> Saved:
+    def _snapshot(self, final: bool) -> _Snapshot:
+        if self._aside is None:
+            return _Snapshot(self._saved(final), self._live.clock.copy())
+        revision = self._live.control.store.revision  # clients have seen it
+        return self._aside._replace(saved=msgspec.structs.replace(self._aside.saved, final=final, revision=revision))
+
+    def _saved(self, final: bool) -> Saved:
         control, cluster = self._live.control, self._live.cluster
         store = control.store.image()
         tables, encrypted = dict(store.tables), {}
-        for table, values in self._keys.at_rest.sealed.items() if self._keys.at_rest is not None else ():
+        for table, values in self._at_rest.sealed.items() if self._at_rest is not None else ():
             objects = tables.get(table, {})
             tables[table] = {key: obj for key, obj in objects.items() if key not in values}
             encrypted[table] = {key: self._entry(table, key, one, objects.get(key)) for key, one in values.items()}
@@ -97,10 +120,10 @@ class Saver:
                 value = self._keys.encryption.edited(path_of(table, key), value, with_real_times)
         return Encrypted.of(int(obj["metadata"]["resourceVersion"]) if obj is not None else 1, value)
 
-    def _write(self, saved: Saved) -> None:
+    def _write(self, snapshot: _Snapshot) -> None:
         try:
             self._keys.keep()
-            self._folder.write(encoded(saved, self._live.clock))
+            self._folder.write(encoded(*snapshot))
         except OSError as error:
             why = error.strerror or error
             raise HarnessError(f"can't save the cluster in {self._folder.path}: {why}; the last save stays") from error

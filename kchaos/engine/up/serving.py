@@ -9,7 +9,7 @@ import socket
 import threading
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, closing, suppress
-from typing import NoReturn
+from typing import Any, NoReturn
 
 from kchaos.engine.support.signals import cancel_on_signal, handling_signals
 from kchaos.engine.up import kubeconfig, state
@@ -18,17 +18,16 @@ from kchaos.engine.up.boot import Booted, boot_api_only, boot_in_memory, until_r
 from kchaos.engine.up.gates import set_gates
 from kchaos.engine.up.keys import Keys
 from kchaos.engine.up.leftovers import remove_leftovers
+from kchaos.engine.up.life import Life, Place
 from kchaos.engine.up.listener import listen, names_of
 from kchaos.engine.up.live import Live, Trust
 from kchaos.engine.up.options import Listener, Ready, UpOptions
 from kchaos.engine.up.saver import Saver
-from kchaos.engine.up.stage import Stage
-from kchaos.engine.up.webhooks import HttpsCaller
+from kchaos.engine.up.stage import START, Stage
 from kchaos.errors import InvalidScenario, Location
+from kchaos.models.api.tree import Obj
 from kchaos.models.audit.events import Log
 from kchaos.models.image import Image
-from kchaos.models.served import joining
-from kchaos.models.served.cluster import ServedCluster
 from kchaos.pki.served import Pki, given_pki, has_authority, make_pki, stored_pki
 from kchaos.server.serve import new_loop, start
 
@@ -58,25 +57,25 @@ class Run:
         self._kubeconfig = stack.enter_context(kubeconfig.claimed(options.kubeconfig))
         self._pki = self._certificates(names)
         self._key = self._saved.signing_key if self._saved is not None else secrets.token_bytes(32)
-        self._booted = booted = self._boot()
-        self.loop = loop = booted.loop or stack.enter_context(closing(new_loop()))
-        self.live = Live(
-            booted.control,
-            booted.cluster,
-            booted.clock,
-            loop,
-            Trust(options.tokens, self._key, self._pki.ca_cert, self._pki.token_key),
-        )
-        if options.webhooks is not None:
-            stack.enter_context(closing(HttpsCaller(self.live, options.webhooks)))
+        of_life = stack.enter_context(ExitStack())
+        booted = self._boot(of_life)
+        self.loop = booted.loop or stack.enter_context(closing(new_loop()))
+        trust = Trust(options.tokens, self._key, self._pki.ca_cert, self._pki.token_key)
+        place = Place(self.loop, self._url, self._port, self._pki, trust, options.webhooks, self._prepare)
+        kubeadm = booted.cluster is not None or bool(options.pki or self._folder)  # a bare API server has none of it
+        # Where there are files, the classes that they need are among the objects to apply.
+        default_class = self._saved is None and (self._application is None or self._application.system is None)
+        life = Life(place, booted, of_life, kubeadm, default_class)
+        self.stage = Stage(place, life, self._kubeconfig.path, options.gates, listener.warn)
+        stack.callback(self.stage.close)
+        self._saving: Saver | None = None
+
+    def _prepare(self, live: Live) -> None:
         if self._audit is not None:
             from kchaos.engine.up.audit import audit_components
 
-            audit_components(self.live, self._audit)
-        self._keys.attach(self.live)
-        self._served = self._extend()
-        booted.attach(self.live)
-        self.stage = Stage(self.live, booted, self._url, self._kubeconfig.path, self._pki, listener.warn)
+            audit_components(live, self._audit)
+        self._keys.attach(live)
 
     def _open_audit_log(self) -> Log | None:
         options = self._options
@@ -123,29 +122,19 @@ class Run:
             )
         return stored_pki(folder, names, self._url)
 
-    def _boot(self) -> Booted:
+    def _boot(self, stack: ExitStack) -> Booted:
         options, application = self._options, self._application
         if options.replay is not None:
             from kchaos.engine.up.replay import boot_replay
 
-            return boot_replay(options.replay, self._port, options.speed, self._stack)
+            return boot_replay(options.replay, self._port, options.speed, stack)
         if application is None:
-            return boot_api_only(self._port, self._image, options.speed, self._stack)
+            return boot_api_only(self._port, self._image, options.speed, stack)
         if options.etcd is None:
-            return boot_in_memory(application, self._port, self._image, options.speed, self._stack)
+            return boot_in_memory(application, self._port, self._image, options.speed, stack)
         from kchaos.engine.up.etcd import boot_on_etcd
 
-        return boot_on_etcd(application, self._port, self._image, options.etcd, self._stack, self._keys.encryption)
-
-    def _extend(self) -> ServedCluster | None:
-        pki = self._pki
-        if self.live.cluster is not None or self._options.pki or self._folder:  # a bare API server has none of it
-            joining.install(self.live.control, self._url, pki.ca_cert, pki.proxy_ca_cert, pki.is_new)
-        if self.live.cluster is None:
-            return None
-        # Where there are files, the classes that they need are among the objects to apply.
-        default_class = self._saved is None and (self._application is None or self._application.system is None)
-        return ServedCluster(self.live.cluster, self.live.signer, pki.ca_cert, self._port, default_class, pki.authority)
+        return boot_on_etcd(application, self._port, self._image, options.etcd, stack, self._keys.encryption)
 
     async def serve(self, early: list[KeyboardInterrupt]) -> KeyboardInterrupt:
         """Serve until a signal comes, and return it. ``early`` has one that came before the loop listened."""
@@ -165,35 +154,39 @@ class Run:
         """Start the cluster and its attachments, and answer clients until the block ends."""
         options, stage = self._options, self.stage
         async with AsyncExitStack() as stack:
-            stack.callback(self.live.close)
+            stack.push_async_callback(stage.stop)
             extras: dict[str, str] = {}
             for attachment in options.attachments:
                 extras |= await stack.enter_async_context(attachment(stage))
-            self.live.start()
-            if self._served is not None and not self._booted.moment and not await until_ready(self.live, self._served):
-                self._listener.warn("not all nodes and controllers are ready; `kubectl get nodes,events` may say why")
-            await set_gates(self.live, options.gates, self._application, self._listener.warn)
-            applied = await self._apply()
+            applied = await self._start(stage.life)
             self._saving = self._saver()
+            if not stage.no_moments:
+                stage.save_moment(START)
             server = await start(
-                self.live.backend,
+                self.stage.live.backend,
                 self._socket,
                 self._pki,
-                lambda *request: stage.faults.answer(*request),
+                self._route,
                 audit=self._audit,
                 anonymous=options.anonymous,
                 pages=stage.routes,
             )
             stack.push_async_callback(server.close)
+            stage.each_life(lambda live: server.handler.serve(live.backend))
             self._announce(applied, extras)
             yield stage
 
-    async def _apply(self) -> int:
+    async def _start(self, life: Life) -> int:
+        """Start the first cluster, and return how many objects were applied."""
+        life.live.start()
+        if life.served is not None and not life.booted.moment and not await until_ready(life.live, life.served):
+            self._listener.warn("not all nodes and controllers are ready; `kubectl get nodes,events` may say why")
+        await set_gates(life.live, self._options.gates, self._application, self._listener.warn)
         if self._application is None or self._application.system is None:
             return 0
         from kchaos.engine.up.apply import Applier
 
-        applier = Applier(self.live, self._options.namespace, self._listener.warn)
+        applier = Applier(life.live, self._options.namespace, self._listener.warn)
         return await applier.install(self._application, around=self._saved is None or self._options.has_inputs)
 
     def _saver(self) -> Saver | None:
@@ -207,23 +200,28 @@ class Run:
             topology=None,
             inputs=dict(system.inputs) if system is not None else None,
         )
-        saver = self._stack.enter_context(closing(Saver(self._folder, self.live, base, self._keys)))
+        saver = self._stack.enter_context(closing(Saver(self._folder, self.stage.live, base, self._keys)))
         saver.save(final=False)
+        self.stage.each_life(lambda live: saver.follow(live, self.stage.replayed))
         return saver
 
     def _announce(self, applied: int, extras: Mapping[str, str]) -> None:
         found = self._kubeconfig
         found.write(self._pki.kubeconfig(self._url, kubeconfig.NAME))
         found.keep = self._folder is not None and self._options.kubeconfig is not None
-        nodes = tuple(self.live.cluster.node_names()) if self.live.cluster is not None else ()
+        cluster = self.stage.live.cluster
+        nodes = tuple(cluster.node_names()) if cluster is not None else ()
         restored = self._saved is not None
-        self._listener.ready(Ready(self._url, found.path, nodes, restored, applied, self._booted.moment, extras))
+        self._listener.ready(Ready(self._url, found.path, nodes, restored, applied, self.stage.origin, extras))
 
     def _tidy_up(self) -> None:
         """Clean up after killed runs, where it delays neither the start nor the clients."""
         thread = threading.Thread(target=remove_leftovers, args=(self._listener.warn,), name="leftovers")
         thread.start()
         self._stack.callback(thread.join)
+
+    async def _route(self, method: str, path: str, credential: Any, body: bytes) -> Obj:
+        return await self.stage.faults.answer(method, path, credential, body)
 
 
 def _check_fits(options: UpOptions, saved: state.Saved, where: Location) -> None:

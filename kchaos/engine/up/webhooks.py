@@ -43,7 +43,7 @@ _REFUSALS = {
 
 
 class HttpsCaller:
-    """The ``Caller`` of a running cluster, from now until :meth:`close`."""
+    """The ``Caller`` of a running cluster, from now until :meth:`give_up`."""
 
     def __init__(self, live: Live, reach: Reach) -> None:
         self._live, self._reach = live, reach
@@ -52,14 +52,8 @@ class HttpsCaller:
         self._closed = False
         live.control.security.webhooks.caller = self
 
-    def close(self) -> None:
-        """Give up the calls that are under way. Call it while the loop is at rest."""
-        self._closed = True
-        if self._tasks:
-            self._live.loop.run_until_complete(self.give_up())
-
     async def give_up(self) -> None:
-        """Like :meth:`close`, on the running loop."""
+        """End the calls that are under way, and make no more."""
         self._closed = True
         for task in self._tasks:
             task.cancel()
@@ -85,6 +79,7 @@ class HttpsCaller:
 
     def call(self, question: Question, done: Callable[[Reply], None]) -> None:
         """From within the world: begin a call."""
+        self._live.pump.calls += 1
         self._live.pump.after(self._start, question, done)
 
     def _start(self, question: Question, done: Callable[[Reply], None]) -> None:
@@ -103,7 +98,11 @@ class HttpsCaller:
         except Exception as error:  # or the request would wait for ever
             LOG.error("a call to a webhook failed, which is a bug in kchaos. Please report this:", exc_info=error)
             reply = Reply(failure=question.failed(f"kchaos failed, please report it: {error!r}"))
-        self._live.pump.do(done, reply._replace(took_s=self._live.loop.time() - began_s))
+        self._live.pump.do(self._answer, done, reply._replace(took_s=self._live.loop.time() - began_s))
+
+    def _answer(self, done: Callable[[Reply], None], reply: Reply) -> None:
+        self._live.pump.calls -= 1
+        done(reply)
 
     async def _reply(self, question: Question) -> Reply:
         target, body = question.target, msgspec.json.encode(self._in_real_time(question))
