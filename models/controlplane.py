@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
 from kchaos.errors import HarnessError
 from kchaos.models.api.request import USER, Identity, Request
@@ -23,9 +24,13 @@ from kchaos.models.controllers.manager import ControllerManager
 from kchaos.models.metrics import Metrics
 from kchaos.models.scheduler.shell import Scheduler
 from kchaos.models.security.request_stages import Security, make_bootstrap
+from kchaos.models.store_members import Members
 from kchaos.models.topology import NodeSpec, default_labels
 from kchaos.runtime import Runtime
 from kchaos.sim.world import World
+
+if TYPE_CHECKING:
+    from kchaos.models.certificates.holders import Holders
 
 RESTART_S = 10.0
 """A static pod that exited is started again after the kubelet's first back-off."""
@@ -62,6 +67,9 @@ class ControlPlane:
         self.controllers: list[Callable[[Context], Controller]] = list(controllers)
         self.hosts = tuple(f"master-{i}" for i in range(masters))
         self.servers = tuple(f"{host}/{APISERVER}" for host in self.hosts)
+        self.members = Members(self.hosts)
+        self.holders: Holders | None = None
+        """The certificates of all programs, from the first fault of certificates on."""
         self.apis: dict[str, ApiServer] = {}
         self.managers: dict[str, ControllerManager] = {}
         self.schedulers: dict[str, Scheduler] = {}
@@ -199,6 +207,10 @@ class ControlPlane:
         self.apis[host].follow()
 
     # -- hooks and direct access ---------------------------------------------------------------------------------------
+
+    def real_members(self) -> Mapping[str, str]:
+        """Return the ``host:port`` of each member of a real etcd by its name; nothing if the store is in memory."""
+        return {}
 
     def leader(self, process: str) -> str | None:
         """Return the host whose controller manager or scheduler leads; None if none does."""

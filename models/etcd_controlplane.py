@@ -48,6 +48,9 @@ class Etcd(Protocol):
     def connect(self, rt: Runtime, alive: Callable[[], bool]) -> Connection:
         """Return a client for the API server of ``rt.host``. It closes when ``alive`` returns false."""
 
+    def endpoints(self) -> Mapping[str, str]:
+        """Return the ``host:port`` at which each member serves clients, past all faults of the network."""
+
     def resolve(self, fault: str, target: str) -> Resolved:
         """Return the members that a target such as ``leader()`` means now."""
 
@@ -146,6 +149,10 @@ class EtcdControlPlane(ControlPlane):
             isinstance(api, EtcdApiServer) and api.ready and self._runs(host, APISERVER)
             for host, api in self.apis.items()
         ) and all(self.leader(process) for process in (MANAGER, SCHEDULER))
+
+    def real_members(self) -> Mapping[str, str]:
+        """Return the ``host:port`` of each member by its name."""
+        return self.etcd.endpoints()
 
     def client(self, name: str, identity: Identity) -> Session:
         """Return an API session in which people with limited roles do the administrator's work."""

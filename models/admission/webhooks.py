@@ -22,7 +22,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.admission import warn
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.openapi.typed import DecodeError
-from kchaos.models.security.webhook_calls import BadAnswer, Dialogue, Question, Reply, Target, review_version
+from kchaos.models.security.webhook_calls import BadAnswer, Dialogue, Outcome, Question, Reply, Target, review_version
 from kchaos.models.security.webhooks import MUTATING, VALIDATING, Hook, matches_rules
 
 _AUDIT = "webhook.admission.k8s.io"
@@ -123,13 +123,27 @@ class Dispatcher:
 
     def _allowed(self, one: _Invocation, reply: Reply, mutating: bool) -> Verdict:
         """Pass on warnings and annotations. Raises the denial, or BadAnswer."""
-        request, verdict = self._attempt.request, verdict_of(reply, one.name, one.version, mutating)
+        request, outcome = (
+            self._attempt.request,
+            Outcome(one.hook.spec, mutating, self._attempt.operation, reply.took_s),
+        )
+        try:
+            verdict = verdict_of(reply, one.name, one.version, mutating)
+        except BadAnswer:
+            self._tell(reply, outcome._replace(code=503, failed=True))
+            raise
+        self._tell(reply, outcome if verdict.denial is None else outcome._replace(code=verdict.denial.code))
         for key, value in verdict.annotations.items():
             annotate(request, f"{one.name}/{key}", value)
         warn(request, verdict.warnings)
         if verdict.denial is not None:
             raise verdict.denial
         return verdict
+
+    def _tell(self, reply: Reply, outcome: Outcome) -> None:
+        """Tell of a call once, however often its request is decided."""
+        if self._webhooks.on_call is not None and self._dialogue is not None:
+            self._dialogue.once(reply.uid, partial(self._webhooks.on_call, outcome))
 
     def _failed(self, one: _Invocation, error: BadAnswer, annotation: str) -> None:
         if one.hook.spec.get("failurePolicy") != "Ignore":
@@ -158,7 +172,7 @@ class Dispatcher:
 
     def _simulated(self, one: _Invocation, obj: Obj | None, label: str) -> tuple[Obj | None, bool]:
         before = obj or self._attempt.old or {}
-        answer = partial(self._webhooks.answer, one.hook, before)
+        answer = partial(self._webhooks.answer, one.hook, before, True, self._attempt.operation)
         patch = answer() if self._dialogue is None else self._dialogue.once((label, self._attempt.request.name), answer)
         if obj is None or not patch or self._attempt.operation == "CONNECT":
             return obj, False
@@ -244,7 +258,7 @@ class Dispatcher:
                 refusals.append((reply.took_s, error))
         for one in chosen:
             if one.target is None:
-                self._webhooks.answer(one.hook, obj or self._attempt.old or {})
+                self._webhooks.answer(one.hook, obj or self._attempt.old or {}, False, self._attempt.operation)
         if refusals:
             raise min(refusals, key=lambda refusal: refusal[0])[1]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Protocol
+from typing import Any, Protocol
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
@@ -54,5 +54,5 @@ class Meter(Protocol):
     def watching(self, request: Request) -> None:
         """Note an authorised watch."""
 
-    def turned_away(self, sender: str, request: Request) -> None:
+    def turned_away(self, sender: str, credential: Any) -> None:
         """Note a request that has not been received, because its certificate is refused."""

@@ -71,6 +71,8 @@ class Hooks:
         """Called with each request before it is executed."""
         self.on_response: list[Callable[[Request, int], None]] = []
         """Called with each request and its status code."""
+        self.on_answer: list[Callable[[Request, int, Obj | None], None]] = []
+        """Called also with the object or the Status."""
         self.on_audit: list[Audit] = []
         """Called after each request from an ordinary user, like the real server's audit log."""
         self.on_slow_audit: list[Callable[[Request, str, int, float], None]] = []
@@ -95,6 +97,8 @@ class Hooks:
         """Tell the observers of a response: an object or a Status."""
         for hook in self.on_response:
             hook(request, code)
+        for reader in self.on_answer:
+            reader(request, code, answer)
         if "own_trail" in request.options:
             request.options["trail"].finished(code, answer)
 
@@ -115,6 +119,9 @@ def _bookmark(revision: int) -> list[Change]:
 
 class ApiServer:
     """One API server over a shared store."""
+
+    ready = True
+    """Whether it follows its store, apart from ``Hooks.alone``."""
 
     def __init__(self, rt: Runtime, store: Store, security: Security, hooks: Hooks) -> None:
         self._rt = rt

@@ -90,6 +90,10 @@ class Store:
         """Return the object, or None."""
         return self._tables[resource].get(key)
 
+    def counts(self) -> dict[str, int]:
+        """Return the number of objects of each kind that has any."""
+        return {name: len(table) for name, table in self._tables.items() if table}
+
     def is_stale(self, resource: str, key: Key) -> bool:
         """Return whether an object lies under an old key, so that even an update without a change must write it."""
         return self.staleness is not None and self.staleness(resource, key)

@@ -19,6 +19,7 @@ from kchaos.models.certificates.holders import Holders
 from kchaos.models.certificates.kubeadm import APISERVER, BY_NAME, CLIENT, KUBELET, MANAGER, SCHEDULER, SERVER, Part
 from kchaos.models.cluster import CALLS, PROXY, Cluster
 from kchaos.models.security.authentication import Certificate, Unauthorized
+from kchaos.models.store_members import Trouble
 from kchaos.runtime import Disconnected, Handler, Refused
 from kchaos.sim.world import Process
 
@@ -43,7 +44,7 @@ class Connections:
         self._cluster = cluster
         self._control = control = cluster.control
         self._world = cluster.world
-        self.holders = Holders(cluster)
+        self.holders = control.holders = Holders(cluster)
         self.dark: dict[tuple[Part, str], str] = {}
         """Why a part has stopped on a machine."""
         self._open: dict[str, dict[str, Process]] = {host: {} for host in control.hosts}
@@ -139,7 +140,10 @@ class Connections:
                 answer = self._inside(host, sender)
         if answer is None:
             serve(sender, payload)
-        elif answer.code == 0:
+            return
+        if answer.code == 401 and (meter := self._control.apis[host].meter) is not None:
+            meter.turned_away(sender, payload[2].credential if isinstance(payload[2], Request) else AS_CONNECTED)
+        if answer.code == 0:
             self._world.network.send(server, sender, Refused(payload))
         elif payload[0] == "req":
             self._world.network.send(server, sender, ("resp", payload[1], None, answer.status()))
@@ -223,8 +227,11 @@ class Connections:
                     apart[one] = apart[other] = why
                 else:
                     self._peers[one, other] = None
+        lone = [host for host in hosts if 2 * (1 + sum(host in pair for pair in self._peers)) <= len(hosts)]
+        troubles: dict[str, Trouble] = dict.fromkeys(lone, "apart")
+        self._control.members.set(self, troubles | dict.fromkeys(self._etcd_down, "stopped"))
         for host in hosts:
-            quorum = 2 * (1 + sum(host in pair for pair in self._peers)) > len(hosts)
+            quorum = host not in lone
             why = "" if quorum else apart.get(host, "")
             if host not in self._etcd_down and (quorum or why):
                 self._note(Part.ETCD, host, why)

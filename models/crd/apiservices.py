@@ -64,6 +64,18 @@ def custom_apiservice(name: str) -> Obj:
     return _local(group, version, (1000, 100), "true")
 
 
+def service_of(apiservice: Obj) -> tuple[str, ...]:
+    """Return the key of the Service behind an APIService, if it has one."""
+    service = apiservice["spec"].get("service")
+    return () if service is None else (f"{service.get('namespace', '')}/{service.get('name', '')}",)
+
+
+def backed_by(endpoints: Obj) -> tuple[str, ...]:
+    """Return the key of an EndpointSlice's Service, if it has one."""
+    name = get(endpoints, "metadata", "labels", "kubernetes.io/service-name")
+    return (f"{endpoints['metadata']['namespace']}/{name}",) if name else ()
+
+
 def availability(target: Obj, service: Obj | None, slices: list[Obj]) -> Obj:
     """Return the condition for an APIService's ``spec.service``. A ready endpoint counts as an answering one."""
     where = f'service/{target.get("name", "")} in "{target.get("namespace", "")}"'

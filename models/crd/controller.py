@@ -9,7 +9,15 @@ from __future__ import annotations
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.crd.apiservices import LOCAL, MANAGED, availability, custom_apiservice, local_apiservices
+from kchaos.models.crd.apiservices import (
+    LOCAL,
+    MANAGED,
+    availability,
+    backed_by,
+    custom_apiservice,
+    local_apiservices,
+    service_of,
+)
 from kchaos.models.crd.conditions import CLEANUP, settled, state
 from kchaos.models.crd.kinds import condition, holds, with_condition
 from kchaos.models.openapi.builtin import builtin_kinds
@@ -124,9 +132,9 @@ class ApiServiceController(_InServer):
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
         self.apiservices = ctx.informer(APISERVICES)
-        self.apiservices.add_index("service", _target)
+        self.apiservices.add_index("service", service_of)
         self.services, self.slices = ctx.informer("services"), ctx.informer("endpointslices")
-        self.slices.add_index("backed", _backed)
+        self.slices.add_index("backed", backed_by)
         self._at_start = {one["metadata"]["name"]: one for one in local_apiservices(builtin_kinds())}
         self.apiservices.add_handler(lambda old, new: self.queue.add((new or old or {})["metadata"]["name"]))
         self.definitions.add_handler(self._defined)
@@ -147,7 +155,7 @@ class ApiServiceController(_InServer):
     def _service_changed(self, old: Obj | None, new: Obj | None) -> None:
         obj = new or old or {}
         own = f"{obj['metadata']['namespace']}/{obj['metadata']['name']}"
-        for key in _backed(obj) or (own,):
+        for key in backed_by(obj) or (own,):
             for one in self.apiservices.by("service", key):
                 self.queue.add(one["metadata"]["name"])
 
@@ -165,21 +173,11 @@ class ApiServiceController(_InServer):
             await self.api.delete(APISERVICES, "", name, uid=found["metadata"]["uid"])
             return
         available = LOCAL
-        for key in _target(found):
+        for key in service_of(found):
             available = availability(found["spec"]["service"], self.services.get(key), self.slices.by("backed", key))
         wanted = with_condition(found, available, self.ctx.now())
         if wanted != found:
             await self.api.update(APISERVICES, wanted, "status")
-
-
-def _target(apiservice: Obj) -> tuple[str, ...]:
-    service = apiservice["spec"].get("service")
-    return () if service is None else (f"{service.get('namespace', '')}/{service.get('name', '')}",)
-
-
-def _backed(endpoints: Obj) -> tuple[str, ...]:
-    name = get(endpoints, "metadata", "labels", "kubernetes.io/service-name")
-    return (f"{endpoints['metadata']['namespace']}/{name}",) if name else ()
 
 
 CONTROLLERS: tuple[type[Controller], ...] = (NamingController, FinalizerController, ApiServiceController)

@@ -8,6 +8,7 @@ from kchaos.models.served.nodes import VERSION
 
 BUILD = Declared("kubernetes_build_info", "gauge", "The version of Kubernetes; always 1.", "git_version major minor")
 STARTED = Declared("process_start_time_seconds", "gauge", "When the process and its counters began, in Unix time.")
+LEADS = Declared("leader_election_master_status", "gauge", "1 if the process holds the Lease of this name.", "name")
 
 
 class ProcessInfo:

@@ -37,8 +37,14 @@ class RestClient:
 
     def __init__(self, client: Client) -> None:
         self._requests, self._durations = Numbers(REQUESTS), Histograms(DURATION)
+        self._client = client
         client.observers += (self._ended,)
         client.on_skipped = self._ended
+
+    def stop(self) -> None:
+        """Count no more."""
+        self._client.observers = tuple(one for one in self._client.observers if one != self._ended)
+        self._client.on_skipped = None
 
     def _ended(self, request: Request, error: ApiError | None, server: str, took_s: float, times: int = 1) -> None:
         if error is None:

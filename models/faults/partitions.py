@@ -86,11 +86,13 @@ class _WithoutQuorum:
         self._host = host
         self._hooks = cluster.control.hooks
         self._before = self._hooks.unanswered
+        cluster.control.members.set(self, {host: "apart"})
         self._watches = cluster.control.lose_store(host)
         cluster.disturbed()
 
     def undo(self) -> None:
         """Reconnect the member to the others."""
+        self._cluster.control.members.set(self, {})
         self._cluster.control.regain_store(self._host)
         self._cluster.disturbed()
 

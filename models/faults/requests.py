@@ -115,6 +115,11 @@ class _Failing(Refusing):
             return False
         return fnmatchcase(actor, self._actor) or (self._served and fnmatchcase(user, self._actor))
 
+    @property
+    def fills_store(self) -> bool:
+        """Return whether the store counts as full (kchaos.models.exporters)."""
+        return self._code == 507 and not self.over()
+
     def ends(self) -> str:
         return f"after {self._n} failed write{'s' * (self._n > 1)}" if self._n else ""
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Callable
+from typing import Protocol
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import container_resources, ended, is_true, name, namespace, terminating, uid
@@ -38,6 +39,19 @@ VOLUME_POLL_S = 1.0
 BURST_S = 2.0
 """How far the scheduler may get ahead of the time that its failures take."""
 IDENTITY = component("kube-scheduler")
+
+
+class SchedulerMeter(Protocol):
+    """Counts what a scheduler does (kchaos.models.exporters). ``key`` is a pod's uid."""
+
+    def decided(self, key: str, decision: Decision) -> None:
+        """Note a decision."""
+
+    def bound(self, key: str, worked: bool) -> None:
+        """Note the end of a binding. Only the first call after a decision counts."""
+
+    def dropped(self, key: str) -> None:
+        """Note that a pod no longer needs a node."""
 
 
 class Scheduler:
@@ -77,11 +91,25 @@ class Scheduler:
         self._due = False
         self._failure_s = constants.failed_scheduling_s
         self._busy_until_s = 0.0
+        self.meter: SchedulerMeter | None = None
 
     @property
     def leading(self) -> bool:
         """Return whether this scheduler is the active one."""
         return self._running
+
+    def pending(self) -> dict[str, int]:
+        """Return how many pods wait, by the names of the real scheduler's queues."""
+        elsewhere = (self._queued, self._unschedulable, self._assumed)
+        failed = [key for key in self._attempts if not any(key in one for one in elsewhere)]
+        pods = self.informers.of("pods").values() if self._running else ()
+        gated = [pod for pod in pods if pod["spec"].get("schedulingGates") and not terminating(pod)]
+        return {
+            "active": len(self._queued),
+            "backoff": sum(self._pod_by_uid(key) is not None for key in failed),
+            "gated": sum(pod["spec"].get("schedulerName", self.IDENT) == self.IDENT for pod in gated),
+            "unschedulable": len(self._unschedulable),
+        }
 
     def start(self) -> None:
         """Compete for leadership, or lead at once."""
@@ -172,6 +200,8 @@ class Scheduler:
         self._unschedulable.pop(key, None)
         self._attempts.pop(key, None)
         self._preempting.pop(key, None)
+        if self.meter is not None:
+            self.meter.dropped(key)
 
     # -- queue -------------------------------------------------------------------------------------------------------
 
@@ -276,6 +306,8 @@ class Scheduler:
     def _schedule(self, pod: Obj) -> None:
         key = uid(pod)
         decision = self.engine.decide(pod)
+        if self.meter is not None:
+            self.meter.decided(key, decision)
         if decision.node is not None:
             self.engine.assume(pod, decision.node)
             self._assumed[key] = decision.node
@@ -300,6 +332,8 @@ class Scheduler:
         }
 
         def done(_: Obj | None, error: ApiError | None) -> None:
+            if self.meter is not None:
+                self.meter.bound(uid(pod), error is None)
             if error is None:
                 text = f"Successfully assigned {namespace(pod)}/{name(pod)} to {node}"
                 self._events("kube-scheduler", pod, "Normal", "Scheduled", text)
@@ -314,6 +348,8 @@ class Scheduler:
 
     def _unassume(self, pod: Obj) -> None:
         key = uid(pod)
+        if self.meter is not None:
+            self.meter.bound(key, False)
         if self._assumed.pop(key, None) is None:
             return
         self.engine.forget(pod)

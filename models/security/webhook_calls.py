@@ -76,6 +76,18 @@ class Reply(NamedTuple):
     """Whether the failure lies in the clientConfig, so that no call was tried."""
 
 
+class Outcome(NamedTuple):
+    """How a call of an admission webhook has ended, whether real or simulated."""
+
+    webhook: Obj
+    mutating: bool
+    operation: str
+    took_s: float
+    code: int = 200
+    """That of a denial, or 503 if it has ``failed``."""
+    failed: bool = False
+
+
 class Caller(Protocol):
     """Makes the calls (kchaos.engine.up.webhooks)."""
 

@@ -10,7 +10,7 @@ Source: staging/src/k8s.io/apiserver/pkg/admission/plugin/webhook/{generic,mutat
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any, Literal, NamedTuple, get_args
 
@@ -23,7 +23,7 @@ from kchaos.models.api.resources import BY_PLURAL, Resource
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.security.rbac import Tables
-from kchaos.models.security.webhook_calls import Caller, Target, host_of, target_of
+from kchaos.models.security.webhook_calls import Caller, Outcome, Target, host_of, target_of
 
 MUTATING, VALIDATING = "mutatingwebhookconfigurations", "validatingwebhookconfigurations"
 
@@ -167,6 +167,7 @@ class Webhooks:
         self.caller: Caller | None = None
         """Set in a served cluster that really calls webhooks."""
         self._call_counts: dict[str, int] = {}
+        self.on_call: Callable[[Outcome], None] | None = None
 
     @property
     def configured(self) -> bool:
@@ -255,7 +256,7 @@ class Webhooks:
         answers = (WebhookResponse(deny=DENIAL),) if table.answers == "deny" else (WebhookResponse(patch=table.patch),)
         return Service(answers, outcome != "refused", float("inf") if late else table.latency_s)
 
-    def _ask(self, hook: Hook, obj: Obj) -> WebhookResponse | None:
+    def _ask(self, hook: Hook, obj: Obj, mutating: bool, operation: str) -> WebhookResponse | None:
         """Call a webhook and return its response, if any. Raises 500 if the call fails with failurePolicy Fail."""
         spec, place = hook.spec, webhook_address(hook.spec)
         known = self._service(hook)
@@ -265,8 +266,13 @@ class Webhooks:
         if place in self.services:
             self.services[place].asked += 1
         seconds = spec.get("timeoutSeconds", 10)
-        if known.listens and known.waits_s(seconds) < seconds:
-            return next((one for one in known.answers if one.applies_to(obj)), None)
+        failed = not known.listens or known.waits_s(seconds) >= seconds
+        response = None if failed else next((one for one in known.answers if one.applies_to(obj)), None)
+        if self.on_call is not None:
+            code = 503 if failed else 403 if response is not None and response.deny else 200
+            self.on_call(Outcome(spec, mutating, operation, known.waits_s(seconds), code, failed))
+        if not failed:
+            return response
         if spec.get("failurePolicy", "Fail") == "Ignore":
             return None
         service = (spec.get("clientConfig") or {}).get("service")
@@ -325,9 +331,9 @@ class Webhooks:
 
         return sum(waits(MUTATING)) + max(waits(VALIDATING), default=0.0)
 
-    def answer(self, hook: Hook, obj: Obj) -> tuple[Obj, ...]:
+    def answer(self, hook: Hook, obj: Obj, mutating: bool, operation: str) -> tuple[Obj, ...]:
         """Return the patch of a simulated webhook that allows an object. Raises 403 or 500."""
-        response = self._ask(hook, obj) or WebhookResponse()
+        response = self._ask(hook, obj, mutating, operation) or WebhookResponse()
         if response.deny:
             raise ApiError("Forbidden", f'admission webhook "{hook.spec["name"]}" denied the request: {response.deny}')
         return response.patch
@@ -341,15 +347,15 @@ class Webhooks:
             return obj
         called: list[tuple[Hook, Obj]] = []
         for hook in self._hooks(MUTATING, resource, request, obj, operation):
-            obj = self._apply(hook, obj)
+            obj = self._apply(hook, obj, operation)
             called.append((hook, obj))
         for hook, after in called:
             if hook.spec.get("reinvocationPolicy") == "IfNeeded" and obj != after:
-                obj = self._apply(hook, obj)
+                obj = self._apply(hook, obj, operation)
         return obj
 
-    def _apply(self, hook: Hook, obj: Obj) -> Obj:
-        patch = self.answer(hook, obj)
+    def _apply(self, hook: Hook, obj: Obj, operation: str) -> Obj:
+        patch = self.answer(hook, obj, True, operation)
         changed: Obj = json_patch(obj, list(patch)) if patch else obj
         return changed
 
@@ -357,4 +363,4 @@ class Webhooks:
         """Call all validating webhooks of a simulation. Raises 403 or 500."""
         if self._tables(VALIDATING):
             for hook in self._hooks(VALIDATING, resource, request, obj, operation):
-                self.answer(hook, obj)
+                self.answer(hook, obj, False, operation)

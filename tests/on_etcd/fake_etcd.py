@@ -55,6 +55,9 @@ class FakeEtcd:
     def resolve(self, fault, target):
         return Resolved(("m1",))
 
+    def endpoints(self):
+        return {"m1": "127.0.0.1:0"}
+
     def inject(self, fault, args):
         hosts = self.rng.sample(HOSTS, self.rng.randint(1, 3))
         self.trouble = dict.fromkeys(hosts, self.rng.choice(("cut", "deaf", "slow", "lagging")))

@@ -117,6 +117,10 @@ class RealEtcd:
         self._connections[rt.host] = RealConnection(self._shared, rt, self._linked[rt.host], alive)
         return self._connections[rt.host]
 
+    def endpoints(self) -> Mapping[str, str]:
+        """Return the ``host:port`` at which each member serves clients, past Toxiproxy."""
+        return {member: self.cluster.endpoint(member) for member in self.cluster.members}
+
     def resolve(self, fault: str, target: str) -> Resolved:
         """Return the members that a target means now."""
         return self.faults.resolve(fault, target)

@@ -137,7 +137,7 @@ MUTANTS = (
         "failed webhooks are passed over",
         webhooks.Webhooks,
         "_ask",
-        lambda self, hook, obj: None,
+        lambda self, hook, obj, mutating, operation: None,
         admitted.test_validating_webhooks,
     ),
 )
