@@ -100,6 +100,8 @@ def _harm(one: AlertFailure) -> str:
         parts.append(f"{'' if workload == one.target else workload.rpartition('/')[2] + ' '}down {span(outage_s)}")
     if one.harm.lost_requests:
         parts.append(f"{counted(one.harm.lost_requests, 'request')} lost")
+    if one.harm.jobs:
+        parts.append(f"{counted(len(one.harm.jobs), 'Job')} not done")
     over = [f"over after {span(one.harm.over_s)}"] if one.standing == "late" and one.harm.over_s is not None else []
     return ", ".join([*(parts or [f"violates {listed(one.harm.findings, 2)}"]), *over])
 

@@ -10,7 +10,9 @@ from kchaos.engine.results.alerts import Harm
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.figures import measure
 from kchaos.engine.simulation.session import Outcome
-from kchaos.history.record import Entry, Mark, Run
+from kchaos.history.record import Entry, Mark, Run, Write
+from kchaos.models.api.pods import is_true
+from kchaos.models.api.tree import get
 from kchaos.properties.model_checks import downgrade_model_bugs
 
 
@@ -21,6 +23,8 @@ class Damage(NamedTuple):
     lost: Mapping[str, float]
     violated: Sequence[tuple[str, str]]
     """Each property with the object at fault."""
+    jobs: Sequence[str]
+    """The Jobs that have not completed, and have no running pod."""
     over_s: Mapping[str, float]
     """From the fault until the last outage or loss of a workload or Service ended, if it did."""
 
@@ -42,8 +46,18 @@ def damage_of(outcome: Outcome, system: System, booted: Boot, fault_s: float) ->
         {key: s for key, s in figures.outage_s.items() if key in booted.workloads and not key.startswith("Job/")},
         lost,
         violated,
+        _undone_jobs(held),
         {key: round(t - fault_s, 1) for key, t in dict(_ends(held, healed_s)).items() if t < healed_s - 1},
     )
+
+
+def _undone_jobs(entries: Sequence[Entry]) -> list[str]:
+    last = {one.key: one for one in entries if isinstance(one, Write) and one.resource == "jobs"}
+    return [
+        f"Job/{key}"
+        for key, one in last.items()
+        if not is_true(one.obj, "Complete") and not get(one.obj, "status", "ready")
+    ]
 
 
 def _is(entry: Entry, what: str) -> bool:
@@ -75,11 +89,13 @@ def harm_of(damage: Damage, healthy: Damage) -> Harm | None:
     outage_s = {key: round(s, 1) for key, s in _beyond(damage.outage_s, healthy.outage_s).items()}
     lost = _beyond(damage.lost, healthy.lost)
     findings = tuple(sorted({prop for prop, where in damage.violated if (prop, where) not in healthy.violated}))
-    if not (outage_s or lost or findings):
+    jobs = tuple(one for one in damage.jobs if one not in healthy.jobs)
+    if not (outage_s or lost or findings or jobs):
         return None
     hit = [*outage_s, *lost]
-    over_s = max(damage.over_s[key] for key in hit) if hit and all(key in damage.over_s for key in hit) else None
-    return Harm(outage_s=outage_s, lost_requests=round(sum(lost.values())), findings=findings, over_s=over_s)
+    is_over = hit and not jobs and all(key in damage.over_s for key in hit)
+    over_s = max(damage.over_s[key] for key in hit) if is_over else None
+    return Harm(outage_s=outage_s, lost_requests=round(sum(lost.values())), jobs=jobs, findings=findings, over_s=over_s)
 
 
 def _beyond(figures: Mapping[str, float], healthy: Mapping[str, float]) -> dict[str, float]:

@@ -20,7 +20,8 @@ SHORTEST_HISTORY_S = 300
 REACTION_S = 900
 """Time for the cluster to show a failure: a rollout counts as stuck after ten minutes."""
 UP = "up"
-_SUFFIXES = ("", "_bucket", "_sum", "_count")
+SUFFIXES = ("", "_bucket", "_sum", "_count")
+"""What the name of a family's series may end with."""
 
 
 class Offer(NamedTuple):
@@ -105,7 +106,7 @@ class _Tracer:
         self._rules = rules
         self._targets = [{**labels, NAME: UP} for labels in offer.targets]
         self._jobs = {labels["job"] for labels in offer.targets}
-        self._scraped = {UP, *(name + suffix for name in offer.families for suffix in _SUFFIXES)}
+        self._scraped = {UP, *(name + suffix for name in offer.families for suffix in SUFFIXES)}
         self._recorders: dict[str, list[int]] = {}
         for number, rule in enumerate(rules):
             if not rule.is_alert:

@@ -12,10 +12,8 @@ from functools import cache
 from typing import NamedTuple
 
 from kchaos.engine.alerts.promql import NAME, Selector, quoted
-from kchaos.engine.alerts.scope import UP
+from kchaos.engine.alerts.scope import SUFFIXES, UP
 from kchaos.models.exporters.families import Family, Sample, Target
-
-_PARTS = ("", "_bucket", "_sum", "_count")
 
 
 class Written(NamedTuple):
@@ -56,8 +54,8 @@ class _Series:
         words = [_blank(self.changes[0][0])]
         ends = [*(scrape for scrape, _ in self.changes[1:]), scrapes]
         for (begin, value), end in zip(self.changes, ends, strict=True):
-            words.append(f"stale {_blank(end - begin - 1)}" if value is None else _repeated(value, end - begin))
-        return f'{{"series": {quoted(self.text)}, "values": "{" ".join(filter(None, words)).strip()}"}}'
+            words += ("stale", _blank(end - begin - 1)) if value is None else (_repeated(value, end - begin),)
+        return f'{{"series": {quoted(self.text)}, "values": "{" ".join(filter(None, words))}"}}'
 
 
 def _blank(count: int) -> str:
@@ -87,8 +85,13 @@ class Scraper:
         self._series: dict[str, _Series] = {}
         self._selected: dict[Selector, list[int]] = {one: [] for one in selectors}
         self._feeds: dict[tuple[str, ...], _Feed] = {}
-        self._named = cache(lambda name: [one for one in selectors if one.allows(NAME, name)])
-        self._wanted = cache(lambda name: any(self._named(name + part) for part in _PARTS))
+        by_name: dict[str, list[Selector]] = {}
+        for one in selectors:
+            by_name.setdefault(one.name, []).append(one)
+        self._named = cache(
+            lambda name: [*by_name.get(name, ()), *(one for one in by_name.get("", ()) if one.allows(NAME, name))]
+        )
+        self._wanted = cache(lambda name: any(self._named(name + part) for part in SUFFIXES))
 
     def scrape(self, targets: Iterable[Target]) -> None:
         """Scrape each target once. What a target no longer gives, or gave before it went down or away, turns stale."""
@@ -112,7 +115,7 @@ class Scraper:
             try:
                 series = known[key]
             except KeyError:
-                series = known[key] = self._new({**labels_of(target), **labels, NAME: family.name + suffix})
+                series = known[key] = self._new(target, family.name + suffix, labels)
             if series is not None:
                 present.add(series)
                 if series.value != value:
@@ -124,11 +127,12 @@ class Scraper:
             series.set(self._scrape, None)
         feed.samples, feed.present = samples, present
 
-    def _new(self, labels: Mapping[str, str]) -> _Series | None:
-        readers = [one for one in self._named(labels[NAME]) if one.matches(labels)]
+    def _new(self, target: Target, name: str, own: Mapping[str, str]) -> _Series | None:
+        labels = {**labels_of(target), **{label: value for label, value in own.items() if value}, NAME: name}
+        readers = [one for one in self._named(name) if one.matches(labels)]
         if not readers:
             return None
-        series = _Series({name: value for name, value in labels.items() if value})
+        series = _Series(labels)
         if series.text not in self._series:
             for selector in readers:
                 self._selected[selector].append(len(self._series))

@@ -62,6 +62,8 @@ class Harm(msgspec.Struct, frozen=True, kw_only=True):
     """Seconds without a serving pod, by workload."""
     lost_requests: int = 0
     """Requests lost."""
+    jobs: tuple[str, ...] = ()
+    """Jobs that failed or could not run."""
     findings: tuple[str, ...] = ()
     """Ids of the properties that were violated with an error or a warning."""
     over_s: float | None = None

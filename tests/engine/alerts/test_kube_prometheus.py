@@ -1,0 +1,70 @@
+"""kube-prometheus's alerts for pods, workloads and nodes fire in the failures that they are for, and in no other."""
+
+from pathlib import Path
+
+import pytest
+
+from kchaos.engine.alerts.campaign import alerts_in
+from kchaos.engine.alerts.failures import failures_of
+from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.simulation.boot import boot
+from tests.support import step, system_of
+
+HERE = Path(__file__).parent
+WEB, DB, AGENT = "Deployment/default/web", "StatefulSet/default/db", "DaemonSet/default/agent"
+NODE_LOST = {"KubeNodeNotReady": 16, "KubeNodeUnreachable": 16, "KubeletInstanceUnreachable": 16}
+ITS_PODS = {"KubePodNotReady": 16, "KubeDaemonSetMisScheduled": 16, "KubeDaemonSetRolloutStuck": 21}
+LOOPING = {"KubePodCrashLooping": 16, "KubePodNotReady": 16}
+NO_IMAGE = {"KubePodNotReady": 16, "KubeContainerWaiting": 61}
+
+
+def or_sooner(minutes):
+    """Prometheus 3 leaves the sample at the beginning of a range out."""
+    return pytest.approx(minutes - 0.5, abs=0.5)
+
+
+# Minutes from the fault. The next evaluation after it is at 1, so `for: 15m` gives 16. Rules that also ask for
+# `changes(...[5m]) == 0` or `[10m]` wait that much longer, and a Deployment's deadline for progress is 10 minutes.
+CASES = {
+    "healthy": ([], {}),
+    "one crash": ([step("container-kill", WEB)], {}),
+    "rollout": ([step("rollout", DB)], {}),
+    "drain": ([step("drain", "node-1")], {}),
+    "node lost": ([step("node-power-loss", "node-1")], NODE_LOST | ITS_PODS | {"KubeStatefulSetReplicasMismatch": 31}),
+    "node fenced": ([step("out-of-service", "node-1")], NODE_LOST),
+    "disk full": ([step("disk-full", "node-1")], {"KubeNodePressure": 11, "KubeDaemonSetRolloutStuck": 16}),
+    "Deployment crashes": (WEB, LOOPING | {"KubeDeploymentReplicasMismatch": 16}),
+    "StatefulSet crashes": (DB, LOOPING | {"KubeStatefulSetReplicasMismatch": 16}),
+    "DaemonSet crashes": (AGENT, LOOPING | {"KubeDaemonSetRolloutStuck": 16}),
+    "Job crashes": ("Job/default/migrate", {"KubeJobFailed": 16}),
+    "Deployment without image": ([step("image-pull-failure", WEB)], NO_IMAGE | {"KubeDeploymentRolloutStuck": 26}),
+    "StatefulSet without image": (
+        [step("image-pull-failure", DB)],
+        NO_IMAGE
+        | {"KubeStatefulSetUpdateNotRolledOut": or_sooner(21), "KubeStatefulSetReplicasMismatch": or_sooner(26)},
+    ),
+    "all nodes lost": (
+        [step("node-power-loss", "node-1"), step("node-power-loss", "node-2")],
+        NODE_LOST
+        | ITS_PODS
+        | {"KubeletDown": 16, "KubeDeploymentReplicasMismatch": 16, "KubeStatefulSetReplicasMismatch": 16},
+    ),
+}
+"""The steps, or the target of a crash loop, and all alerts that fire."""
+
+pytestmark = pytest.mark.needs("promtool")
+
+
+@pytest.fixture(scope="module")
+def fired():
+    system = system_of((HERE / "shop.yaml").read_text(encoding="utf-8"), nodes=2, zones=1)
+    booted = boot(system)
+    failures = failures_of(Variants(system, booted, 0), system, booted, "container-kill")
+    loops = {one.target: one.steps for one in failures if one.fault == "crash-loop"}
+    runs = [loops[steps] if isinstance(steps, str) else steps for steps, _ in CASES.values()]
+    return dict(zip(CASES, alerts_in(system, runs, [HERE / "kube-prometheus.yaml"]), strict=True))
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_exactly_these_alerts_fire(case, fired):
+    assert {name: round(after_s / 60) for name, after_s in fired[case].items()} == CASES[case][1]
