@@ -23,6 +23,8 @@ _KINDS = [
 ]
 _RESOURCES = frozenset(kind.resource for kind, _ in _KINDS)
 KNOWN = {name: metric for _, metrics in _KINDS for name, metric in metrics.items()}
+OF_SERVED = [name for name in KNOWN if name.startswith(("kube_endpoint_", "kube_service_status_"))]
+"""Only a served cluster has the controllers that write what these show."""
 MAX_KEPT = 500
 """The samples of more objects than these would take too much memory."""
 _FAR_S = 2.0**31

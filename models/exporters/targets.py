@@ -23,8 +23,9 @@ class Exporters:
         self.plane = PlaneExporters(cluster.control, real_s)
         self.nodes = nodes.NodeExporters(cluster, real_s, now_s or (lambda: real_s(world.epoch_s + world.loop.time())))
         self._state = state.KubeState(cluster.control, real_s)
-        self.known = frozenset({*self.plane.known, *state.KNOWN, *nodes.KNOWN})
-        """The names of all families that can be exported."""
+        unknown = state.OF_SERVED if cluster.control.hooks.extend is None else ()
+        self.known = frozenset({*self.plane.known, *state.KNOWN, *nodes.KNOWN}).difference(unknown)
+        """The names of the families whose values this cluster knows."""
 
     def targets(self) -> list[Target]:
         """Return the targets of now."""
