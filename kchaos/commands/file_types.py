@@ -47,6 +47,9 @@ RESULT = FileType(
 CASE_FILE = FileType(
     "a case of `kchaos operator`", "`kchaos replay {file}` runs it again, `kchaos explain {file}` lists its steps"
 )
+MOMENT_FILE = FileType(
+    "the objects at a finding of `kchaos operator`", "`kchaos up --replay {file}` serves them; its case is beside it"
+)
 OPERATOR_RESULT = FileType(
     "the result of `kchaos operator`", "`kchaos report {file}` writes its reports; each finding's `replay` is its case"
 )
@@ -138,6 +141,7 @@ def _json(data: bytes) -> Any:
 def _document(found: dict[str, Any]) -> FileType | None:
     scenario = STEPS_ON_ETCD if found.get("system") == ON_ETCD else SCENARIO_FILE
     by_format = {SCENARIO: scenario, "kchaos-session": SESSION, CASE: CASE_FILE, REPOSITORY: REPOSITORY_RESULT}
+    by_format["kchaos-operator-moment"] = MOMENT_FILE
     if str(found.get("format")) in by_format:
         return by_format[found["format"]]
     if str(found.get("format")).startswith("kchaos-operator/"):

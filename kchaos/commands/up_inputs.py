@@ -14,6 +14,7 @@ from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.inputs.size_limit import refuse_too_many
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.engine.up.application import NODES, Application
+from kchaos.engine.up.objects_file import CASE, MOMENT
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.admission.ceiling import MAX_PODS
 from kchaos.models.api.ids import object_id
@@ -48,8 +49,10 @@ def read_application(paths: Sequence[str], options: Mapping[str, Any], warn: Cal
 
 
 def check_replayable(file: Path) -> None:
-    """Raise InvalidScenario unless a file may be a scenario of the simulation."""
+    """Raise InvalidScenario unless a file may be a scenario of the simulation, or a controller's case."""
     reject_special_file(file)
+    if file.name.endswith((CASE, MOMENT)):
+        return
     if require_type(file, SCENARIO_FILE, STEPS_ON_ETCD) == STEPS_ON_ETCD:
         raise InvalidScenario(
             "a run on a real etcd does not repeat, so the moment of its finding cannot be found again",

@@ -55,6 +55,7 @@ class Moment(msgspec.Struct, frozen=True, kw_only=True):
 class Found(msgspec.Struct, frozen=True, kw_only=True):
     """A finding."""
 
+    fingerprint: str = ""
     id: str
     name: str
     severity: Literal["error", "warning", "info"]

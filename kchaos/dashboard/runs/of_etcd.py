@@ -28,7 +28,7 @@ _PHASES = {
     "settle": "waiting for the members to agree",
     "final": "reading all keys",
 }
-_TONES = {"ok": "pass", "failed": "fail", "unknown": "unknown"}
+_TONES = {"ok": "", "failed": "fail", "unknown": "unknown"}
 _DOWN = ("killed", "stopped", "exited", "paused")
 _NO_CLUSTER = (
     "This run had a real etcd and no Kubernetes, and it does not repeat, so there is no cluster to open. The report "
@@ -59,34 +59,35 @@ class EtcdNews:
 
     def on_entry(self, entry: Entry) -> None:
         """Take note of an entry. The members' statuses come four times a second, and carry the news."""
-        if not isinstance(entry, Mark):
-            return
-        data = entry.data
-        if entry.what == OP:
+        if isinstance(entry, Mark):
+            with self._lock:
+                self._take(entry)
+
+    def _take(self, mark: Mark) -> None:
+        data = mark.data
+        if mark.what == OP:
             self._outcomes[data["outcome"]] += 1
-            self._operations.appendleft(entry)
-        elif entry.what == "status":
-            with self._lock:
-                self._statuses[data["member"]] = data
-                if self._publisher.is_due():
-                    self._tell(entry.t)
-        elif entry.what == "member":
-            with self._lock:
-                self._events[data["member"]] = data["event"]
-        elif entry.what == "fault":
-            with self._lock:
-                self._fault(entry)
-        elif entry.what == "phase" and data["name"] in _PHASES:
-            self._chaos_began_s = entry.t if data["name"] == "chaos" else self._chaos_began_s
+            self._operations.appendleft(mark)
+        elif mark.what == "status":
+            self._statuses[data["member"]] = data
+            if self._publisher.is_due():
+                self._tell(mark.t)
+        elif mark.what == "member":
+            self._events[data["member"]] = data["event"]
+        elif mark.what == "fault":
+            self._fault(mark)
+        elif mark.what == "phase" and data["name"] in _PHASES:
+            self._chaos_began_s = mark.t if data["name"] == "chaos" else self._chaos_began_s
             self._publisher.tell(phase=_PHASES[data["name"]])
 
     def on_cluster(self, entry: Entry) -> None:
         """Take note of an entry of the Kubernetes on this etcd."""
         if isinstance(entry, Mark) and entry.what == "fault":
-            if entry.data["action"] == "injected":
-                self._of_cluster[entry.data["step"]] = _named(entry)
-            else:
-                self._of_cluster.pop(entry.data["step"], None)
+            with self._lock:
+                if entry.data["action"] == "injected":
+                    self._of_cluster[entry.data["step"]] = _named(entry)
+                else:
+                    self._of_cluster.pop(entry.data["step"], None)
 
     def interrupted(self, why: str) -> None:
         """Say where an interrupted run is saved."""
@@ -109,14 +110,21 @@ class EtcdNews:
             )
             for one in result.findings
         ]
+        self._tell_totals(result)
         self._publisher.show(findings)
         self._publisher.report(None, page.encode)
         self._publisher.conclude(result.verdict.value, headline(result), result.reasons)
 
     def conclude_cluster(self, result: Result, folder: Path | None, formats: Collection[str]) -> None:
         """Show the result of `kchaos run --store etcd`."""
+        assert result.store is not None
+        self._tell_totals(result.store.etcd)
         show_result(self._publisher, result)
         show_verdict(self._publisher, result, folder, formats)
+
+    def _tell_totals(self, result: EtcdResult) -> None:
+        figures = _figures(result.operations_per_s, result.operations, result.failed, result.unknown, self._injected)
+        self._publisher.tell(figures=figures)
 
     def _fault(self, mark: Mark) -> None:
         if mark.data["action"] == "injected":
@@ -130,13 +138,8 @@ class EtcdNews:
     def _tell(self, now_s: float) -> None:
         (then_s, before), total = self._counts[0], self._outcomes.total()
         self._counts.append((now_s, total))
-        figures = [
-            ("operations a second", f"{(total - before) / max(1e-3, now_s - then_s):,.0f}"),
-            ("operations", f"{total:,}"),
-            ("failed", f"{self._outcomes['failed']:,}"),
-            ("with an unknown outcome", f"{self._outcomes['unknown']:,}"),
-            ("faults of etcd", str(self._injected)),
-        ]
+        rate = (total - before) / max(1e-3, now_s - then_s)
+        figures = _figures(rate, total, self._outcomes["failed"], self._outcomes["unknown"], self._injected)
         tables = [
             Table("Members", ("Member", "Term", "Revision", "Applied index", "Role"), tuple(self._members())),
             Table("The last faults of etcd", ("Fault", "Target", "Injected", "Healed"), tuple(self._fault_rows())),
@@ -165,6 +168,11 @@ class EtcdNews:
             healed_s = self._healed_s.get(one.data["step"])
             cells = (one.data["name"], str(one.data["args"]["target"]), f"{one.t:.1f} s")
             yield Row((*cells, "not yet"), "warning") if healed_s is None else Row((*cells, f"{healed_s:.1f} s"))
+
+
+def _figures(rate: float, operations: int, failed: int, unknown: int, faults: int) -> list[tuple[str, str]]:
+    names = ("operations a second", "operations", "failed", "with an unknown outcome", "faults of etcd")
+    return [(name, f"{one:,.0f}") for name, one in zip(names, (rate, operations, failed, unknown, faults), strict=True)]
 
 
 def _named(fault: Mark) -> str:

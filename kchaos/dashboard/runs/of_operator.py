@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Sequence
 from pathlib import Path
 
+from kchaos.check.verdict import fingerprint
 from kchaos.dashboard.runs.news import MAX_ROWS, REPORT, Found, Moment, Row, Table
 from kchaos.dashboard.runs.of_run import NOT_YET, Rate, found_of, up_command
 from kchaos.dashboard.runs.publisher import Publisher
@@ -48,6 +49,7 @@ class OperatorNews:
     def _show(self, problem: Problem, struck: str) -> None:
         hide = self._hider.text
         found = Found(
+            fingerprint=fingerprint(problem.id, problem.root),
             id=problem.id,
             name=problem.name,
             severity="error" if problem.severity == "error" else "warning",

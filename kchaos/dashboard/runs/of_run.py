@@ -46,6 +46,7 @@ def runs_code(one: Declared) -> bool:
 def found_of(one: Finding, moment: Moment, details: Sequence[str] = ()) -> Found:
     """Return a finding as the dashboard shows it."""
     return Found(
+        fingerprint=one.fingerprint,
         id=one.id,
         name=one.property,
         severity=one.severity.value,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import tempfile
 from collections import Counter
+from contextlib import ExitStack
 from pathlib import Path
 from typing import NamedTuple
 
@@ -86,7 +87,15 @@ def _one(visit: Visit) -> Values:
         "counted": _counted(run),
         "runs": board.runs,
         "report": REPORT if REPORT in run.files else "",
+        "not_here": _why_not_here(visit),
     }
+
+
+def _why_not_here(visit: Visit) -> str:
+    """Return why this viewer cannot open findings in this cluster, if so."""
+    if not visit.viewer.is_admin:
+        return "Opening it here takes the group system:masters."
+    return f"It does not open here: {why}." if (why := visit.stage.no_moments) else ""
 
 
 def _report(visit: Visit) -> str:
@@ -100,16 +109,21 @@ async def _open(visit: Visit) -> Done:
     run, name = _run(visit), visit.query.get("file", "")
     if name not in run.files or name == REPORT:
         raise Refused("This run has sent no such finding.", 404)
-    with tempfile.TemporaryDirectory(prefix="kchaos-") as folder:
-        file = Path(folder, name)  # the name says which of a scenario's findings is meant
-        try:
+    stage = visit.stage
+    try:
+        with tempfile.TemporaryDirectory(prefix="kchaos-") as folder, ExitStack() as unless_opened:
+            file = Path(folder, name)  # the name says which of a scenario's findings is meant
             file.write_bytes(_without_code(run.file(name)))
-            await visit.stage.open_replay(file)
-        except OSError as error:
-            raise Refused(f"Can't write a temporary file: {error.strerror}.") from error
-        except InvalidScenario as error:  # its place is the temporary file
-            raise InvalidScenario(f"{name} can't be opened: {error.message}", hint=error.hint) from error
-    return Done(f"The cluster is now at this moment: {visit.stage.moment} What ran before is saved as a moment.", "/")
+            if not stage.paused and not stage.busy:  # or the moment would be over before anybody has looked at it
+                stage.pause()
+                unless_opened.callback(stage.resume)
+            moment = await stage.open_replay(file)
+            unless_opened.pop_all()
+    except OSError as error:
+        raise Refused(f"Can't write a temporary file: {error.strerror}.") from error
+    except InvalidScenario as error:  # its place is the temporary file
+        raise InvalidScenario(f"{name} can't be opened: {error.message}", hint=error.hint) from error
+    return Done(f"The cluster is paused at this moment: {moment.rstrip('.')}. What ran before is under Moments.", "/")
 
 
 def _without_code(content: bytes) -> bytes:

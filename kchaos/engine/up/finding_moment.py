@@ -7,6 +7,7 @@ from pathlib import Path
 
 from kchaos.check.property import Property, Violation
 from kchaos.check.verdict import fingerprints_of
+from kchaos.engine.campaign.best_runs import rank
 from kchaos.engine.simulation.session import Outcome
 from kchaos.properties.model_checks import downgrade_model_bugs
 
@@ -28,14 +29,14 @@ def moment_of(outcome: Outcome, file: Path, name: str) -> tuple[float, str]:
         return at_s, f"the scenario has no finding, so this is its {'last step' if fired else 'start'}"
     in_file, in_name = _FILE.match(file.name), _NAME.fullmatch(name)
 
-    def rank(pair: tuple[Property, Violation]) -> tuple[object, ...]:
+    def unlike(pair: tuple[Property, Violation]) -> tuple[object, ...]:
         prop, one = pair
         by_file = in_file and any(known.startswith(in_file[2]) for known in fingerprints_of(prop.id, one))
         by_id = in_name and in_name[1] == prop.id
         by_words = by_id and in_name and (in_name[2].startswith(one.summary) or one.summary.startswith(in_name[2]))
-        return not by_file, not by_words, not by_id, one.severity.rank, one.t
+        return not by_file, not by_words, not by_id, rank(0, one) if by_file else (one.severity.rank, one.t)
 
-    prop, chosen = min(found, key=rank)
+    prop, chosen = min(found, key=unlike)
     at_s = max(at_s, chosen.t)
     words = f"{at_s - began_s:.1f} s into the scenario, where {prop.id} begins. {chosen.object}: {chosen.summary}"
     if in_name and in_name[1] != prop.id and re.fullmatch(r"[A-Z]+[0-9]+", in_name[1]):

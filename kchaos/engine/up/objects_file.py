@@ -17,6 +17,7 @@ from kchaos.engine.up import state
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.boot import Booted, boot_in_memory
 from kchaos.errors import InvalidScenario, Location
+from kchaos.models.image import renumbered
 from kchaos.models.served.clock import Clock
 from kchaos.scenario import wrong
 
@@ -44,8 +45,8 @@ def moment_beside(case: Path) -> Path:
     return case.with_name(case.name.removesuffix(CASE) + MOMENT)
 
 
-def boot_objects(file: Path, port: int, speed: float, stack: ExitStack) -> Booted:
-    """Return the cluster of a moment, or of the case beside one. Raises InvalidScenario."""
+def boot_objects(file: Path, port: int, speed: float, stack: ExitStack, revision: int) -> Booted:
+    """Return the cluster of a moment, or of the case beside one, after a ``revision``. Raises InvalidScenario."""
     if file.name.endswith(CASE):
         file = moment_beside(file)
     where = Location(str(file))
@@ -65,4 +66,5 @@ def boot_objects(file: Path, port: int, speed: float, stack: ExitStack) -> Boote
     except (ValueError, OverflowError, RecursionError, msgspec.DecodeError) as error:
         why = wrong(error) if isinstance(error, msgspec.ValidationError) else str(error)
         raise InvalidScenario(f"the moment is damaged: {why}", location=where, hint=_AGAIN) from error
+    image = renumbered(image, revision) if revision else image
     return boot_in_memory(application, port, image, speed, stack)._replace(moment=f"{found.words} {DIFFERS}")

@@ -14,12 +14,13 @@ from pathlib import Path
 from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.scenario_checks import load_system
-from kchaos.engine.simulation.session import Outcome, Session, run
+from kchaos.engine.simulation.session import Session, run
 from kchaos.engine.up.boot import Booted
+from kchaos.engine.up.finding_moment import moment_of
+from kchaos.engine.up.objects_file import CASE, MOMENT, boot_objects
 from kchaos.models.image import renumbered
 from kchaos.models.rest.serving import serve
 from kchaos.models.served.clock import Clock
-from kchaos.properties.model_checks import downgrade_model_bugs
 
 AFTER_S = 0.0001
 """The run stops this much after the finding, when all else of that instant has happened."""
@@ -34,15 +35,17 @@ def _stop() -> None:
 
 
 def boot_replay(file: Path, port: int, speed: float, stack: ExitStack, revision: int = 0) -> Booted:
-    """Run the scenario twice: to find its worst violation, and up to there. Raises InvalidScenario.
+    """Run the scenario twice: to find its finding, and up to there. Raises InvalidScenario.
 
     All resourceVersions are later than ``revision``, which clients may have seen of another cluster.
     """
+    if file.name.endswith((CASE, MOMENT)):
+        return boot_objects(file, port, speed, stack, revision)
     scenario, system = load_system(file)
     booted = boot(system, scenario.seed)
     if revision:
         booted = booted._replace(image=renumbered(booted.image, revision))
-    at_s, moment = _moment(run(system, booted, scenario))
+    at_s, moment = moment_of(run(system, booted, scenario), file, scenario.name)
     session = stack.enter_context(closing(Session(system, booted, scenario, properties=())))
     cluster = session.cluster
     cluster.world.loop.schedule(at_s + AFTER_S, _stop, (), None, background=True)
@@ -80,16 +83,3 @@ async def boot_replay_aside(file: Path, port: int, speed: float, stack: ExitStac
             gc.enable()
     stack.enter_context(own)
     return booted
-
-
-def _moment(outcome: Outcome) -> tuple[float, str]:
-    """Return when the worst finding begins, and what it is. It needs all steps, so it is not before the last."""
-    began_s = next(one.t for one in outcome.run.marks("phase") if one.data["name"] == "chaos")
-    fired = [one.t for one in outcome.run.marks("fault") if one.data["action"] == "injected"]
-    at_s = max([began_s, *fired])
-    found = downgrade_model_bugs(outcome.violations, outcome.scenario.steps)
-    if not found:
-        return at_s, f"the scenario has no finding, so this is its {'last step' if fired else 'start'}"
-    prop, worst = min(found, key=lambda pair: (pair[1].severity.rank, pair[1].t))
-    at_s = max(at_s, worst.t)
-    return at_s, f"{at_s - began_s:.1f} s into the scenario, where {prop.id} begins. {worst.object}: {worst.summary}"
