@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from kchaos.dashboard import clock, faults, lists, logs, objects, operations, overview
+from kchaos.dashboard.network import page as network
 from kchaos.dashboard.page import Action, Document, Page
 from kchaos.dashboard.runs import pages as runs
+from kchaos.dashboard.story import page as story
 
 ALL: tuple[Page | Action | Document, ...] = (
     # one line for each module
@@ -15,5 +17,7 @@ ALL: tuple[Page | Action | Document, ...] = (
     *logs.PAGES,
     *faults.PAGES,
     *clock.PAGES,
+    *story.PAGES,
+    *network.PAGES,
     *runs.PAGES,
 )

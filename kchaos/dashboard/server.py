@@ -16,6 +16,7 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.server import ServerState
 
 from kchaos.dashboard import runs
+from kchaos.dashboard.story.narrator import Story
 
 if TYPE_CHECKING:
     from kchaos.dashboard.app import App
@@ -92,4 +93,5 @@ async def attached(port: int, stage: Stage) -> AsyncIterator[Mapping[str, str]]:
     """Serve the dashboard of `kchaos up`, and yield its link."""
     async with serving(stage, port, stage.warn) as dashboard:
         runs.attach(dashboard, stage)
+        dashboard.kept[Story] = Story(stage)
         yield {"dashboard": dashboard.link}

@@ -205,6 +205,10 @@ class SimNetwork:
         """Return the directions that are cut now."""
         return [pair for pair, link in self._links.items() if link.cuts > 0]
 
+    def impaired(self) -> dict[tuple[str, str], Link]:
+        """Return the directions that delay, lose, duplicate or reorder messages now."""
+        return {pair: link for pair, link in self._links.items() if link.impaired}
+
     def heal(self, source: str, target: str) -> None:
         """Undo one cut; the last one lets what was held arrive, in order."""
         link = self.link(source, target)

@@ -190,9 +190,13 @@ class NodeLifecycleController(Controller):
         return [at for at in passes if at - oldest > 2 * self.ctx.constants.node_lease_renew_s]
 
     def silences(self) -> dict[str, float]:
-        """Return for how many seconds no pass has seen a heartbeat of each node that counts as ready."""
-        now = self.rt.now()
-        return {key: now - record.probe_s for key, record in self._health.items() if self._ready[key] == "True"}
+        """Return for how many seconds each node that counts as ready has been silent, as the passes will count it."""
+        now, period_s, found = self.rt.now(), self.ctx.constants.node_monitor_period_s, {}
+        for key, record in self._health.items():
+            if self._ready[key] == "True" and (node := self._nodes.get(key)) is not None:
+                next_pass = now + (record.probe_s - now) % period_s
+                found[key] = now - health.observed(record, node, self._lease_of(key), next_pass).probe_s
+        return found
 
     def untainted(self) -> dict[str, float | None]:
         """Return in how many seconds each unready node gets its NoExecute taint; None while evictions are halted."""

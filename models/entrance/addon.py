@@ -20,7 +20,7 @@ from kchaos.models.apiserver.store import Event
 from kchaos.models.cluster import Cluster
 from kchaos.models.entrance.balancer import is_local
 from kchaos.models.entrance.controllers import EXPOSED, Controller
-from kchaos.models.entrance.legs import NO_BACKEND, NO_ROUTE, Flow, Legs, add
+from kchaos.models.entrance.legs import NO_BACKEND, NO_ROUTE, Flow, Legs, add, reachable
 from kchaos.models.entrance.routes import ANY_HOST, EXACT, PREFIX, Port, Target, for_host, match
 from kchaos.models.entrance.routing import Routing
 
@@ -156,7 +156,8 @@ class Entrance(Addon):
             hosts=sorted(hosts),
             lost=lost,
             notice_s=balancer.delay_s if balancer is not None else 0.0,
-            no_nodes=service is not None and not any(map(self._legs.reachable, self._legs.pool(service))),
+            no_nodes=service is not None
+            and not any(reachable(self._cluster, node) for node in self._legs.pool(service)),
         )
 
     def _record_samples(self) -> None:

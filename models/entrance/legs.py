@@ -48,6 +48,18 @@ def add(table: dict[str, float], key: str, share: float) -> None:
     table[key] = table.get(key, 0.0) + share
 
 
+def reachable(cluster: Cluster, node: str) -> bool:
+    """Return whether a node can be reached from outside: it runs, and is not cut off from masters and workers."""
+    world, masters = cluster.world, cluster.control.hosts
+    host = world.hosts.get(node)
+    if host is None or not host.up or host.paused:
+        return False
+    return not (
+        all(world.network.is_cut(one, node) for one in masters)
+        and any(world.network.is_cut(one, node) for one in cluster.kubelets if one not in masters)
+    )
+
+
 class Legs:
     """Follows requests through a cluster as it is now. ``spaces`` are the namespaces whose labels are known."""
 
@@ -73,7 +85,10 @@ class Legs:
         if service is None or port is None:
             return self.to_endpoints(key, wanted)
         port = port._replace(node_port=port.node_port or port.port)  # a balancer may do without node ports
-        rules = {node: self._rules(node, key, port) if self.reachable(node) else None for node in self.pool(service)}
+        rules = {
+            node: self._rules(node, key, port) if reachable(self._cluster, node) else None
+            for node in self.pool(service)
+        }
         passing = {
             node: found is not None and (not port.external_local or any(one.ready for one in found.local))
             for node, found in rules.items()
@@ -122,17 +137,6 @@ class Legs:
             return known
         return [name for name in known if EXCLUDED not in labels(nodes[name])] or known
 
-    def reachable(self, node: str) -> bool:
-        """Return whether a node can be reached from outside: it runs, and is not cut off from masters and workers."""
-        world, masters = self._cluster.world, self._cluster.control.hosts
-        host = world.hosts.get(node)
-        if host is None or not host.up or host.paused:
-            return False
-        return not (
-            all(world.network.is_cut(one, node) for one in masters)
-            and any(world.network.is_cut(one, node) for one in self._cluster.kubelets if one not in masters)
-        )
-
     def _rules(self, node: str, key: str, port: ServicePort) -> Categories:
         """Return the endpoints in a node's rules. Large clusters have no kube-proxy, and a new one has no rules yet."""
         proxy = self._cluster.proxies.get(node)
@@ -170,7 +174,7 @@ class Legs:
         flow = Flow({}, {} if backends else {"no endpoints": 1.0}, {})
         for one in backends:
             if proxy is None:
-                why = self._cluster.why_fails(one, one.node) if self.reachable(one.node) else "timeout"
+                why = self._cluster.why_fails(one, one.node) if reachable(self._cluster, one.node) else "timeout"
             else:
                 why = (
                     "policy" if self._forbidden(proxy, one) else self._cluster.why_fails(one, proxy["spec"]["nodeName"])

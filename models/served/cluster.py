@@ -132,9 +132,14 @@ def _takes_pods(node: Obj) -> bool:
     return is_true(node, "Ready") and all(one["key"] != NOT_READY for one in get(node, "spec", "taints", default=()))
 
 
+def master_address(index: int) -> str:
+    """Return the address of the n-th master, counted from 0."""
+    return f"192.168.255.{index + 1}"
+
+
 def _own_endpoints(masters: int, port: int) -> Iterator[tuple[str, Obj]]:
     """Yield what is behind the Service ``kubernetes``. The addresses are those of the simulated masters."""
-    addresses = [f"192.168.255.{number}" for number in range(1, masters + 1)]
+    addresses = [master_address(index) for index in range(masters)]
     meta, ports = {"name": "kubernetes", "namespace": "default"}, [{"name": "https", "port": port, "protocol": "TCP"}]
     endpoints = {
         "apiVersion": "v1",

@@ -5,6 +5,7 @@ It imports little, since a served cluster uses it from its start.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
@@ -40,6 +41,11 @@ _WHO = {
 def who(actor: str) -> str:
     """Return the author of a write as the subject of a sentence."""
     return _WHO.get(actor, f"the {actor}" if "controller" in actor else actor)
+
+
+def masked(message: str) -> str:
+    """Return a message without the suffixes of generated names, so that it is the same for each pod."""
+    return re.sub(r"-[bcdfghjklmnpqrstvwxz2456789]{5}\b", "-…", message)
 
 
 def node_changes(entry: Write) -> Iterator[Change]:
@@ -102,13 +108,13 @@ def display_name(workload: str) -> str:
     return f"{kind} {rest}"
 
 
-def injection(data: Mapping[str, Any], summary: str) -> str:
+def injection(data: Mapping[str, Any], summary: str, verb: str = "") -> str:
     """Describe a fault that is injected. A symbolic target and the arguments that the step sets are in brackets."""
     target = str(data["args"].get("target", "")) + (f" ({data['words']})" if data.get("words") else "")
     given = ", ".join(
         f"{name} {value}" for name, value in data["args"].items() if name != "target" and not isinstance(value, dict)
     )
-    return f"{data['name']} of {target}: {summary}{f' ({given})' if given else ''}"
+    return f"{data['name']} of {target}{verb}: {summary}{f' ({given})' if given else ''}"
 
 
 def no_target(data: Mapping[str, Any]) -> str:

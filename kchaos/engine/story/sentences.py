@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
@@ -186,7 +185,7 @@ class _StoryBuilder:
                 )
                 yield Sentence(t, text)
         elif mark.what == "event" and data.get("type") == "Warning" and data["reason"] in changes.REFUSALS and t >= 0:
-            event = f"{data['reason']} {data['kind']} {_GENERATED.sub('-…', data['message'])}"
+            event = f"{data['reason']} {data['kind']} {changes.masked(data['message'])}"
             if event not in self._refusals and self._concerns(data):
                 self._refusals[event] = None
                 yield Sentence(
@@ -275,7 +274,3 @@ class _StoryBuilder:
         for what, detail in changes.pod_changes(entry):
             text, key = _PODS[what]
             yield Sentence(t, text.format(name=name, who=who, detail=detail), key.format(who=who, detail=detail))
-
-
-_GENERATED = re.compile(r"-[bcdfghjklmnpqrstvwxz2456789]{5}\b")
-"""The suffix of a generated name. It is masked so that the same message is not repeated for each pod."""
