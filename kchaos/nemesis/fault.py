@@ -43,7 +43,7 @@ class SelfEnding(Protocol):
 
 
 RESUMED = "resumed"
-"""An argument that only a fault from a saved moment has. What it did to objects is there already."""
+"""The argument with the memory of a fault from a saved moment. What it did to objects is there already."""
 
 
 @runtime_checkable
@@ -51,7 +51,7 @@ class Remembering(Protocol):
     """An :class:`Active` that cannot be undone, or go on, without what it knows. Only a served cluster asks."""
 
     def memory(self) -> Any:
-        """Return what ``inject`` gets as ``args[RESUMED]``. It never changes, and refers to no cluster."""
+        """Return what ``inject`` gets as ``args[RESUMED]``. It refers to no cluster; None starts anew."""
 
 
 class Once:

@@ -169,7 +169,8 @@ class Nemesis(Generic[C]):
             )
             fired.targets.append(args["target"])
             fired.arguments.append(args)
-            fired.actives.append(kind.inject(self._cluster, {**kind.complete(args), RESUMED: memory}))
+            remembered = {RESUMED: memory} if memory is not None else {}
+            fired.actives.append(kind.inject(self._cluster, kind.complete(args) | remembered))
         self._fired.append(fired)
 
     def undo(self, index: int) -> None:

@@ -67,7 +67,15 @@ class _PodKill:
         return {"pods_deleted": self.deleted}
 
 
-class _SlowStart:
+class _Restarting:
+    """Base of the faults that begin with a restart of the workload."""
+
+    def memory(self) -> bool:
+        """Return that it has been restarted."""
+        return True
+
+
+class _SlowStart(_Restarting):
     """Makes new containers of the workload start slowly, and restarts the workload so that this has an effect."""
 
     def __init__(self, cluster: Cluster, target: str, extra_s: float, resumed: bool) -> None:
@@ -87,7 +95,7 @@ class _SlowStart:
         return {"slow_starts": sum(k.runtime.evidence.get("slow_starts", 0) for k in self._cluster.kubelets.values())}
 
 
-class _BadImage:
+class _BadImage(_Restarting):
     """Makes the workload's image pulls fail, and restarts the workload so that this has an effect."""
 
     def __init__(self, cluster: Cluster, target: str, resumed: bool) -> None:

@@ -28,8 +28,11 @@ class Api:
         self._address = urlsplit(cluster["server"]).netloc
         self._context = tls_context(cluster, entries(config, "user")[NAME])
 
+    def connection(self) -> HTTPSConnection:
+        return HTTPSConnection(self._address, context=self._context, timeout=60)
+
     def send(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
-        connection = HTTPSConnection(self._address, context=self._context, timeout=60)
+        connection = self.connection()
         try:
             connection.request(method, path, body and json.dumps(body), {"Content-Type": "application/json"})
             response = connection.getresponse()

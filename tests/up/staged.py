@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Coroutine, Iterator
-from contextlib import AsyncExitStack, ExitStack, contextmanager
+from contextlib import AsyncExitStack, ExitStack, closing, contextmanager
+from http.client import HTTPResponse
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +35,13 @@ class Staged:
     def send(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
         """Make a request over HTTPS."""
         return self.wait(asyncio.to_thread(self.api.send, method, path, body))
+
+    @contextmanager
+    def stream(self, path: str) -> Iterator[HTTPResponse]:
+        """Yield an answer whose headers have come. Read it in another thread."""
+        with closing(self.api.connection()) as connection:
+            self.wait(asyncio.to_thread(connection.request, "GET", path))
+            yield self.wait(asyncio.to_thread(connection.getresponse))
 
     def ask(self, verb: str, table: str, name: str = "", body: Any = None, space: str = "default") -> Obj:
         kind = self.stage.live.backend.catalog.of_table(table)

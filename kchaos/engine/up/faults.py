@@ -142,12 +142,15 @@ class Faults:
             # The autoscaler may have removed a node.
             memories = [part for part in one.memories if kind.target != "node" or part[0]["target"] in cluster.kubelets]
             if (kind.klass in _OF_PROCESSES) == of_processes and memories:
-                nemesis = Nemesis(cluster, self.catalog, (one.step,), self._later, cluster.recorder.mark)
+                nemesis = self._nemesis(cluster, one.step, one.number)
                 nemesis.resume(0, memories)
                 self._active[one.number] = _Injected(nemesis, 0, one.since_s, one.until_s, self._loop.time())
                 if one.until_s is not None:
                     self._later(one.until_s - self._loop.time(), partial(self._undo, one.number))
         self._active = dict(sorted(self._active.items()))
+
+    def _nemesis(self, cluster: Cluster, step: Step, number: int) -> Nemesis[Cluster]:
+        return Nemesis(cluster, self.catalog, (step,), self._later, partial(cluster.recorder.mark, number=number))
 
     def _next_number(self) -> int:
         self._last_number += 1
@@ -218,9 +221,9 @@ class Faults:
             raise InvalidScenario(f"{kind.name} happens once, and is not undone", hint="leave out --for")
         cluster.jobs = _jobs(cluster)
         self._check(cluster, kind, step)
-        nemesis = Nemesis(cluster, self.catalog, (step,), self._later, cluster.recorder.mark)
-        nemesis.fire(0)
-        number, found = self._next_number(), _Injected(nemesis, 0, self._loop.time())
+        number = self._next_number()
+        found = _Injected(self._nemesis(cluster, step, number), 0, self._loop.time())
+        found.nemesis.fire(0)
         if self._lasts(found):
             self._active[number] = found
             if order.for_s is not None:

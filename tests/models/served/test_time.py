@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from kchaos.models.api.times import micro, parse, stamp
+from kchaos.models.served import clock as clock_module
 from kchaos.models.served.clock import Clock
 from kchaos.models.served.timestamps import to_cluster, to_real
 
@@ -27,6 +30,55 @@ def test_no_stamp_of_the_cluster_is_in_the_future(clock: Clock, after_s: float) 
     now_s = START + after_s
     assert now_s - 2 < parse(clock.real_stamp(stamp(clock.cluster_s(now_s)))) <= now_s + 1e-5
     assert parse(clock.real_stamp(micro(clock.cluster_s(now_s)))) == pytest.approx(now_s, abs=1e-4)
+
+
+_CHANGES = st.lists(
+    st.tuples(
+        st.floats(0.001, 5000),
+        st.one_of(
+            st.tuples(st.just("run"), st.integers(1, 60)), st.tuples(st.just("step"), st.sampled_from([0, 1, 3600]))
+        ),
+    ),
+    min_size=1,
+    max_size=6,
+)
+
+
+@given(st.builds(Clock, st.just(START), st.just(START), st.integers(1, 60)), _CHANGES, st.floats(0, 1))
+def test_no_change_moves_a_time_that_was_shown_or_written(clock: Clock, changes: list[Any], share: float) -> None:
+    now_s, shown = float(START), {}
+    for after_s, (change, value) in changes:
+        now_s += after_s + 1.001 * clock.paused  # a step is over by then
+        for form in (stamp, micro):
+            own = form(clock.cluster_s(now_s))
+            assert parse(shown.setdefault(own, clock.real_stamp(own))) <= now_s + 1e-5
+            for written in (form(now_s), form(START + (now_s - START) * share)):
+                shown.setdefault(stored := clock.cluster_stamp(written), written)
+                assert clock.real_stamp(stored) == written
+        before_s = clock.cluster_s(now_s)
+        now_s += 1e-5
+        getattr(clock, change)(now_s, value)
+        assert before_s <= clock.cluster_s(now_s) + 1e-6
+        assert {text: clock.real_stamp(text) for text in shown} == shown
+
+
+def test_what_follows_a_pause_has_the_real_time() -> None:
+    clock = Clock(START, START)
+    clock.step(START + 10.3, 0)
+    assert clock.cluster_s(START + 99) == pytest.approx(START + 10.999, abs=1e-5)
+    assert clock.seen_by_hosts(lambda: clock.until_s, lambda: START + 99)(clock.until_s) == START + 99
+    clock.run(START + 100.6, 1)
+    for at_s in (START + 10.3, START + 100.6, START + 107.1):
+        assert clock.real_stamp(stamp(clock.cluster_s(at_s))) == stamp(at_s)
+
+
+def test_a_clock_that_is_changed_for_ever_stays_small(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(clock_module, "MAX_PIECES", 20)
+    clock = Clock(START, START)
+    for number in range(100):
+        clock.run(START + number, 1 + number % 2)
+    assert len(clock._pieces) <= 22
+    assert clock.real_s(clock.cluster_s(START + 95.5)) == START + 95.5
 
 
 @pytest.mark.parametrize("text", ["", "soon", "2030-13-01T00:00:00Z", "9999-12-31T23:59:59Z", "0001-01-01T00:00:00Z"])
