@@ -14,7 +14,8 @@ SELECTED := not soak$(if $(filter all,$(KCHAOS_REQUIRE)),, and not slow)
 SHARED := -n auto --dist worksteal
 # A test that hangs fails with the stacks of all threads, and the others go on.
 LIMIT := --timeout 600
-SERVERS := $(filter-out schemathesis operators,$(ALSO))
+LOG_STORES := opensearch victoria-logs
+SERVERS := $(filter-out schemathesis operators $(LOG_STORES),$(ALSO))
 WHICH := import sys; print(sys.version, sys.base_prefix)
 NEEDED := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"])
 
@@ -35,6 +36,7 @@ help:
 	@echo "make screenshots retake docs/pictures (needs Chromium)"
 	@echo "make tools       install Chromium, kubectl, helm, etcd, Toxiproxy and Docker (Debian), and build the sample operators"
 	@echo "                 with ALSO='kube-apiserver schemathesis operators' those too, for make soak"
+	@echo "                 with ALSO='opensearch victoria-logs' two log stores, for make soak"
 	@echo "                 with ETCD='3.5.16 3.6.4' build those versions of etcd and etcdutl too"
 
 venv: $(STAMP)
@@ -109,6 +111,7 @@ tools: venv
 	$(if $(SERVERS),bash tools/servers.sh "$(SERVERS)")
 	$(if $(filter schemathesis,$(ALSO)),bash tools/schemathesis.sh)
 	$(if $(filter operators,$(ALSO)),bash tools/published_operators.sh)
+	$(foreach store,$(filter $(LOG_STORES),$(ALSO)),bash tools/log_stores.sh $(store) &&) true
 
 clean:
 	rm -rf .venv build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .import_linter_cache

@@ -36,7 +36,7 @@ SETUPTOOLS = 77
 SLOW_TOOLS = ("browser", "docker", "etcd", "images", "toxiproxy")
 """Tests that need these wait in real time, so all of them count as slow."""
 PREFIX = "not run: needs "
-ON_REQUEST = ("kube-apiserver", "kube-controller-manager", "kubeadm", "schemathesis")
+ON_REQUEST = ("kube-apiserver", "kube-controller-manager", "kubeadm", "opensearch", "schemathesis", "victoria-logs")
 """These take too long to install for a plain `make tools`, so only soak tests may need them."""
 
 # Property tests are seeded, so that a correct change always passes. `make soak` searches freely.

@@ -27,7 +27,7 @@ def described(request: Request) -> tuple[str, str, str]:
 def error_text(request: Request, reason: str, message: str) -> str:
     """Return what may be logged of an error. A validation, a policy or a webhook may quote what was written."""
     has_secret = request.resource in _CONFIDENTIAL or request.subresource in _CONFIDENTIAL
-    return reason if has_secret and request.body is not None else message[:LONGEST]
+    return reason if has_secret and request.verb not in ("get", "list") else message[:LONGEST]
 
 
 def follow(client: Client, writer: Writer) -> None:
@@ -52,7 +52,7 @@ def _answered(writer: Writer, request: Request, error: ApiError | None, _server:
         writer.say(lines.HEARTBEAT_FAILED, why)
     elif writer.component == KUBELET and request.resource == "nodes":
         writer.say(lines.STATUS_FAILED, why)
-    elif writer.component == KUBELET and resource == "pods/status":
+    elif writer.component == KUBELET and resource == "pods/status" and error.reason != "Conflict":
         writer.say(lines.POD_STATUS_FAILED, name, why)
     elif resource == "leases" and request.namespace == "kube-system" and request.name in ("", writer.component):
         writer.say(lines.LEASE_UNREAD, name, why) if verb == "get" else writer.say(lines.LEASE_UNWRITTEN, why)

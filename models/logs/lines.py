@@ -90,8 +90,10 @@ ALLOCATED = Line("service-allocated", "info", "alloc.go", "allocated clusterIPs"
 NO_LEADER = Line("store-no-leader", "warn", "watcher.go", "watch chan error: {}", ("err",))
 
 ETCD_READY = Line("store-ready", "info", "embed/serve.go", "ready to serve client requests")
-LEADER_LOST = Line("store-leader-lost", "info", "raft/node.go", "raft.node: {} lost leader", ("member",))
-LEADER_FOUND = Line("store-leader-found", "info", "raft/node.go", "raft.node: {} elected leader", ("member",))
+LEADER_LOST = Line("store-leader-lost", "info", "raft/node.go", "raft.node: {} lost leader {}", ("member", "leader"))
+LEADER_FOUND = Line(
+    "store-leader-found", "info", "raft/node.go", "raft.node: {} elected leader {}", ("member", "leader")
+)
 NO_SPACE = Line("store-full", "warn", "etcdserver/util.go", "failed to apply request", ("error",))
 COMPACTED = Line(
     "store-compacted", "info", "mvcc/kvstore_compaction.go", "finished scheduled compaction", ("compact-revision",)

@@ -1,8 +1,6 @@
-"""What API servers, controller managers, schedulers and the members of a store in memory say, and when."""
+"""What API servers, controller managers and schedulers say, and when."""
 
 from __future__ import annotations
-
-from collections.abc import Callable
 
 from kchaos.models.api.pods import is_true
 from kchaos.models.api.request import Request
@@ -11,10 +9,9 @@ from kchaos.models.apiserver.store import Event, key_of
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
 from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER, ControlPlane
 from kchaos.models.logs import clients, lines
-from kchaos.models.logs.records import ETCD, Writer
-from kchaos.sim.world import Process
+from kchaos.models.logs.members import MemberLines
+from kchaos.models.logs.records import Begin, Writer
 
-Begin = Callable[[str, Process], Writer]
 _PROGRAMS = {
     APISERVER: "Kubernetes API server",
     MANAGER: "Kubernetes controller manager",
@@ -34,17 +31,13 @@ class MasterLines:
         """By the address of the process."""
         self._candidates: dict[str, Writer] = {}
         """Those that have not got their Lease yet."""
-        self._members: dict[str, Writer] = {}
-        self._log_start = control.store.log_start
+        self._members = MemberLines(control, begin, starting, self._lost_store) if has_members else None
         for host in control.hosts:
-            if has_members:
-                member = self._members[host] = begin(ETCD, Process(control.world, control.world.hosts[host], ETCD))
-                if starting:
-                    member.say(lines.ETCD_READY)
             for process in _PROGRAMS:
                 if f"{host}/{process}" in control.world.processes:
                     self._started(host, process, starting)
         control.on_change.append(self._changed)
+        control.hooks.on_answer.append(self._answered)
         control.store.subscribe(self._committed)
 
     def _started(self, host: str, process: str, starting: bool) -> None:
@@ -67,11 +60,6 @@ class MasterLines:
             self._started(host, process, True)
         elif what == "stepped-down":
             self._writers[f"{host}/{process}"].say(lines.STEPPED_DOWN)
-        elif what in ("store-lost", "store-back"):
-            if (member := self._members.get(host)) is not None:
-                member.say(lines.LEADER_LOST if what == "store-lost" else lines.LEADER_FOUND, host)
-            if what == "store-lost":
-                self._writers[f"{host}/{APISERVER}"].say(lines.NO_LEADER, "etcdserver: no leader")
 
     def _running(self) -> Writer | None:
         """Return the writer of the process whose code runs now."""
@@ -98,8 +86,11 @@ class MasterLines:
             writer.say(lines.WEBHOOK_FAILED, why)
         elif code >= 500 or code == 429:
             writer.say(lines.THROTTLED if code == 429 else lines.ANSWERED_ERROR, *what, code, why)
-            if message.endswith("database space exceeded") and (member := self._members.get(writer.host.name)):
-                member.say(lines.NO_SPACE, "etcdserver: no space")
+            if message.endswith("database space exceeded") and self._members is not None:
+                self._members.full(writer.host.name)
+
+    def _lost_store(self, host: str) -> None:
+        self._writers[f"{host}/{APISERVER}"].say(lines.NO_LEADER, "etcdserver: no leader")
 
     # -- controller managers and schedulers ----------------------------------------------------------------------------
 
@@ -125,21 +116,14 @@ class MasterLines:
 
     def _committed(self, event: Event) -> None:
         if event.resource == "leases":
-            self._note_compaction()
+            if self._members is not None:  # renewals are frequent enough, and other writes cost nothing
+                self._members.note_compaction()
             if event.key in _LEASES and event.actor == _LEASES[event.key] and event.type != "DELETED":
                 address = f"{get(event.obj, 'spec', 'holderIdentity')}/{event.actor}"
                 if (writer := self._candidates.pop(address, None)) is not None:
                     writer.say(lines.ELECTED, event.key)
         elif event.resource == "nodes" and event.actor == NodeLifecycleController.name and event.prev is not None:
             self._note_taints(event.prev, event.obj)
-
-    def _note_compaction(self) -> None:
-        """Look for one at each renewal of a Lease, which is often enough, and costs other writes nothing."""
-        if (start := self._control.store.log_start) != self._log_start:
-            self._log_start = start
-            for host, member in self._members.items():
-                if host not in self._control.hooks.alone:
-                    member.say(lines.COMPACTED, start - 1)
 
     def _note_taints(self, old: Obj, new: Obj) -> None:
         before, after = _evicting_taints(old), _evicting_taints(new)

@@ -11,8 +11,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event, key_of
 from kchaos.models.cluster import Cluster
 from kchaos.models.logs import clients, lines
-from kchaos.models.logs.masters import Begin
-from kchaos.models.logs.records import Writer
+from kchaos.models.logs.records import Begin, Writer
 from kchaos.models.machines import KUBELET, PROXY
 from kchaos.models.network.proxy import Proxy
 from kchaos.models.node.kubelet import Kubelet
@@ -31,31 +30,29 @@ class NodeLines:
         self._writers: dict[str, dict[str, Writer]] = {}
         self._starting = starting
         cluster.machines.each_kubelet(self._kubelet_made)
+        cluster.machines.each_proxy(self._proxy_made)
         self._starting = True
         cluster.control.store.subscribe(self._committed)
 
-    def _writer(self, node: str, process: str, starting: bool) -> Writer:
+    def _writer(self, node: str, process: str) -> Writer:
         writer = self._begin(process, self._cluster.world.processes[f"{node}/{process}"])
         self._writers.setdefault(node, {})[process] = writer
-        if starting:
+        if self._starting:
             writer.say(lines.STARTING, process)
         return writer
 
     def _kubelet_made(self, kubelet: Kubelet) -> None:
-        writer = self._writer(kubelet.node, KUBELET, self._starting)
+        writer = self._writer(kubelet.node, KUBELET)
         clients.follow(kubelet.client, writer)
         kubelet.runtime.observers.append(partial(_observed, writer))
         known = dict.fromkeys(() if self._starting else kubelet.pod_states)
         kubelet.on_pod(partial(_pod_changed, writer, known))
         known.clear()
-        # A machine's proxy is made right after its kubelet.
-        self._cluster.world.loop.soon(self._follow_proxy, (kubelet.node, self._starting), None)
 
-    def _follow_proxy(self, node: str, starting: bool) -> None:
-        if (proxy := self._cluster.proxies.get(node)) is not None:
-            writer = self._writer(node, PROXY, starting)
-            clients.follow(proxy.client, writer)
-            proxy.on_synced += (partial(_synced, writer, proxy),)
+    def _proxy_made(self, node: str, proxy: Proxy) -> None:
+        writer = self._writer(node, PROXY)
+        clients.follow(proxy.client, writer)
+        proxy.on_synced += (partial(_synced, writer, proxy),)
 
     def _committed(self, event: Event) -> None:
         if event.resource != "nodes" or (writers := self._writers.get(event.key)) is None:

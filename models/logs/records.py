@@ -71,6 +71,16 @@ def _shown(value: Value) -> str:
     return quote(value) if isinstance(value, str) else str(value)
 
 
+class Past(NamedTuple):
+    """What a component has written, without the component."""
+
+    records: tuple[Record, ...]
+    previous: tuple[Record, ...] | None
+    restarts: int
+    started_s: float
+    first_started_s: float
+
+
 Sink = Callable[["Writer", Record], None]
 
 
@@ -88,12 +98,23 @@ class Writer:
         self.count = 0
         self.started_s = self.first_started_s = self._wall()
         self.restarts = 0
-        self.previous: Writer | None = None
+        self.previous: tuple[Record, ...] | None = None
+        """The records of the run before."""
 
     def succeed(self, before: Writer) -> None:
         """Become the run after another. Only one earlier run is kept."""
-        self.previous, before.previous = before, None
+        self.previous = tuple(before._records)
         self.restarts, self.first_started_s = before.restarts + 1, before.first_started_s
+
+    def past(self) -> Past:
+        """Return what it has written so far."""
+        return Past(tuple(self._records), self.previous, self.restarts, self.started_s, self.first_started_s)
+
+    def go_on_from(self, past: Past) -> None:
+        """Become a run that has begun in another cluster. The sinks have had its records there."""
+        records, self.previous, self.restarts, self.started_s, self.first_started_s = past
+        self._records.extend(records)
+        self.count = len(records)
 
     @property
     def ended(self) -> bool:
@@ -116,3 +137,7 @@ class Writer:
     def after(self, count: int) -> list[Record]:
         """Return the records that were written after the first ``count``, as far as they are kept."""
         return list(islice(reversed(self._records), self.count - count))[::-1]
+
+
+Begin = Callable[[str, Process], Writer]
+"""Returns the writer of a component's process that has started."""

@@ -17,7 +17,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.containers.access import no_route
 from kchaos.models.containers.logs import Line, Log, LogOptions, Query, instant, log_options
 from kchaos.models.logs.component_logs import ComponentLogs
-from kchaos.models.logs.records import Record, Writer
+from kchaos.models.logs.records import Writer
 from kchaos.models.machines import KUBELET, PROXY
 
 NAMESPACE = "kube-system"
@@ -32,20 +32,22 @@ def labels_of(component: str) -> dict[str, str]:
 
 
 class _Reader:
-    """The lines of one run of a component."""
+    """The lines of a component's run, or of the ``previous`` one."""
 
-    def __init__(self, writer: Writer, real_s: Callable[[float], float]) -> None:
+    def __init__(self, writer: Writer, previous: bool, real_s: Callable[[float], float]) -> None:
         self._writer = writer
+        self._previous = previous
         self._real_s = real_s
         self._taken = 0
 
     @property
     def ended(self) -> bool:
-        return self._writer.ended
+        return self._previous or self._writer.ended
 
     def take(self, now_s: float) -> list[Line]:
         writer = self._writer
-        records, self._taken = writer.after(self._taken), writer.count
+        records = (writer.previous or ()) if self._previous else writer.after(self._taken)
+        self._taken = writer.count
         return [(one.at_s, f"{one.text(writer.component, self._real_s(one.at_s))}\n".encode()) for one in records]
 
 
@@ -125,11 +127,11 @@ class StandIns:
         if not self.reachable(pod):
             node = self._logs.control.store.get("nodes", host) or {"metadata": {"name": host}}
             raise no_route(node, f"/containerLogs/{NAMESPACE}/{name}/{component}")
-        latest = self._logs.writers[name]
-        writer = latest.previous if options.previous and not latest.ended else latest
-        if writer is None:
+        writer = self._logs.writers[name]
+        previous = options.previous and not writer.ended
+        if previous and writer.previous is None:
             raise bad_request(f'previous terminated container "{component}" in pod "{name}" not found')
-        return Log(_Reader(writer, self._real_s), options, self._real_s)
+        return Log(_Reader(writer, previous, self._real_s), options, self._real_s)
 
     def node_log(self, node: Obj, query: Query) -> bytes:
         """Answer as journalctl does, across a restart. Raises ApiError."""
@@ -142,17 +144,13 @@ class StandIns:
         found: list[tuple[float, str]] = []
         for service in (KUBELET, PROXY):
             latest = self._logs.writers.get(f"{service}-{host}") if service in query["query"] else None
-            for record in _both_runs(latest) if latest is not None else ():
+            for record in (*(latest.previous or ()), *latest.after(0)) if latest is not None else ():
                 at_s = self._real_s(record.at_s)
                 if options.since_s <= at_s <= until_s and matches(text := record.text(service, at_s)):
                     found.append((at_s, f"{datetime.fromtimestamp(at_s, UTC):%b %d %T.%f} {host} {service}: {text}\n"))
         found.sort(key=lambda one: one[0])
         first = 0 if options.tail_lines is None else max(0, len(found) - options.tail_lines)
         return ("".join(text for _, text in found[first:]) or "-- No entries --\n").encode()
-
-
-def _both_runs(writer: Writer) -> list[Record]:
-    return [*(writer.previous.after(0) if writer.previous is not None else ()), *writer.after(0)]
 
 
 def _pattern(text: str) -> Callable[[str], bool]:

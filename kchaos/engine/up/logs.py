@@ -31,7 +31,8 @@ async def attached(store: Store | None, stage: Stage) -> AsyncIterator[Mapping[s
             live.containers.components = StandIns(logs, live.clock.real_s)
             if forwarder is not None:
                 forwarder.follow(live, logs)
-            logs.listen()
+            logs.go_on_from(live.kept["logs"]) if "logs" in live.kept else logs.listen()
+            stage.keep("logs", logs.keep)
             if not logs.has_members:  # a cluster on a real etcd is never replaced
                 from kchaos.engine.up.logs_etcd import MemberLogs
 
