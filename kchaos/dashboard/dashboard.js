@@ -59,12 +59,18 @@ const logs = () => [...document.querySelectorAll("[data-follow]")];
 
 function show(parts) {
   const following = logs().filter(atEnd);
+  const focused = document.querySelector("#content :focus");
+  const top = focused?.getBoundingClientRect().top;
   for (const [id, html] of Object.entries(parts)) {
     const fresh = document.createElement("template");
     fresh.innerHTML = html;
     changeChildren(document.getElementById(id), fresh.content);
   }
   for (const log of following) log.scrollTop = log.scrollHeight;
+  // New rows above must not push the focused one away.
+  if (scrollY && top >= 0 && top < innerHeight && focused.isConnected) {
+    scrollBy(0, focused.getBoundingClientRect().top - top);
+  }
 }
 
 function say(text) {

@@ -111,7 +111,7 @@ class _Yaml:
 
 async def _reveal(visit: Visit) -> Shown:
     """Ask an API server, so that the audit log has it."""
-    key = visit.query.get("key", "")
+    key = visit.params["key"]
     secret = await visit.viewer.request("get", "secrets", key)
     return Shown("secret.html.j2", {"title": f"Secret {key}", "key": key, "yaml": _yaml(secret)})
 
@@ -244,5 +244,5 @@ def _buttons(visit: Visit, one: Summary) -> Values:
 
 PAGES = (
     Page("/objects/{table}/{key:path}", "object.html.j2", _object, under=list_of),
-    Action("/reveal", _reveal),
+    Action("/objects/secrets/{key:path}", _reveal),
 )

@@ -36,17 +36,18 @@ class Rendered(NamedTuple):
 
 def sentence(error: Exception) -> str:
     """Return one of ``REFUSALS`` in words."""
-    if isinstance(error, ApiError):
-        return f"The API server did not do it: {error.message.rstrip('.')}."
-    if not isinstance(error, InvalidScenario):
+    if isinstance(error, InvalidScenario):
+        texts = [f"{error.location}: {error.message}" if error.location else error.message, error.hint]
+    elif isinstance(error, ApiError):
+        texts = [error.message]
+    else:
         return str(error)
-    texts = (f"{error.location}: {error.message}" if error.location else error.message, error.hint)
     return " ".join(f"{_capital(text)}{'.' * (text[-1] not in '.?')}" for text in texts if text)
 
 
 def _capital(text: str) -> str:
     """Begin with a capital, unless the first word may be a name."""
-    return text[0].upper() + text[1:] if text.split()[0].replace("'", "").isalpha() else text
+    return text[0].upper() + text[1:] if text.partition(" ")[0].replace("'", "").isalpha() else text
 
 
 def _with_code(text: str) -> Markup:

@@ -123,7 +123,7 @@ def _row(visit: Visit, one: Summary, with_namespace: bool) -> dict[str, Cell]:
     namespace, _, name = one.key.rpartition("/")
     if one.table == "events":
         about = obj.get("involvedObject") or {}
-        row = {"Object": link_by_reference(viewer, about, about.get("namespace") or namespace)}
+        row = {"Object": link_by_reference(viewer, about, about.get("namespace") or namespace)._replace(wraps=True)}
     else:
         row = {"Name": Cell(name, object_address(one.table, one.key))}
     if namespace and with_namespace:

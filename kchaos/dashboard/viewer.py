@@ -120,7 +120,9 @@ class Viewer:
             async with asyncio.timeout(ANSWER_S):
                 return await self._live.backend.request(request)
         except TimeoutError:
-            raise ApiError("Timeout", f"no answer within {ANSWER_S:g} s; the request may still take effect") from None
+            raise ApiError(
+                "Timeout", f"no API server has answered within {ANSWER_S:g} s, but one may still do it"
+            ) from None
 
     def _table(self, table: str) -> Mapping[str, Obj]:
         return self._live.control.store.table(table) if self._live is not None else {}

@@ -70,6 +70,13 @@ class Site:
         assert client.press("/sign-in", token=token).status_code == 200
         return client
 
+    def pods(self, namespace: str) -> list[dict]:
+        return self.api(f"/api/v1/namespaces/{namespace}/pods")["items"]
+
+    def settle(self) -> None:
+        """Let a minute pass, in which pods start."""
+        assert "Not done" not in self.admin.press("/time/step", "/moments", seconds=60).text
+
     def close(self) -> None:
         for client in self._clients:
             client.close()
@@ -95,3 +102,15 @@ def violations(page) -> list[str]:
         run = "async (only) => (await axe.run(document, {runOnly: only, resultTypes: ['violations']})).violations"
         found += [f"{scheme} {one['id']}: {one['nodes'][0]['html'][:200]}" for one in page.evaluate(run, only)]
     return found
+
+
+def links(markup: str) -> list[str]:
+    """Return the addresses that a page links to."""
+    return [html.unescape(one) for one in re.findall(r'<a [^>]*href="(/[^"#]*)"', markup)]
+
+
+def forms(markup: str) -> list[tuple[str, dict[str, str]]]:
+    """Return where each form of a page posts to, with its hidden fields."""
+    found = re.findall(r'<form [^>]*method="post" action="([^"]*)"(.*?)</form>', markup, re.DOTALL)
+    hidden = re.compile(r'type="hidden" name="([^"]*)" value="([^"]*)"')
+    return [(action, {name: html.unescape(text) for name, text in hidden.findall(body)}) for action, body in found]

@@ -1,0 +1,161 @@
+"""What the buttons do, in a browser without script. Each test goes back to the same paused moment."""
+
+import json
+
+import pytest
+
+from kchaos.dashboard.page import Action
+from kchaos.dashboard.pages import ALL
+from tests.dashboard.site import FILES, forms, links, served, words
+from tests.up.client import eventually
+
+WEB = {"table": "deployments", "key": "shop/web"}
+WEB_PAGE, WEB_API = "/objects/deployments/shop/web", "/apis/apps/v1/namespaces/shop/deployments/web"
+BUDGETS = "/apis/policy/v1/namespaces/shop/poddisruptionbudgets"
+
+
+@pytest.fixture(scope="module")
+def audit(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("audit")
+    policy = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "Metadata", "users": ["editor"]}]}
+    (folder / "policy").write_text(json.dumps(policy))
+    return folder
+
+
+@pytest.fixture(scope="module")
+def settled(audit):
+    logged = ("--audit-log-path", audit / "log", "--audit-policy-file", audit / "policy")
+    with served(FILES / "cluster.yaml", *logged) as site:
+        site.admin.press("/time/pause")
+        site.settle()
+        assert "Saved as moment 2: settled." in site.admin.press("/moments/save", "/moments", name="settled").text
+        yield site
+
+
+@pytest.fixture
+def site(settled):
+    yield settled
+    assert "as it was at moment 2" in settled.admin.press("/moments/back", number=2).text
+
+
+def said(response):
+    assert response.status_code == 200
+    return words(response.text.partition('id="notices"')[2].partition(">")[2].partition("</div>")[0])
+
+
+def test_scale_and_roll_out_act_in_the_name_of_the_user(site, audit):
+    editor, before = site.signed_in("editor-token"), {one["metadata"]["name"] for one in site.pods("shop")}
+    assert [action for action, _ in forms(editor.get(WEB_PAGE).text)][1:] == ["/scale", "/set-image", "/restart"]
+    response = editor.press("/scale", WEB_PAGE, **WEB, replicas=2)
+    assert (said(response), response.url.path) == ("web is scaled to 2.", WEB_PAGE)
+    editor.press("/restart", **WEB)
+    site.settle()
+    assert len({one["metadata"]["name"] for one in site.pods("shop")} - before) == 2
+    editor.press("/set-image", **WEB, container="web", image="nginx:2")
+    site.settle()
+    assert [one["spec"]["containers"][0]["image"] for one in site.pods("shop")] == ["nginx:2"] * 2
+    events = [json.loads(line) for line in (audit / "log").read_text().splitlines()]
+    done = [(one["verb"], one["userAgent"]) for one in events if one["stage"] == "ResponseComplete"]
+    assert done == [("patch", "kchaos-dashboard")] * 3
+
+
+def test_refusals_are_sentences_and_change_nothing(site):
+    shopper = site.signed_in("shopper-token")
+    assert 'User "shopper" cannot patch resource' in said(shopper.press("/scale", **WEB, replicas=0))
+    for path in ("/faults/inject", "/faults/undo", "/time/pause", "/time/step", "/time/speed", "/moments/back"):
+        assert said(shopper.press(path, to="resume")) == "Not done. This is not open to shopper here."
+    assert "whole number" in said(site.admin.press("/scale", **WEB, replicas="-1"))
+    assert "Required value" in said(site.admin.press("/set-image", **WEB, container="web"))
+    assert "write a second to an hour" in said(site.admin.press("/time/step", seconds="1e9")).lower()
+    assert "larger than 256 KiB" in said(site.admin.press("/scale", **WEB, replicas="1" * 300_000))
+    assert site.api(WEB_API)["metadata"]["generation"] == 1
+
+
+@pytest.mark.parametrize("text", ["", "nan", "/", "²"])
+def test_no_form_is_a_bug(site, text):
+    names = ("key", "replicas", "name", "image", "namespace", "fault", "target", "for", "number", "seconds", "speed")
+    for one in ALL:
+        if isinstance(one, Action) and "{" not in one.path and one.path not in ("/time/pause", "/moments/save"):
+            for table in ("nodes", "deployments"):
+                response = site.admin.press(one.path, "/moments", table=table, **dict.fromkeys(names, text))
+                assert said(response).startswith("Not done."), one.path
+
+
+def test_a_drain_waits_for_a_budget_and_an_uncordon_ends_it(site):
+    def on(node):
+        return [one for one in site.pods("shop") if one["spec"].get("nodeName") == node]
+
+    budget = {"metadata": {"name": "web"}, "spec": {"minAvailable": 3, "selector": {"matchLabels": {"app": "web"}}}}
+    site.api(BUDGETS, "POST", budget)
+    site.settle()
+    spared = on("node-2")[0]["metadata"]["name"]
+    for node in ("node-1", "node-2"):
+        page = site.admin.press("/drain", f"/objects/nodes/{node}", table="nodes", key=node)
+        assert "Ready, cordoned" in page.text and "asks again every 5 s for 1 more" in page.text
+    assert "asks again" not in site.admin.press("/uncordon", page.url.path, table="nodes", key="node-2").text
+    site.api(f"{BUDGETS}/web", "DELETE")
+    eventually(lambda: site.settle() or not on("node-1"))
+    assert spared in [one["metadata"]["name"] for one in on("node-2")]
+    assert "asks again" not in site.admin.read("/objects/nodes/node-1")
+
+
+def test_a_fault_with_arguments_and_a_duration(site):
+    form = {"fault": "network-delay", "target": "node-3", "arg-delay_s": "soon", "for": "90s"}
+    refused = site.admin.press("/faults/inject", **form)
+    assert "delay_s must be a number" in said(refused)
+    assert refused.url.path == "/faults/new/network-delay" and 'value="soon"' in refused.text
+    assert site.admin.press("/faults/inject", **form | {"arg-delay_s": "2"}).url.path == "/story"
+    assert "network-delay node-3 delay_s=2 0s in 90s" in site.admin.read("/faults")
+    site.settle()
+    assert "1 active fault" in site.admin.read("/pods")
+    site.settle()
+    assert "No fault is active" in site.admin.read("/faults")
+
+
+def test_a_lost_node_and_its_return(site):
+    site.admin.press("/faults/inject", fault="node-power-loss", target="node-2")
+    site.settle()
+    pod = next(one for one in site.pods("shop") if one["spec"]["nodeName"] == "node-2")["metadata"]["name"]
+    text = site.admin.read("/overview")
+    assert "2 of 3 nodes ready" in text and "node-2 NotReady node-power-loss" in text
+    assert f"{pod} shop Running, not ready" in site.admin.read("/pods?state=unready")
+    assert "its node does not answer" in site.admin.read(f"/objects/pods/shop/{pod}?tab=logs")
+    assert "node-power-loss" not in site.signed_in("editor-token").read("/overview")
+    (undo,) = [fields for action, fields in forms(site.admin.get("/faults").text) if action == "/faults/undo"]
+    assert said(site.admin.press("/faults/undo", **undo)) == "Undone: node-power-loss node-2."
+    assert "no longer active" in said(site.admin.press("/faults/undo", **undo))
+
+
+def test_pages_are_read_while_no_api_server_runs(site):
+    site.admin.press("/faults/inject", fault="apiserver-crash", target="master-0")
+    text = site.signed_in("shopper-token").read("/pods")
+    assert "No API server runs" in text and "Pods 3" in text
+    site.settle()
+    assert "No API server runs" not in site.admin.read("/pods")
+
+
+def test_an_open_page_follows_a_return_to_a_moment(site):
+    site.admin.press("/scale", **WEB, replicas=5)
+    with site.admin.updates("/workloads") as updates:
+        assert "3 of 5 ready" in next(updates)["content"]
+        site.admin.press("/moments/back", number=2)
+        assert any("3 of 3 ready" in one.get("content", "") for one in updates)
+
+
+def test_every_fault_has_a_form(site):
+    paths = [one for one in links(site.admin.get("/faults").text) if one.startswith("/faults/new/")]
+    assert len(paths) > 80
+    for path in paths:
+        assert "Target (" in site.admin.read(path)
+
+
+@pytest.mark.parametrize(
+    "on", ["pods", *(pytest.param(one, marks=pytest.mark.soak) for one in ("nodes/node-1", "deployments/shop/web"))]
+)
+def test_each_fault_that_an_object_offers_is_taken(site, on):
+    on = f"pods/shop/{site.pods('shop')[0]['metadata']['name']}" if on == "pods" else on
+    offered = [fields for action, fields in forms(site.admin.get(f"/faults/on/{on}").text) if "fault" in fields]
+    assert len(offered) > 3
+    for fields in offered:
+        assert said(site.admin.press("/faults/inject", **fields)).startswith(f"Injected {fields['fault']}")
+        site.admin.press("/moments/back", number=2)
