@@ -26,6 +26,7 @@ scrape_configs:
     scheme: https
     honor_labels: true
     authorization: &token
+      type: Bearer
       credentials: {token}
     tls_config: &authority
       ca_file: {authority}
