@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from itertools import groupby, islice
 from typing import NamedTuple
 
 from rich.console import Console
@@ -20,6 +21,8 @@ STANDINGS = {
 }
 """The word and the tone of each, the worst first."""
 NAMED = 4
+ROWS = 3
+"""Of each standing in a terminal."""
 _STYLES = {"error": "bold red", "warning": "yellow", "ok": "green", "dim": "dim"}
 
 
@@ -28,6 +31,7 @@ class Row(NamedTuple):
 
     word: str
     tone: str
+    fault: str
     failure: str
     harm: str
     alerts: str
@@ -45,8 +49,8 @@ def headline(result: AlertsResult) -> str:
         return f"none of {counted(len(result.failures), 'failure')} did harm"
     which = "alert" if judged == len(result.rules) else "judged alert"
     return (
-        f"of {counted(unseen + late + seen, 'failure')} that did harm, no {which} sees {unseen}; "
-        f"{seen} seen in time, {late} only after the harm was over"
+        f"{counted(unseen + late + seen, 'failure')} did harm: {unseen} seen by no {which}, "
+        f"{late} only after the harm was over, {seen} in time"
     )
 
 
@@ -72,13 +76,13 @@ def ranked(result: AlertsResult) -> list[AlertFailure]:
     return sorted(result.failures, key=key)
 
 
-def rows(result: AlertsResult) -> list[Row]:
+def rows(result: AlertsResult, named: int = 3) -> list[Row]:
     """Return the worst failure of each fault and standing, without those in which nothing happened."""
     groups: dict[tuple[str, str], list[AlertFailure]] = {}
     for one in ranked(result):
         if one.harm is not None or one.fired:
             groups.setdefault((one.standing, one.fault), []).append(one)
-    return [_row(result, first, len(others), named=1) for first, *others in groups.values()]
+    return [_row(result, first, len(others), named) for first, *others in groups.values()]
 
 
 def all_rows(result: AlertsResult) -> list[Row]:
@@ -88,7 +92,7 @@ def all_rows(result: AlertsResult) -> list[Row]:
 
 def _row(result: AlertsResult, one: AlertFailure, more: int, named: int) -> Row:
     failure = f"{one.fault} of {one.target}" + (f" (and {more} more)" if more else "")
-    return Row(*STANDINGS[one.standing], failure, _harm(one), _alerts(result, one, named))
+    return Row(*STANDINGS[one.standing], one.fault, failure, _harm(one), _alerts(result, one, named))
 
 
 def _harm(one: AlertFailure) -> str:
@@ -170,9 +174,12 @@ def _standing(result: AlertsResult, index: int) -> str:
 def show(result: AlertsResult, console: Console) -> None:
     """Print the section."""
     console.print(Text.assemble(("\nAlerts: ", "bold"), headline(result)), soft_wrap=True)
-    for one in rows(result):
-        what = "; ".join(filter(None, (one.harm, one.alerts)))
-        console.print(Text.assemble((f"  {one.word:<9}", _STYLES[one.tone]), f"{one.failure}: {what}"), soft_wrap=True)
+    for (word, tone), group in groupby(rows(result, named=1), lambda one: (one.word, one.tone)):
+        lines = [f"{one.failure}: {'; '.join(filter(None, (one.harm, one.alerts)))}" for one in islice(group, ROWS)]
+        if rest := [one.fault for one in group]:
+            lines.append(f"also {', '.join(rest)}")
+        for line in lines:
+            console.print(Text.assemble((f"  {word:<10}", _STYLES[tone]), line), soft_wrap=True)
     for title, text in notes(result):
         console.print(Text.assemble((f"  {title}: ", "dim"), text), soft_wrap=True)
     if result.planned:

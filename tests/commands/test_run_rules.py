@@ -89,6 +89,7 @@ def test_each_failure(ran):
         ("container-kill", "web"): ("late", {"Restarted": 29}),
         ("container-kill", "broken"): ("inert", {}),
         ("crash-loop", "web"): ("seen", {"Restarted": 29, "Slow": 659}),
+        ("crash-loop", "broken"): ("inert", {}),
         ("node-power-loss", "node-1"): ("late", {HOSTILE: 539}),
         ("network-partition", "node-1"): ("late", {HOSTILE: 539}),
         ("image-pull-failure", "web"): ("harmless", {"Stuck": 179}),  # though it fires anyway for the other workload
@@ -121,7 +122,7 @@ def test_each_rule(ran):
 def test_the_reports(ran):
     out, result = ran
     for text in (out, html(result), markdown(result)):
-        assert "5 failures that did harm, no judged alert sees 1; 1 seen in time, 3 only after the harm" in text
+        assert "5 failures did harm: 1 seen by no judged alert, 3 only after the harm was over, 1 in time" in text
         assert "pod-kill of Deployment/default/web" in text and "AppGone (reads http" in text
         assert "Prometheus fails to evaluate: Ambiguous in " in text and "each held for 25 min after 5 min" in text
     assert f"{HOSTILE} after 9 min" in out

@@ -21,6 +21,7 @@ from kchaos.engine.alerts.summary import Evaluated, failure_result, rule_results
 from kchaos.engine.alerts.watching import Setup, offer_of, watch
 from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.results.alerts import AlertFailure, AlertsResult
+from kchaos.engine.simulation.beginnings import Beginnings
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.support.cpu_count import processors
 from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
@@ -39,13 +40,14 @@ class Rehearsal:
     ) -> None:
         self._version = tool.version()
         self._scope = scope = scope_of(rules, offer_of(system, booted, seed))
-        self._setup = Setup(Variants(system, booted, seed), seed, scope.selectors, scope.history_s, scope.hold_s)
+        variants = Variants(system, booted, seed)
+        self._setup = Setup(variants, seed, scope.selectors, scope.history_s, scope.hold_s, Beginnings())
         self._evaluator = Evaluator(scope, tool)
         self._masters = system.topology.masters
         self._matched: set[Selector] = set()
         self._healthy: dict[int, Evaluated] = {}
         self._done: list[AlertFailure] = []
-        self.failures = failures_of(self._setup.variants, system, booted, faults) if scope.judged else []
+        self.failures = failures_of(variants, system, booted, faults) if scope.judged else []
         healthy = watch(self._setup, Failure("", "", (), self._masters))
         self._refuse_too_much(len(healthy.series.lines))
         self._healthy[self._masters] = self._evaluated(self._evaluator.ask(healthy))

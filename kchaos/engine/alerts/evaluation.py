@@ -5,10 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kchaos.engine.alerts.promtool import Alert, Evaluation, Promtool, Question, RuleFailed
+from kchaos.engine.alerts.promtool import Alert, Evaluation, Promtool, Question, RuleFailed, Screening
 from kchaos.engine.alerts.scope import Judged, Scope, interval_of
+from kchaos.engine.alerts.screening import condition, queries
 from kchaos.engine.alerts.watching import Watched
 from kchaos.errors import HarnessError
+
+WORTH_SCREENING = 8
+"""With fewer rules, to start promtool a second time costs more than it saves."""
 
 
 class Answer(NamedTuple):
@@ -20,6 +24,7 @@ class Answer(NamedTuple):
 
 _Input = tuple[int, int, bytes]
 """A rule, the time of the fault, and the digest of the rule's series."""
+_Running = tuple[list[Judged], Evaluation]
 
 
 class Asked(NamedTuple):
@@ -27,7 +32,9 @@ class Asked(NamedTuple):
 
     watched: Watched
     inputs: dict[int, _Input]
-    running: list[tuple[list[Judged], Evaluation]]
+    new: list[Judged]
+    """The rules that have not had these series before."""
+    first: Screening | list[_Running]
 
 
 class Evaluator:
@@ -36,23 +43,27 @@ class Evaluator:
     def __init__(self, scope: Scope, tool: Promtool) -> None:
         self._scope = scope
         self._tool = tool
+        self._conditions = {one.number: condition(scope.rules, one) for one in scope.judged}
         self._answers: dict[_Input, Answer] = {}
 
     def ask(self, watched: Watched) -> Asked:
-        """Start one promtool for each interval: it has only one for all groups."""
-        inputs: dict[int, _Input] = {}
-        by_interval: dict[int, list[Judged]] = {}
-        for alert in self._scope.judged:
-            key = inputs[alert.number] = (alert.number, watched.begin_s, watched.series.digest(alert.selectors))
-            if key not in self._answers:
-                self._answers[key] = Answer()
-                by_interval.setdefault(interval_of(self._scope.rules[alert.number]), []).append(alert)
-        return Asked(watched, inputs, [(alerts, self._start(alerts, watched)) for alerts in by_interval.values()])
+        """Start promtool, without waiting."""
+        judged = self._scope.judged
+        inputs = {one.number: (one.number, watched.begin_s, watched.series.digest(one.selectors)) for one in judged}
+        new = [one for one in judged if inputs[one.number] not in self._answers]
+        self._answers |= {inputs[one.number]: Answer() for one in new}
+        simple = [one for one in new if self._conditions[one.number]]
+        if sum(1 + len(one.records) for one in simple) < WORTH_SCREENING:
+            return Asked(watched, inputs, new, self._start(new, watched))
+        return Asked(watched, inputs, new, self._screen(simple, watched))
 
     def answers(self, asked: Asked) -> dict[int, Answer]:
         """Wait for the answer of each judged rule."""
-        while asked.running:
-            alerts, evaluation = asked.running.pop()
+        if isinstance(running := asked.first, Screening):
+            silent = running.empty()
+            running = self._start([one for one in asked.new if one.number not in silent], asked.watched)
+        while running:
+            alerts, evaluation = running.pop()
             try:
                 found = evaluation.alerts()
             except RuleFailed as failed:  # promtool stops there, but Prometheus goes on with the other rules
@@ -60,22 +71,40 @@ class Evaluator:
                 if not broken:
                     raise HarnessError(f"promtool could not evaluate the rules: {failed}") from failed
                 self._answers |= {asked.inputs[one.number]: Answer(error=str(failed)) for one in broken}
-                if rest := [one for one in alerts if one not in broken]:
-                    asked.running.append((rest, self._start(rest, asked.watched)))
+                running += self._start([one for one in alerts if one not in broken], asked.watched)
                 continue
             for one in alerts:
                 self._answers[asked.inputs[one.number]] = Answer([it for it in found if it.number == one.number])
         return {number: self._answers[key] for number, key in asked.inputs.items()}
 
-    def _start(self, alerts: Sequence[Judged], watched: Watched) -> Evaluation:
-        rules = self._scope.rules
-        numbers = sorted({number for one in alerts for number in (one.number, *one.records)})
-        return self._tool.ask(
-            Question(
-                {number: rules[number] for number in numbers},
-                watched.series.lines_for(selector for one in alerts for selector in one.selectors),
-                interval_of(rules[alerts[0].number]),
+    def _screen(self, alerts: Sequence[Judged], watched: Watched) -> Screening:
+        end_s = watched.begin_s + self._scope.hold_s
+        asked = {
+            one.number: queries(
+                self._conditions[one.number],
+                len(watched.series.lines_for(one.selectors)),
+                interval_of(self._scope.rules[one.number]),
                 watched.begin_s,
-                watched.begin_s + self._scope.hold_s,
+                end_s,
             )
-        )
+            for one in alerts
+        }
+        return self._tool.screen(asked, _series(alerts, watched), end_s)
+
+    def _start(self, alerts: Sequence[Judged], watched: Watched) -> list[_Running]:
+        """Start one promtool for each interval: it has only one for all groups. Recording rules go first."""
+        rules, end_s = self._scope.rules, watched.begin_s + self._scope.hold_s
+        by_interval: dict[int, list[Judged]] = {}
+        for alert in alerts:
+            by_interval.setdefault(interval_of(rules[alert.number]), []).append(alert)
+        running = []
+        for interval_s, some in by_interval.items():
+            numbers = [*sorted({number for one in some for number in one.records}), *(one.number for one in some)]
+            chosen = {number: rules[number] for number in numbers}
+            question = Question(chosen, _series(some, watched), interval_s, watched.begin_s, end_s)
+            running.append((some, self._tool.ask(question)))
+        return running
+
+
+def _series(alerts: Sequence[Judged], watched: Watched) -> list[str]:
+    return watched.series.lines_for(selector for one in alerts for selector in one.selectors)

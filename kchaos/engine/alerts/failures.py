@@ -5,32 +5,24 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from kchaos.engine.alerts.crash_loop import CRASH, CRASH_LOOP
 from kchaos.engine.campaign.examples import Case, CaseKind, Variants
 from kchaos.engine.campaign.jobs import job_scenarios
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.targets import targets_of
-from kchaos.models.api.pods import ready
-from kchaos.models.api.workloads import workload_id
-from kchaos.models.apiserver.store import Store
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.jobs import RUN
 from kchaos.models.faults.load import DAY
-from kchaos.scenario import Nth, Scenario, Step
+from kchaos.scenario import Scenario, Step
 
-CRASH, CRASH_LOOP = "container-kill", "crash-loop"
-WRITES_IN_A_LOOP = 120
-"""More than a kubelet writes about a pod that crashes for the longest hold: at most four times in five minutes."""
 ALSO = ("disk-full", "certificate-expired", "apiserver-crash", "leader-loss", "two-leaders", "masters-apart")
 """Tried on their first target, and on each component, unless --faults says otherwise."""
-ALSO_STEPS = (
-    Step(do="request-refused", args={"target": "kubelet"}),
-    Step(do="store-full", args={"target": "kubelet"}),
-)
+ALSO_STEPS = (Step(do="store-full", args={"target": "kubelet"}),)
 
 
 class Failure(NamedTuple):
-    """Steps whose times count from the fault. Without steps, the cluster stays healthy."""
+    """Steps whose times count from the fault; ``crash-loop`` is one too. Without steps, nothing fails."""
 
     fault: str
     target: str
@@ -55,24 +47,10 @@ def failures_of(variants: Variants, system: System, booted: Boot, faults: str | 
         for target in targets if name in chosen or kind.target == "component" else targets[:1]:
             out.append(Failure(name, target, (Step(do=name, args={"target": target}),), count))
         if name == CRASH:
-            out += _crash_loops(targets, booted, masters)
+            out += (Failure(CRASH_LOOP, one, (Step(do=CRASH_LOOP, args={"target": one}),), masters) for one in targets)
     if faults is None:
         out += (Failure(step.do, step.args["target"], (step,), masters) for step in ALSO_STEPS)
     return [*out, *_of_jobs(system, booted, chosen)]
-
-
-def _crash_loops(workloads: Sequence[str], booted: Boot, masters: int) -> Iterator[Failure]:
-    """Yield for each workload a pod whose containers crash whenever the kubelet reports on it, and so at each start."""
-    store = Store.from_image(booted.image.store)
-    pods = {workload_id(pod, store.get): key for key, pod in sorted(store.table("pods").items()) if ready(pod)}
-    for workload in (one for one in workloads if one in pods):
-        first = Step(do=CRASH, args={"target": f"Pod/{pods[workload]}"})
-        written = {"on": "commit", "resource": "pods", "key": pods[workload], "actor": "kubelet"}
-        yield Failure(CRASH_LOOP, workload, (first, *_again(first, written)), masters)
-
-
-def _again(step: Step, event: dict[str, str]) -> list[Step]:
-    return [Step(do=step.do, args=step.args, when=Nth(event, n + 1)) for n in range(WRITES_IN_A_LOOP)]
 
 
 def _of_jobs(system: System, booted: Boot, faults: Sequence[str]) -> Iterator[Failure]:
@@ -81,6 +59,6 @@ def _of_jobs(system: System, booted: Boot, faults: Sequence[str]) -> Iterator[Fa
         run = next(step for step in steps if step.do == RUN)
         for fault in (step for step in steps if step is not run):
             yield Failure(fault.do, run.args["target"], steps, system.topology.masters)
-            if fault.do == CRASH and isinstance(fault.when, Nth):
-                loop = (run, *_again(fault, fault.when.event))
+            if fault.do == CRASH:
+                loop = run, Step(do=CRASH_LOOP, args=fault.args)
                 yield Failure(CRASH_LOOP, run.args["target"], loop, system.topology.masters)

@@ -39,7 +39,7 @@ def damage_of(outcome: Outcome, system: System, booted: Boot, fault_s: float) ->
     lost |= {key: one.failed for key, one in figures.load.items()}
     violated = [
         (prop.id, one.object)
-        for prop, one in downgrade_model_bugs(outcome.violations, outcome.scenario.steps)
+        for prop, one in downgrade_model_bugs(outcome.violations)
         if one.severity is not Severity.INFO and one.t <= healed_s
     ]
     return Damage(

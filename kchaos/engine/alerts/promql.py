@@ -16,7 +16,7 @@ NAME = "__name__"
 _UNITS = {"y": 31_536_000, "w": 604_800, "d": 86_400, "h": 3600, "m": 60, "s": 1, "ms": 0.001}
 _DURATION = re.compile("".join(f"(?:([0-9]{{1,9}}){unit})?" for unit in _UNITS))
 _STRING = r""""(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`[^`]*`"""
-_TOKEN = re.compile(rf"{_STRING}|#[^\n]*|\[[^\]]*\]|[0-9.][\w.]*|[A-Za-z_:][\w:]*|[=!]~|!=|\S", re.DOTALL)
+_TOKEN = re.compile(rf"{_STRING}|#[^\n]*|\{{\s*\}}|\[[^\]]*\]|[0-9.][\w.]*|[A-Za-z_:][\w:]*|[=!]~|!=|\S", re.DOTALL)
 _ESCAPES = re.compile(r"(?:\\(?:x..|[0-7]{3}))+|\\(?:u.{4}|U.{8}|.)")
 _LABEL_LISTS = frozenset(("by", "without", "on", "ignoring", "group_left", "group_right"))
 _WORDS = _LABEL_LISTS | {"and", "or", "unless", "atan2", "bool", "inf", "nan", "anchored", "smoothed"}
@@ -108,8 +108,24 @@ def _unescaped(found: re.Match[str]) -> str:
 
 
 def tokens(text: str) -> list[str]:
-    """Return the strings, ranges, numbers, words and signs of a text, without its comments."""
-    return [one for one in _TOKEN.findall(text) if one[0] != "#"]
+    """Return the strings, ranges, numbers, words and signs of a text, without comments and empty braces."""
+    return [one for one in _TOKEN.findall(text) if not _says_nothing(one)]
+
+
+def _says_nothing(token: str) -> bool:
+    return token[0] == "#" or (token[0] == "{" and len(token) > 1)
+
+
+def replace_metrics(expression: str, instead: Mapping[str, str]) -> str:
+    """Replace the names of metrics that stand by themselves: without matchers, range or offset."""
+
+    def replaced(found: re.Match[str]) -> str:
+        if found[0] not in instead:
+            return "" if _says_nothing(found[0]) else found[0]
+        following = "".join(tokens(expression[found.end() :])[:1])
+        return found[0] if following[:1] in ("{", "[") or following.lower() == "offset" else instead[found[0]]
+
+    return _TOKEN.sub(replaced, expression)
 
 
 def matchers_in(words: list[str]) -> tuple[Matcher, ...]:

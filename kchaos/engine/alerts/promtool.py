@@ -92,6 +92,12 @@ class Promtool:
         """Start to evaluate rules, without waiting."""
         return Evaluation(question, self._call(_files(question), "test", "rules", "test.yml"))
 
+    def screen(self, queries: Mapping[int, Sequence[tuple[str, int]]], series: Sequence[str], end_s: int) -> Screening:
+        """Start the queries of some rules, each at its time, without waiting."""
+        marked = [(f"# {number}\n{query}", at_s) for number, some in queries.items() for query, at_s in some]
+        test = _test([f"evaluation_interval: {end_s}s"], marked, series)
+        return Screening(set(queries), self._call({"test.yml": test}, "test", "rules", "test.yml"))
+
     def _call(self, files: Mapping[str, str], *arguments: str) -> _Call:
         try:
             folder = tempfile.TemporaryDirectory(dir=self._folder)
@@ -158,6 +164,20 @@ class _Call:
         return self._output.read_text(encoding="utf-8", errors="replace")
 
 
+class Screening:
+    """Queries that promtool is working on."""
+
+    def __init__(self, numbers: set[int], call: _Call) -> None:
+        self._numbers = numbers
+        self._call = call
+
+    def empty(self) -> set[int]:
+        """Wait, and return the rules whose queries all had neither a result nor an error."""
+        with self._call as call:
+            named = {int(one) for one in re.findall(r'expr: "# (\d+)\\n', call.output())}
+            return self._numbers - named if named or call.process.returncode == 0 else set()
+
+
 class Evaluation:
     """A question that promtool is working on."""
 
@@ -220,17 +240,20 @@ def _files(question: Question) -> dict[str, str]:
     asked = (
         f'min_over_time({_FIRING_AT}{window}) or count_over_time(ALERTS{{alertstate="pending"}}{window}) or vector(0)'
     )
-    test = [
+    head = [
         "rule_files: [rules.yml]",
         f"evaluation_interval: {question.interval_s}s",
         f"group_eval_order: [{', '.join(quoted(str(number)) for number in rules)}]",
-        "tests:",
-        f"- interval: {SCRAPE_S}s",
-        f"  promql_expr_test: [{{expr: {quoted(asked)}, eval_time: {question.end_s}s}}]",
-        "  input_series:",
-        *(f"  - {line}" for line in question.series),
     ]
-    return {"rules.yml": _rule_file(groups), "test.yml": "\n".join(test) + "\n"}
+    return {"rules.yml": _rule_file(groups), "test.yml": _test(head, [(asked, question.end_s)], question.series)}
+
+
+def _test(head: Sequence[str], queries: Sequence[tuple[str, int]], series: Sequence[str]) -> str:
+    """Return a test that expects each query to be empty at its time."""
+    asked = (f"  - {{expr: {quoted(query)}, eval_time: {at_s}s}}" for query, at_s in queries)
+    given = (f"  - {line}" for line in series)
+    lines = (*head, "tests:", f"- interval: {SCRAPE_S}s", "  promql_expr_test:", *asked, "  input_series:", *given)
+    return "\n".join(lines) + "\n"
 
 
 def _refusal(rule: Rule, said: str) -> InvalidScenario:

@@ -8,12 +8,13 @@ from __future__ import annotations
 import hashlib
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from functools import cache
 from typing import NamedTuple
 
 from kchaos.engine.alerts.promql import NAME, Selector, quoted
 from kchaos.engine.alerts.scope import SUFFIXES, UP
 from kchaos.models.exporters.families import Family, Sample, Target
+
+_UP, _DOWN = (Family(UP, "gauge", "", [Sample({}, value)]) for value in (1, 0))
 
 
 class Written(NamedTuple):
@@ -77,6 +78,14 @@ class _Feed:
         self.known: dict[tuple[object, ...], _Series | None] = {}
 
 
+class _Source:
+    """One target: its latest answer, and its feeds by family."""
+
+    def __init__(self) -> None:
+        self.families: list[Family] = []
+        self.feeds: dict[str, _Feed] = {}
+
+
 class Scraper:
     """Keeps the series that some selector matches. ``first`` is the number of its first scrape since time 0."""
 
@@ -84,32 +93,50 @@ class Scraper:
         self._scrape = first
         self._series: dict[str, _Series] = {}
         self._selected: dict[Selector, list[int]] = {one: [] for one in selectors}
-        self._feeds: dict[tuple[str, ...], _Feed] = {}
-        by_name: dict[str, list[Selector]] = {}
+        self._sources: dict[tuple[str, str, str], _Source] = {}
+        self._by_name: dict[str, list[Selector]] = {}
         for one in selectors:
-            by_name.setdefault(one.name, []).append(one)
-        self._named = cache(
-            lambda name: [*by_name.get(name, ()), *(one for one in by_name.get("", ()) if one.allows(NAME, name))]
-        )
-        self._wanted = cache(lambda name: any(self._named(name + part) for part in SUFFIXES))
+            self._by_name.setdefault(one.name, []).append(one)
+        self._needed: dict[str, bool] = {}
+
+    def _named(self, name: str) -> list[Selector]:
+        return [*self._by_name.get(name, ()), *(one for one in self._by_name.get("", ()) if one.allows(NAME, name))]
+
+    def _wanted(self, family: str) -> bool:
+        found = self._needed.get(family)
+        if found is None:
+            found = self._needed[family] = any(self._named(family + suffix) for suffix in SUFFIXES)
+        return found
 
     def scrape(self, targets: Iterable[Target]) -> None:
         """Scrape each target once. What a target no longer gives, or gave before it went down or away, turns stale."""
-        missing = dict(self._feeds)
+        gone = dict(self._sources)
         for target in targets:
-            families = target.scrape(self._wanted)
-            for family in (Family(UP, "gauge", "", [Sample({}, families is not None)]), *(families or ())):
-                if self._wanted(family.name):
-                    key = (target.job, target.instance, target.path, family.name)
-                    feed = missing.pop(key, None) or self._feeds.setdefault(key, _Feed())
-                    if family.samples is not feed.samples:
-                        self._take(feed, target, family)
-        for feed in missing.values():
-            self._keep_only(feed, (), set())
+            key = target.job, target.instance, target.path
+            source = gone.pop(key, None) or self._sources.setdefault(key, _Source())
+            given = target.scrape(self._wanted)
+            families = [_DOWN] if given is None else [_UP, *given]
+            if families != source.families:
+                self._take(source, target, families)
+        for key, source in gone.items():
+            for feed in source.feeds.values():
+                self._keep_only(feed, (), set())
+            del self._sources[key]
         self._scrape += 1
 
-    def _take(self, feed: _Feed, target: Target, family: Family) -> None:
-        present, known = set(), feed.known
+    def _take(self, source: _Source, target: Target, families: list[Family]) -> None:
+        missing = dict(source.feeds)
+        for family in families:
+            feed = missing.pop(family.name, None) or source.feeds.setdefault(family.name, _Feed())
+            if family.samples is not feed.samples and self._wanted(family.name):
+                self._keep_only(feed, family.samples, self._update(feed.known, target, family))
+        for feed in missing.values():
+            self._keep_only(feed, (), set())
+        source.families = families
+
+    def _update(self, known: dict[tuple[object, ...], _Series | None], target: Target, family: Family) -> set[_Series]:
+        """Note the values that have changed, and return the series that are present."""
+        present = set()
         for labels, value, suffix in family.samples:
             key = (suffix, *labels.items())
             try:
@@ -120,7 +147,7 @@ class Scraper:
                 present.add(series)
                 if series.value != value:
                     series.set(self._scrape, value)
-        self._keep_only(feed, family.samples, present)
+        return present
 
     def _keep_only(self, feed: _Feed, samples: Sequence[Sample], present: set[_Series]) -> None:
         for series in feed.present - present:

@@ -5,16 +5,19 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from contextlib import closing
+from functools import partial
 from typing import NamedTuple
 
 import msgspec
 
+from kchaos.engine.alerts.crash_loop import CRASH_LOOP, start_crash_loop
 from kchaos.engine.alerts.failures import Failure, booted_with
 from kchaos.engine.alerts.harm import Damage, damage_of
 from kchaos.engine.alerts.promql import Selector
 from kchaos.engine.alerts.scope import EVALUATION_S, SCRAPE_S, Offer
 from kchaos.engine.alerts.series import Scraper, Written, labels_of
 from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.simulation.beginnings import Beginnings
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import BEFORE_CHAOS_S, Session
 from kchaos.engine.support.workers import collected_after
@@ -38,6 +41,7 @@ class Setup(NamedTuple):
     selectors: Sequence[Selector]
     history_s: int
     hold_s: int
+    histories: Beginnings
 
 
 class Watched(NamedTuple):
@@ -63,34 +67,73 @@ def offer_of(system: System, booted: Boot, seed: int) -> Offer:
         return Offer(exporters.known, [labels_of(one) for one in exporters.targets()])
 
 
-def watch(setup: Setup, failure: Failure) -> Watched:
-    """Run a failure, and return its series and its damage."""
-    system, booted = booted_with(setup.variants, setup.seed, failure.masters)
+class _History(NamedTuple):
+    """A healthy cluster just before the fault. It goes on being scraped until the end of the hold."""
+
+    session: Session
+    scraper: Scraper
+    begin_s: int
+    end_s: int
+
+    def recorded(self) -> list[object]:
+        """Return what has been written so far. It never changes."""
+        cluster = self.session.cluster
+        return [*cluster.recorder.entries, *cluster.control.store.log]
+
+
+def _history(setup: Setup, system: System, booted: Boot) -> _History:
     start_s = booted.image.at_s + BEFORE_CHAOS_S
     first = math.floor(start_s / SCRAPE_S) + 1
     begin_s = math.ceil((first * SCRAPE_S + setup.history_s) / EVALUATION_S) * EVALUATION_S
-    fault_s, end_s = begin_s + AFTER_SCRAPE_S, begin_s + setup.hold_s
-    steps = tuple(
-        msgspec.structs.replace(one, when=At(fault_s - start_s + one.when.s)) if isinstance(one.when, At) else one
-        for one in failure.steps
-    )
+    end_s = begin_s + setup.hold_s
     chaos_s = end_s + AFTER_SCRAPE_S - start_s
-    scenario = Scenario(seed=setup.seed, steps=steps, budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s))
-    scraper = Scraper(setup.selectors, first)
-    with collected_after(), closing(Session(system, booted, scenario)) as session:
-        session.closes_at_end = True
-        _scrape_between(session.cluster, scraper, first * SCRAPE_S, end_s)
-        session.follow()
-        outcome = session.finish()
-        store = session.cluster.control.store
-        pods = {one.key: one.obj for one in outcome.run.entries if isinstance(one, Write) and one.resource == "pods"}
-        return Watched(
-            scraper.written(),
-            begin_s,
-            any(one["status"] == "bit" and one["name"] != RUN for one in outcome.steps),
-            damage_of(outcome, system, booted, fault_s),
-            {key: workload_id(pod, store.get) for key, pod in {**store.table("pods"), **pods}.items()},
+    budget = Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s)
+    session, scraper = (
+        Session(system, booted, Scenario(seed=setup.seed, budget=budget)),
+        Scraper(setup.selectors, first),
+    )
+    session.closes_at_end = True
+    _scrape_between(session.cluster, scraper, first * SCRAPE_S, end_s)
+    session.cluster.run_to(begin_s + AFTER_SCRAPE_S / 2)  # not by the session: triggers count from here
+    return _History(session, scraper, begin_s, end_s)
+
+
+def watch(setup: Setup, failure: Failure) -> Watched:
+    """Run a failure, and return its series and its damage."""
+    system, booted = booted_with(setup.variants, setup.seed, failure.masters)
+    begin = partial(_history, setup, system, booted)
+    stored = (obj for table in booted.image.store.tables.values() for obj in table.values())
+    with collected_after():
+        # Users' functions may keep state anywhere, so their runs are not copied.
+        history = (
+            begin() if system.properties else setup.histories.get(failure.masters, begin, stored, _History.recorded)
         )
+        with closing(history.session):
+            return _watch(history, failure, system, booted)
+
+
+def _watch(history: _History, failure: Failure, system: System, booted: Boot) -> Watched:
+    session, fault_s = history.session, history.begin_s + AFTER_SCRAPE_S
+    late_s = fault_s - booted.image.at_s - BEFORE_CHAOS_S
+    for step in failure.steps:
+        if step.do == CRASH_LOOP:
+            arguments = session, step.args["target"], history.end_s
+            session.cluster.world.loop.schedule(fault_s, start_crash_loop, arguments, None)
+        elif isinstance(step.when, At):
+            session.nemesis.add(msgspec.structs.replace(step, when=At(late_s + step.when.s)))
+        else:
+            session.inject(step)
+    session.follow()
+    outcome = session.finish()
+    store = session.cluster.control.store
+    pods = {one.key: one.obj for one in outcome.run.entries if isinstance(one, Write) and one.resource == "pods"}
+    return Watched(
+        history.scraper.written(),
+        history.begin_s,
+        any(one["status"] == "bit" and one["name"] != RUN for one in outcome.steps),
+        damage_of(outcome, system, booted, fault_s),
+        {key: workload_id(pod, store.get) for key, pod in {**store.table("pods"), **pods}.items()},
+    )
 
 
 def _scrape_between(cluster: Cluster, scraper: Scraper, first_s: int, last_s: int) -> None:

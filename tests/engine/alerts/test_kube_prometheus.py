@@ -5,13 +5,11 @@ from pathlib import Path
 import pytest
 
 from kchaos.engine.alerts.campaign import alerts_in
-from kchaos.engine.alerts.failures import failures_of
-from kchaos.engine.campaign.examples import Variants
-from kchaos.engine.simulation.boot import boot
 from tests.support import step, system_of
 
 HERE = Path(__file__).parent
 WEB, DB, AGENT = "Deployment/default/web", "StatefulSet/default/db", "DaemonSet/default/agent"
+JOB = "Job/default/migrate"
 NODE_LOST = {"KubeNodeNotReady": 16, "KubeNodeUnreachable": 16, "KubeletInstanceUnreachable": 16}
 ITS_PODS = {"KubePodNotReady": 16, "KubeDaemonSetMisScheduled": 16, "KubeDaemonSetRolloutStuck": 21}
 LOOPING = {"KubePodCrashLooping": 16, "KubePodNotReady": 16}
@@ -33,10 +31,10 @@ CASES = {
     "node lost": ([step("node-power-loss", "node-1")], NODE_LOST | ITS_PODS | {"KubeStatefulSetReplicasMismatch": 31}),
     "node fenced": ([step("out-of-service", "node-1")], NODE_LOST),
     "disk full": ([step("disk-full", "node-1")], {"KubeNodePressure": 11, "KubeDaemonSetRolloutStuck": 16}),
-    "Deployment crashes": (WEB, LOOPING | {"KubeDeploymentReplicasMismatch": 16}),
-    "StatefulSet crashes": (DB, LOOPING | {"KubeStatefulSetReplicasMismatch": 16}),
-    "DaemonSet crashes": (AGENT, LOOPING | {"KubeDaemonSetRolloutStuck": 16}),
-    "Job crashes": ("Job/default/migrate", {"KubeJobFailed": 16}),
+    "Deployment crashes": ([step("crash-loop", WEB)], LOOPING | {"KubeDeploymentReplicasMismatch": 16}),
+    "StatefulSet crashes": ([step("crash-loop", DB)], LOOPING | {"KubeStatefulSetReplicasMismatch": 16}),
+    "DaemonSet crashes": ([step("crash-loop", AGENT)], LOOPING | {"KubeDaemonSetRolloutStuck": 16}),
+    "Job crashes": ([step("run-job", JOB), step("crash-loop", JOB)], {"KubeJobFailed": 16}),
     "Deployment without image": ([step("image-pull-failure", WEB)], NO_IMAGE | {"KubeDeploymentRolloutStuck": 26}),
     "StatefulSet without image": (
         [step("image-pull-failure", DB)],
@@ -50,7 +48,7 @@ CASES = {
         | {"KubeletDown": 16, "KubeDeploymentReplicasMismatch": 16, "KubeStatefulSetReplicasMismatch": 16},
     ),
 }
-"""The steps, or the target of a crash loop, and all alerts that fire."""
+"""The steps, and all alerts that fire."""
 
 pytestmark = pytest.mark.needs("promtool")
 
@@ -58,10 +56,7 @@ pytestmark = pytest.mark.needs("promtool")
 @pytest.fixture(scope="module")
 def fired():
     system = system_of((HERE / "shop.yaml").read_text(encoding="utf-8"), nodes=2, zones=1)
-    booted = boot(system)
-    failures = failures_of(Variants(system, booted, 0), system, booted, "container-kill")
-    loops = {one.target: one.steps for one in failures if one.fault == "crash-loop"}
-    runs = [loops[steps] if isinstance(steps, str) else steps for steps, _ in CASES.values()]
+    runs = [steps for steps, _ in CASES.values()]
     return dict(zip(CASES, alerts_in(system, runs, [HERE / "kube-prometheus.yaml"]), strict=True))
 
 
