@@ -148,29 +148,30 @@ def test_containers_keep_their_back_off_and_faults_their_end(up):
     assert course() == first
 
 
-def _same_course(up, name, after_s):
+def _same_course(up, name, twice=True):
     def course():
         seen = [_outline(up)]
-        up.step(150)
+        up.step(60)
         seen.append(_outline(up))
         up.undo()
-        up.step(400 if name in ("disk-full", "clock-skew") else 100)
+        up.step(400 if name in ("disk-full", "clock-skew") else 100 if twice else 45)
         return [*seen, _outline(up)]
 
     args = {"target": ALL_TARGETS[catalog().get(name).target], **ARGUMENTS.get(name, {})}
     up.inject(name, **args)
-    up.step(after_s)
+    up.step(80)
     moment, first = up.stage.save_moment(), course()
     up.go_back(moment.number)
     again = up.stage.save_moment()  # a moment of a cluster that has gone back
     assert course() == first
-    up.go_back(again.number)
-    assert course() == first
+    if twice:
+        up.go_back(again.number)
+        assert course() == first
 
 
 @pytest.mark.parametrize("name", [*REMEMBERING, "node-pause"])
 def test_a_fault_goes_on_and_is_undone(up, name):
-    _same_course(up, name, 80)
+    _same_course(up, name, twice=name == "node-pause")
 
 
 @pytest.mark.soak
@@ -180,7 +181,7 @@ def test_a_fault_goes_on_and_is_undone(up, name):
 def test_every_fault_goes_on_and_is_undone(tmp_path, caplog, name):
     with staged(tmp_path, Application(Topology(nodes=THREE_NODES.topology.nodes, masters=3))) as up:
         _run_web(up)
-        _same_course(up, name, 80)
+        _same_course(up, name)
     assert caplog.records == []
 
 

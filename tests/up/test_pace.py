@@ -59,6 +59,10 @@ def test_a_paused_cluster_answers_and_feeds_watches(up):
     assert up.send("POST", "/api/v1/namespaces", {"metadata": {"name": "new"}})[0] == 201
     assert up.send("POST", "/api/v1/namespaces/new/pods", pod("a", "sleep infinity"))[0] == 201
     assert up.send("GET", f"{CONFIGMAPS}?resourceVersion=99999999")[0] == 504
+    with up.stream(f"{PODS}?watch=true") as watch:
+        up.inject("apiserver-crash", "master-0")
+        assert up.wait(asyncio.to_thread(watch.read)) == b""
+    assert up.send("GET", PODS)[0] == 503
     assert _now_s(up) == before_s
 
 

@@ -15,6 +15,7 @@ from kchaos.engine.up.pump import Pump
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.server import ApiServer
 from kchaos.models.apiserver.watchcache import Change
 from kchaos.models.containers.access import Containers
 from kchaos.models.controlplane import ControlPlane
@@ -23,6 +24,7 @@ from kchaos.models.served.clock import Clock
 from kchaos.models.served.timestamps import to_cluster, to_real
 from kchaos.runtime import Disconnected, Refused
 from kchaos.server.backend import Scraper
+from kchaos.sim.loop import Handle
 
 HOST = "user-host"
 TIMEOUT_S = 60.0
@@ -31,6 +33,8 @@ MAX_CONVERTED = 4096
 """Objects whose converted form is kept, because all watchers of a kind get the same ones."""
 NO_SERVER = "the server is currently unable to handle the request"
 REPLACED = "too old resource version: the cluster has gone to another moment"
+_PUT_OFF = (ApiServer._update_cache, ApiServer._hold, ApiServer._respond)
+"""What an API server does later: telling watches of a write, and answering requests that wait for something."""
 
 
 @dataclass(slots=True)
@@ -71,6 +75,7 @@ class ClusterBackend:
         world.network.attach(HOST)
         self._rt = world.start(HOST, "clients")
         self._rt.listen(self._receive)
+        self._process = world.processes[self._rt.address]
 
     @property
     def master(self) -> str:
@@ -135,6 +140,12 @@ class ClusterBackend:
                 self._pump.soon(self._rt.send, call.server, ("unwatch", key), key)
 
         return close
+
+    def waits_for(self, timer: Handle) -> bool:
+        """Return whether a timer holds up real clients: an API server's work, or the news that it is gone."""
+        if timer.args and isinstance(timer.args[-1], Refused | Disconnected):
+            return self._process in timer.args or self._process.address in timer.args
+        return getattr(timer.callback, "__func__", None) in _PUT_OFF
 
     def clock_changed(self) -> None:
         """Forget how times were converted."""

@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 from kchaos.engine.up.backend import ClusterBackend
 from kchaos.engine.up.pump import Pump
 from kchaos.models.api.request import Identity, Request
-from kchaos.models.apiserver.server import ApiServer
 from kchaos.models.cluster import Cluster
 from kchaos.models.containers.access import Containers
 from kchaos.models.controlplane import APISERVER, MANAGER, RESTART_S, SCHEDULER, ControlPlane
@@ -20,7 +19,7 @@ from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.security.jwt import KeyPair, Signer
 from kchaos.models.served import api_controllers
 from kchaos.models.served.clock import Clock
-from kchaos.sim.loop import Handle, Owner
+from kchaos.sim.loop import Owner
 
 LOG = logging.getLogger("kchaos.up")
 TIDY_S = 1.0
@@ -28,9 +27,6 @@ POLL_S = 0.005
 MAX_CLIENTS = 20_000
 COMPACT_S = 300.0
 """Real seconds between two compactions, each of which keeps this much of the log (--etcd-compaction-interval)."""
-
-_FOR_CLIENTS = (ApiServer._update_cache, ApiServer._hold, ApiServer._respond)
-"""What an API server puts off: telling watches of a write, and requests that wait for something."""
 
 
 class Trust(NamedTuple):
@@ -58,7 +54,6 @@ class Live:
         self.clock = clock
         self.loop = loop
         self.pump = Pump(control.world, clock, loop, self._failed)
-        self.pump.urgent = _holds_up_clients
         self.chores: list[Callable[[], None]] = []
         """Called every second, to release memory."""
         self.kept: Mapping[str, Any] = {}
@@ -89,6 +84,7 @@ class Live:
             cluster.machines.each_kubelet(lambda kubelet: kubelet.runtime.observers.append(self.containers.observed))
             self.chores.append(cluster.recorder.entries.clear)
         self.backend = ClusterBackend(control, self.pump, clock, self.containers)
+        self.pump.urgent = self.backend.waits_for
         self._timer: asyncio.Handle | None = None
         self._compacted_at = time.monotonic()
         self._revision = 0
@@ -200,10 +196,6 @@ class Live:
         ]
         store.compact(min([self._revision, *(api.cache.applied for api in running)]))
         self._revision = store.revision
-
-
-def _holds_up_clients(timer: Handle) -> bool:
-    return getattr(timer.callback, "__func__", None) in _FOR_CLIENTS
 
 
 def _log_request(request: Request, error: Exception) -> None:
