@@ -78,7 +78,7 @@ class ControlPlane:
         self.on_api_start: list[Callable[[str], None]] = []
         """Called with a master whose API server has started again."""
         self.on_change: list[Callable[[str, str, str], None]] = []
-        """Called with a master, a process, and ``started``, ``stepped-down``, ``store-lost`` or ``store-back``."""
+        """Called with a master, a process, and ``started`` or ``stepped-down``."""
         self.api_controllers: ControllerManager | None = None
         """Runs the controllers that are part of a served cluster's API servers."""
         for host in self.hosts:
@@ -193,8 +193,6 @@ class ControlPlane:
     def lose_store(self, host: str) -> int:
         """Leave a master's API server without a working store, so that requests hang. Return the watches that end."""
         self.hooks.alone[host] = self.hooks.alone.get(host, 0) + 1
-        if self.hooks.alone[host] == 1:
-            self.announce(host, APISERVER, "store-lost")
         self.apis[host].follow()
         return self.apis[host].close_watches()
 
@@ -202,8 +200,6 @@ class ControlPlane:
         """Undo one :meth:`lose_store`."""
         if left := self.hooks.alone.pop(host) - 1:
             self.hooks.alone[host] = left
-        else:
-            self.announce(host, APISERVER, "store-back")
         self.apis[host].follow()
 
     # -- hooks and direct access ---------------------------------------------------------------------------------------

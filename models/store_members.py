@@ -10,7 +10,7 @@ Trouble = Literal["apart", "stopped"]
 
 
 class Members:
-    """Only observers look at it. The first master leads, until it loses its quorum; then the first that has one."""
+    """Only observers look at it. The first master leads, until it loses its quorum; then the last that has one."""
 
     def __init__(self, hosts: tuple[str, ...]) -> None:
         self._hosts = hosts
@@ -26,7 +26,8 @@ class Members:
         if not troubles:
             del self._troubles[cause]
         if self.leader is None or not self.has_quorum(self.leader):
-            self.leader = next(filter(self.has_quorum, self._hosts), None)
+            # Not the next: restarts in turn would hit the leader each time, which elections by chance rarely do.
+            self.leader = next(filter(self.has_quorum, reversed(self._hosts)), None)
         for callback in self.on_change:
             callback()
 

@@ -41,7 +41,7 @@ class ControllerManager:
         self._syncing = False
         self.leading = not elect
         self.on_added: Callable[[], None] | None = None
-        """Called when controllers have been made, before they start."""
+        """Called when controllers have been made, and again when they have started."""
         self._kinds = controllers
         self.controllers = self.context.controllers
         self._elector = LeaderElector(
@@ -73,4 +73,6 @@ class ControllerManager:
         self._syncing = False
         for controller in added:
             controller.start()
+        if self.on_added is not None:
+            self.on_added()
         self.start_added()

@@ -46,6 +46,8 @@ CALL_DURATION = Declared("etcd_request_duration_seconds", "histogram", "Time of 
 REQUEST_TIMEOUT_S = 60.0
 """When the server ends a request of a real client (--request-timeout). Simulated clients give up before."""
 _CERTIFICATE_OF = {BY_NAME[one].shown_by: one for one in ("controller-manager.conf", "scheduler.conf", "kubelet.conf")}
+_FIRST_LISTS = (Request("list", "namespaces"), Request("list", "configmaps", "kube-system"))
+"""A real server sends these to itself at its start. Without their series, the rules for slow reads give nothing."""
 _SUCCESS, _ERROR, _ALLOWED, _REFUSED = ("success",), ("error",), ("allowed",), ("no-opinion",)
 
 
@@ -101,6 +103,8 @@ class RequestMeter:
         self._certificates = Histograms(CERTIFICATES)
         self._calls, self._call_errors = Numbers(CALLS), Numbers(CALL_ERRORS)
         self._call_durations = Histograms(CALL_DURATION)
+        for listing in _FIRST_LISTS:
+            self._new_row((shape_of(listing), 200, ""))
         self._api.meter = self
 
     # -- what the server tells -----------------------------------------------------------------------------------------

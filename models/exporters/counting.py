@@ -89,23 +89,25 @@ class Histogram:
         return self.samples
 
 
-class Histograms(dict[Key, Histogram]):
+class Histograms:
     """A family of histograms. Looking one up makes it."""
 
     def __init__(self, declared: Declared) -> None:
-        super().__init__({} if declared.labels else {(): Histogram(declared, ())})
+        self._by_key: dict[Key, Histogram] = {} if declared.labels else {(): Histogram(declared, ())}
         self.declared = declared
         self._family = declared.family([])
 
-    def __missing__(self, key: Key) -> Histogram:
-        made = self[key] = Histogram(self.declared, key)
-        return made
+    def __getitem__(self, key: Key) -> Histogram:
+        found = self._by_key.get(key)
+        if found is None:
+            found = self._by_key[key] = Histogram(self.declared, key)
+        return found
 
     def family(self) -> Family:
         """Return what has been counted."""
-        if any(one.samples is None for one in self.values()):
+        if any(one.samples is None for one in self._by_key.values()):
             samples: list[Sample] = []
-            for one in self.values():
+            for one in self._by_key.values():
                 samples += one.samples or one.refresh()
             self._family = self.declared.family(samples)
         return self._family

@@ -15,6 +15,8 @@ from kchaos.models.exporters.families import Family, Wanted
 
 QUOTA_BYTES = 2 * 1024**3
 """The default of --quota-backend-bytes."""
+HEARTBEAT_S = 0.1
+"""The default of --heartbeat-interval."""
 HAS_LEADER = Declared("etcd_server_has_leader", "gauge", "1 if the member has a quorum.")
 IS_LEADER = Declared("etcd_server_is_leader", "gauge", "1 if the member leads.")
 LEADERS = Declared("etcd_server_leader_changes_seen_total", "counter", "How often the member has found a leader.")
@@ -30,6 +32,9 @@ HANDLED = Declared(
     "counter",
     "Calls from the API server of the same master.",
     "grpc_code grpc_method grpc_service grpc_type",
+)
+UNSENT = Declared(
+    "etcd_network_peer_sent_failures_total", "counter", "Heartbeats of the leader that did not reach a member.", "To"
 )
 _GAUGES = (HAS_LEADER, IS_LEADER, QUOTA, SIZE, KEYS, REVISION, PUTS, DELETES)
 
@@ -75,7 +80,7 @@ class Content:
 class MemberExporter:
     """Of the member that runs on a master now."""
 
-    NAMES = names(*_GAUGES, LEADERS, FAILED, HANDLED)
+    NAMES = names(*_GAUGES, LEADERS, FAILED, HANDLED, UNSENT)
 
     def __init__(self, control: ControlPlane, host: str, content: Content) -> None:
         self._control, self._host, self._content = control, host, content
@@ -84,6 +89,10 @@ class MemberExporter:
         """What it had when it lost its quorum."""
         self._leader: str | None = None
         self._leaders, self._failed, self._handled = Numbers(LEADERS), Numbers(FAILED), Numbers(HANDLED)
+        self._unsent = Numbers(UNSENT)
+        self._silent: list[str] = []
+        """The members that it does not reach, while it leads."""
+        self._counted_s = 0.0
         self._gauges = [Numbers(one) for one in _GAUGES]
         self.follow()
 
@@ -93,7 +102,15 @@ class MemberExporter:
         leader = members.leader if members.has_quorum(self._host) else None
         self._leaders.values[()] += leader not in (None, self._leader)
         self._leader = leader
+        self._count_heartbeats()
+        self._silent = [one for one in self._control.hosts if leader == self._host and not members.has_quorum(one)]
         self._kept = None if leader is not None else self._kept or self._content.now()
+
+    def _count_heartbeats(self) -> None:
+        now_s = self._control.world.loop.time()
+        for host in self._silent:
+            self._unsent.values[host,] += now_s // HEARTBEAT_S - self._counted_s // HEARTBEAT_S
+        self._counted_s = now_s
 
     def called(self, call: StoreCall, times: int) -> None:
         """Count calls from the master's API server, unless they cannot have arrived."""
@@ -107,6 +124,7 @@ class MemberExporter:
 
     def families(self, wanted: Wanted) -> list[Family]:
         """Return what is at /metrics."""
+        self._count_heartbeats()
         has = self._kept or self._content.now(wanted(SIZE.name))
         full = any(
             getattr(getattr(one, "__self__", None), "fills_store", False) for one in self._control.hooks.interceptors
@@ -124,4 +142,4 @@ class MemberExporter:
         }
         for gauge in self._gauges:
             gauge.values[()] = values[gauge.declared.name]
-        return counted(wanted, (*self._gauges, self._leaders, self._failed, self._handled))
+        return counted(wanted, (*self._gauges, self._leaders, self._failed, self._handled, self._unsent))
