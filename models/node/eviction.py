@@ -107,6 +107,12 @@ class Eviction:
             self._active = True
             self._check()
 
+    def relief_s(self) -> float | None:
+        """Return in how many seconds DiskPressure ends, or None while the disk is still full."""
+        if self._rt.disk.free_share() < IMAGEFS:
+            return None
+        return max(0.0, self._last_full_s + TRANSITION_S - self._rt.now())
+
     def _check(self) -> None:
         now, free = self._rt.now(), self._rt.disk.free_share()
         if free < IMAGEFS:

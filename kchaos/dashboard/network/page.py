@@ -73,9 +73,9 @@ def _network(visit: Visit) -> Values:
         "targets": choices.targets(services, addresses, asked.target),
         "target": asked.target,
         "problem": asked.problem,
-        "verdict": _verdict(trace) if trace else None,
-        "hops": _hops(viewer, trace.hops) if trace else [],
-        "ways": [_way(viewer, one) for one in together(trace.ways)] if trace else [],
+        "verdict": _verdict(trace, asked.source) if trace else None,
+        "hops": _hops(viewer, trace.hops, trace.node) if trace else [],
+        "ways": [_way(viewer, one, trace.node) for one in together(trace.ways)] if trace else [],
         "map": _map(cluster, viewer, asked) if viewer.may("list", "nodes") else None,
         "services": _services(viewer, services)[:SERVICES],
         "more_services": max(0, len(services) - SERVICES),
@@ -89,20 +89,27 @@ def _tone(end: str) -> str:
     return {ANSWERED: "pass", UNKNOWN: "unknown"}.get(end, "fail")
 
 
-def _verdict(trace: Trace) -> tuple[str, str]:
+def _verdict(trace: Trace, source: Source | None) -> tuple[str, str]:
     shares = {tone: sum(one.share for one in trace.ways if _tone(one.end) == tone) for tone in ("fail", "unknown")}
+    which = "requests" + " that enter at this node" * (source is not None and source.kind == "outside")
     if shares["fail"]:
-        return "fail", f"{percent(shares['fail'])} of the requests fail.".replace("100 % of the", "All")
+        return "fail", f"{percent(shares['fail'])} of the {which} fail.".replace("100 % of the", "All")
     if shares["unknown"]:
-        return "unknown", f"{percent(shares['unknown'])} of the requests go where kchaos does not follow."
-    return "pass", "All requests are answered."
+        return "unknown", f"{percent(shares['unknown'])} of the {which} go where kchaos does not follow."
+    return "pass", f"All {which} are answered."
 
 
-def _hops(viewer: Viewer, hops: Iterable[Hop]) -> list[tuple[str, Words, bool]]:
-    return [(one.name, capital(phrase(viewer, one.text)), one.ends) for one in hops]
+def _hops(viewer: Viewer, hops: Iterable[Hop], home: str) -> list[tuple[str, Words, bool]]:
+    def told(part: str | Ref) -> str | Ref:
+        """Tell nodes apart for a viewer who may not know their names."""
+        if isinstance(part, str) or part.table != "nodes" or viewer.sees(*part):
+            return part
+        return "the sender's node" if part.key == home else "another node"
+
+    return [(one.name, capital(phrase(viewer, tuple(map(told, one.text)))), one.ends) for one in hops]
 
 
-def _way(viewer: Viewer, way: Way) -> Values:
+def _way(viewer: Viewer, way: Way, home: str) -> Values:
     shown = way.pods if len(way.pods) <= NAMED else way.pods[: NAMED - 1]
     pods = [[name(viewer, Ref("pods", one), with_log=True) if "/" in one else Word(one, True)] for one in shown]
     return {
@@ -111,7 +118,7 @@ def _way(viewer: Viewer, way: Way) -> Values:
         "tone": _tone(way.end),
         "to": joined(pods, len(way.pods) - len(shown)),
         "many": len(way.pods) > 1,
-        "hops": _hops(viewer, way.hops),
+        "hops": _hops(viewer, way.hops, home),
     }
 
 

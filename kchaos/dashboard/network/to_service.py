@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -119,7 +120,8 @@ class _Tracer:
                 f"The name {asked} stands for {service['spec'].get('externalName', '')}. kchaos follows it no further."
             )
             return Way(1.0, UNKNOWN, (Hop(DNS, (alias,)),))
-        zone, server = zone_of([service, *self._slices], spaces), Server()
+        is_headless = service["spec"].get("clusterIP") == "None"
+        zone, server = zone_of([service, *(self._slices if is_headless else ())], spaces), Server()
         found = resolve(
             asked,
             "A",
@@ -128,7 +130,7 @@ class _Tracer:
         )
         addresses = [one.data for one in found.answer.answer if one.type == "A"]
         if not addresses:
-            why = ", since no pod behind it is ready" * (service["spec"].get("clusterIP") == "None")
+            why = ", since no pod behind it is ready" * is_headless
             return Way(
                 1.0, REFUSED, (Hop(DNS, (f"The name {asked} has no IPv4 address ({found.answer.rcode}){why}.",), True),)
             )
@@ -195,7 +197,7 @@ class _Tracer:
         if not endpoints:
             lacks = "no endpoint on this node, and the traffic policy is Local" if all_of.any else "no endpoint"
             verdict = found[0][1]
-            text = (f"The rules for {to} have {lacks}. ", *self._reason(verdict.reason), *stale)
+            text = (f"The rules for {to} have {lacks}, so it is ", *self._reason(verdict.reason), *stale)
             yield Way(1.0, _ENDS.get(verdict.verdict, LOST), (Hop(PROXY, text, True),))
             return
         self._hops.append(Hop(PROXY, (*self._chain(port, to, endpoints, is_local), *stale)))
@@ -251,7 +253,8 @@ class _Tracer:
                 if hop.ends:
                     break
         pods = tuple(other.pod or other.key for other in some)
-        alike = "" if end == ANSWERED else f"{hops[-1].name} {'cut' in verdict.reason} {'(' in verdict.reason}"
+        alike = "".join(part for part in self._reason(verdict.reason) if isinstance(part, str))
+        alike = "" if end == ANSWERED else re.sub(r"\S*\d\S*", "", alike)  # the reason without names and addresses
         return Way(share, end, tuple(hops), pods, holder.node if holder else one.node or verdict.by, alike)
 
     def _is_beyond(self, fabric: Fabric, endpoint: Endpoint) -> bool:
@@ -267,7 +270,11 @@ class _Tracer:
             yield _policy_hop(bound, "out", "(egress)" in why)
         at_bridge = "(ingress)" in why or why.startswith("no pod has")
         route = self._route(fabric, endpoint)
-        yield Hop(ROUTE, route) if arrived or at_bridge else Hop(ROUTE, (*route, " ", *self._reason(why)), True)
+        yield (
+            Hop(ROUTE, (*route, "."))
+            if arrived or at_bridge
+            else Hop(ROUTE, (*route, ", but ", *self._reason(why)), True)
+        )
         if why.startswith("no pod has"):
             yield Hop(POD, (f"No pod has the address {endpoint.address} any more, so nothing answers.",), True)
         if bound := self._selecting(pod, "Ingress"):
@@ -279,7 +286,7 @@ class _Tracer:
         )
         if verdict.reason.startswith(ANSWER.rstrip(": ")):
             yield Hop(POD, (*who, " gets it."))
-            yield Hop(REPLY, ("It is lost on the way back. ", *self._reason(verdict.reason.removeprefix(ANSWER))), True)
+            yield Hop(REPLY, ("It is lost on the way back: ", *self._reason(verdict.reason.removeprefix(ANSWER))), True)
         elif verdict.verdict == "answered":
             yield Hop(POD, (*who, f" answers on port {endpoint.port}, and sees the client as {verdict.source}."))
         else:
@@ -289,11 +296,16 @@ class _Tracer:
         node, address, here = fabric.nodes[self._node], number(endpoint.address), Ref("nodes", self._node)
         route = node.route(address)
         if node.is_local(address) or (route is not None and route.device == BRIDGE):
-            return ("It stays on ", here, "." if node.is_local(address) else f", and crosses the bridge {BRIDGE}.")
+            return ("It stays on ", here, f", and crosses the bridge {BRIDGE}" * (not node.is_local(address)))
         if route is None or route.device == UNDERLAY:
-            return ("It leaves ", here, f" by {UNDERLAY}.")
+            return ("It leaves ", here, f" by {UNDERLAY}")
         there = next((one.name for one in fabric.nodes.values() if one.subnet.has(address)), "")
-        return ("From ", here, f" by {route.device} (VXLAN) to ", Ref("nodes", there) if there else route.to.text, ".")
+        return (
+            "It goes from ",
+            here,
+            f" by {route.device} (VXLAN) to ",
+            Ref("nodes", there) if there else route.to.text,
+        )
 
     def _why_deaf(self, key: str) -> str:
         pod = self._store.get("pods", key)
@@ -316,9 +328,8 @@ class _Tracer:
         )
 
     def _reason(self, text: str) -> Phrase:
-        """Return the model's reason as a sentence."""
-        first, *rest = linked(f"{text}.", self._find)
-        return (first[0].upper() + first[1:] if isinstance(first, str) else first, *rest)
+        """Return the model's reason, to end a sentence with."""
+        return linked(f"{text}.", self._find)
 
     def _find(self, word: str) -> Ref | None:
         if word in self._cluster.kubelets:

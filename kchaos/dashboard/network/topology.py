@@ -73,7 +73,9 @@ def troubles(cluster: Cluster) -> list[Trouble]:
             text = f"Messages between {one} and {other} {words}."
             if kind == "cut":
                 text = (
-                    f"Nothing gets from {one} to {other}." if words else f"The links between {one} and {other} are cut."
+                    f"Nothing gets from {one} to {other}."
+                    if words
+                    else f"The links are cut between {one} on one side and {other} on the other."
                 )
             found.append(Trouble(kind, here, there, text))
     return [*found, *_overlay(cluster, zones)]

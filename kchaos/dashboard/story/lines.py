@@ -83,9 +83,12 @@ class Line:
     cause: int = 0
     groups: dict[str, Group] = field(default_factory=dict)
     size: int = 0
+    """How many objects it names."""
+    times: int = 0
 
     def add(self, fact: Fact) -> None:
         """Take in a fact. An object is named once, with its latest note."""
+        self.times += not isinstance(fact.note, Shift)
         if not fact.key:
             return
         space = fact.key.rpartition("/")[0]

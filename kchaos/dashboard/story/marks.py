@@ -80,6 +80,6 @@ def of_mark(mark: Mark, store: Store) -> Iterator[Fact]:
         for text in packets.lost_paths(data["lost"], zones):
             yield said(text, store, "nodes", "bad" if data["lost"] else "good")
     elif what == "dark":
-        text = "a certificate stops {detail} on {them}" if data["why"] else "{detail} on {them}: working again"
+        text = "a certificate stops {detail} on {them}" if data["why"] else "on {them}, {detail} can work again"
         sort = Sort(text, FAULTS, "bad" if data["why"] else "good", detail=(data["part"],), noun="machine")
         yield Fact(sort, data["host"], (data["why"],) if data["why"] else ())

@@ -10,13 +10,15 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from kchaos.dashboard.story import hosts, marks, writes
-from kchaos.dashboard.story.lines import ANYBODY, FAULTS, Fact, Journal, Sort
+from kchaos.dashboard.story.lines import ANYBODY, FAULTS, Fact, Journal, Ref, Sort
 from kchaos.dashboard.story.requests import HOSTS, MAX_ENDPOINTS, Failing, Requests, Target
 from kchaos.engine.story import changes
 from kchaos.history.record import Entry, Mark, Write
 from kchaos.models.api.pods import controller_of, terminating
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.apiserver.eviction import matching_pdbs
+from kchaos.models.apiserver.store import key_of
 from kchaos.models.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -71,8 +73,8 @@ class Narrator:
         self.requests = Requests(cluster, self._tell, kept.failing if kept else {})
         self.endpoints: dict[str, int] = {}
         """How many are ready, by Service."""
-        self._refused: dict[str, tuple[float, float]] = {}
-        """The pods whose eviction a budget has refused, and when it last did, in real time and on the world's clock."""
+        self._refused: dict[str, tuple[Callable[[], float], float]] = {}
+        """The pods whose eviction a budget has refused: the clock by which it is tried again, and the last try."""
         self._serving: set[str] = set()
         """The workloads that have a pod that serves."""
         self._people: set[str] = set()
@@ -97,9 +99,12 @@ class Narrator:
         return Kept(self.journal.copy(), dict(self.requests.failing), self._machines)
 
     def refused(self) -> set[str]:
-        """Return the pods that a drain still tries to evict. kubectl tries in real time, and a fault does not."""
-        real_s, now = self._real_s(), self._loop.time()
-        return {key for key, (real, at) in self._refused.items() if min(real_s - real, now - at) <= TRIED_S}
+        """Return the pods that a drain still tries to evict."""
+        return set(filter(self._is_refused, self._refused))
+
+    def _is_refused(self, key: str) -> bool:
+        now, at_s = self._refused.get(key, (self._loop.time, -math.inf))
+        return now() - at_s <= TRIED_S
 
     def _begin(self, kept: Kept | None) -> None:
         run, now = self._cluster.recorder.so_far(), self._loop.time()
@@ -157,12 +162,15 @@ class Narrator:
             self._people.add(who.actor)
 
     def _answered(self, request: Request, code: int) -> None:
-        key = f"{request.namespace}/{request.name}" if code == 429 and request.subresource == "eviction" else ""
-        if key and self._store.get("pods", key) is not None:
-            if key not in self._refused:
-                text = "the eviction of {them} is refused, since a PodDisruptionBudget allows none now"
-                self._tell(self._loop.time(), Fact(Sort(text, "pods", "bad"), key))
-            self._refused[key] = (self._real_s(), self._loop.time())
+        if code != 429 or request.subresource != "eviction":
+            return
+        key = f"{request.namespace}/{request.name}"
+        if (pod := self._store.get("pods", key)) is not None and (budgets := matching_pdbs(self._store, pod)):
+            if not self._is_refused(key):
+                sort = Sort("a PodDisruptionBudget refuses the eviction of {them}", "pods", "bad")
+                self._tell(self._loop.time(), Fact(sort, key, (Ref("poddisruptionbudgets", key_of(budgets[0])),)))
+            now = self._loop.time if request.identity.actor == USER.actor else self._real_s  # a fault's, or kubectl's
+            self._refused[key] = (now, now())
 
     # -- writes --------------------------------------------------------------------------------------------------------
 
@@ -278,7 +286,7 @@ class Narrator:
             self._tell(mark.t, marks.said(f"the fault {name}{of} is undone", self._store, tone="good"))
             if self._live:  # it has been undone already, and its machines come before what follows from them
                 self._look_at_machines()
-        if self._live:
+        if self._live and not data.get("restored"):
             self._start_looking()
 
     # -- machines and the control plane --------------------------------------------------------------------------------

@@ -72,7 +72,7 @@ def _story(visit: Visit) -> Values:
         "waiting": waiting[:WAITS],
         "more_waits": max(0, len(waiting) - WAITS),
         "causes": [
-            (number, on_the_clock(line.first_s), plain(words).replace(BREAK.text, " "))
+            (number, on_the_clock(line.first_s), plain(words).partition(": ")[0].replace(BREAK.text, " "))
             for number, (line, words) in list(causes.items())[:CAUSES]
         ],
         "limit": _limit(viewer, cluster, narrator),
@@ -97,6 +97,7 @@ def _causes(viewer: Viewer, lines: Sequence[Line]) -> Iterator[tuple[int, tuple[
 
 def _row(viewer: Viewer, line: Line, began_s: float, chosen: int) -> Row:
     until = since(line.last_s - began_s) if line.last_s - line.first_s >= 1 else ""
+    until += f", {line.times:,} times" * (bool(until) and line.size <= 1 < line.times)
     words, when = sentence(viewer, line), since(line.first_s - began_s)
     tone = "cause" if line.cause else line.sort.tone
     return Row(str(line.number), words, tone, when, until, line.cause if line.cause != chosen else 0)

@@ -15,6 +15,8 @@ MAX_ENDPOINTS = 100
 """Each change of a pod costs a look at all endpoints of its Service, so more or larger ones get no requests."""
 HOSTS = "ingresses"
 """The table that a viewer must list in all namespaces to see the hosts of Ingresses."""
+WORSE = 0.1
+"""A share that has grown by so much is told again."""
 _ALL = 0.9995
 _WORDS = {
     **REASONS,
@@ -29,11 +31,12 @@ Target = tuple[str, str]
 
 
 class Failing(NamedTuple):
-    """Since when requests fail, which share of them does now, and the main reason."""
+    """Since when requests fail, which share of them does now, the main reason, and the share that was told."""
 
     since_s: float
     share: float
     reason: str
+    told: float
 
 
 def reason_words(reason: str) -> str:
@@ -43,7 +46,7 @@ def reason_words(reason: str) -> str:
 
 def percent(share: float) -> str:
     """Return ``33 %``. Neither a few nor nearly all are rounded away."""
-    if share < 0.01:
+    if share < 0.0095:
         return f"{100 * share:.2f} %"
     return f"{100 * share:.1f} %" if 0.99 < share < _ALL else f"{100 * share:.0f} %"
 
@@ -126,9 +129,11 @@ class Requests:
         before = self.failing.pop(target, None)
         if lost:
             share, reason = sum(lost.values()), max(lost, key=lost.__getitem__)
-            now = self.failing[target] = Failing(at_s if before is None else before.since_s, share, reason)
-            if before is None or before.share < _ALL <= share:
-                self._tell(at_s, failure(target, now))
+            since_s, told = (at_s, 0.0) if before is None else (before.since_s, before.told)
+            is_news = before is None or share >= told + WORSE or told < _ALL <= share
+            self.failing[target] = Failing(since_s, share, reason, share if is_news else told)
+            if is_news:
+                self._tell(at_s, failure(target, self.failing[target]))
         elif before is not None:
             sort = Sort("requests to {them} succeed again", table, "good", noun="host" * (table == HOSTS))
             self._tell(at_s, Fact(sort, key, (f"after {seconds(at_s - before.since_s)}",)))

@@ -58,6 +58,8 @@ _HALTED = Sort(
     "nodes",
     "bad",
 )
+_FULL = Sort("{them} [takes|take] no pods while [its disk is|their disks are] full", "nodes", "bad")
+_RELIEVED = Sort("{them} [has|have] had free disk space for long enough, and [takes|take] pods again", "nodes")
 _DETACHED = Sort("{them} [is|are] detached by force from a node that does not answer", "persistentvolumes")
 _STUCK = (
     "{them} [stays|stay] Terminating. That lasts until [its|their] node is back, is deleted, or gets the taint "
@@ -72,6 +74,10 @@ def waits(cluster: Cluster, refused: Container[str]) -> Iterator[Wait]:
     yield from _of_plane(cluster.control)
     yield from _of_controllers(cluster)
     yield from _of_timers(cluster)
+    for node in cluster.node_names():
+        if (eviction := cluster.kubelets[node].eviction).pressure and not hosts.machine_state(cluster, node):
+            left_s = eviction.relief_s()
+            yield Wait(Fact(_FULL if left_s is None else _RELIEVED, node), left_s)
     for key, pod in cluster.control.store.table("pods").items():
         if terminating(pod):
             found = _terminating(cluster, pod)
