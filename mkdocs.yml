@@ -47,6 +47,7 @@ nav:
       - ingress.md
   - Real clients:
       - up.md
+      - time.md
       - api.md
       - webhooks.md
   - Controllers:

@@ -245,6 +245,7 @@ class _Corrupted:
     ) -> None:
         self._store = cluster.control.store
         self._now = cluster.world.loop.time
+        self._before: Any
         self._field, self._before = memory or (next(iter(kind.fields(self._store, target)), None), None)
         self._target, self._repairs = target, kind.repairs
         self._healed = False

@@ -9,17 +9,21 @@ import weakref
 from collections import Counter
 from http.client import IncompleteRead
 
+import msgspec
 import pytest
 
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.engine.up import stage as stage_module
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.backend import HOST
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.pods import is_true
 from kchaos.models.api.tree import get
+from kchaos.models.api.versions import DEFAULT
 from kchaos.models.apiserver.store import at_version
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.topology import Topology
+from kchaos.models.topology import Autoscale, Topology
 from tests.up.client import CONFIGMAPS, PODS
 from tests.up.staged import THREE_NODES, staged
 from tests.up.test_faults import ARGUMENTS, TARGETS, UNFIT
@@ -265,6 +269,35 @@ def test_replaced_clusters_are_released(tmp_path, monkeypatch):
         finally:
             gc.unfreeze()
         assert [one() is not None for one in worlds] == [False, False, False, True]
+
+
+@pytest.mark.soak
+def test_fifty_returns_take_no_memory(up):
+    def objects_after(returns):
+        for _ in range(returns):
+            up.go_back(2)
+            up.step(30)
+            assert up.send("GET", PODS)[0] == 200
+        gc.collect()
+        return len(gc.get_objects())
+
+    before = objects_after(5)
+    assert objects_after(50) < before + 5000
+
+
+def test_a_node_that_was_joining_takes_pods(tmp_path):
+    nodes = THREE_NODES.topology.nodes[:1]
+    topology = Topology(nodes=nodes, autoscale=Autoscale(minimum=1, maximum=2, groups=nodes, delay_s=10))
+    system = build(msgspec.to_builtins(topology), inputs_of([], [], Settings(), DEFAULT))
+    with staged(tmp_path, Application.of(system)) as up:
+        up.stage.pause()
+        up.deploy(replicas=2, resources={"requests": {"cpu": "6"}})
+        while not up.stage.live.cluster.machines.in_transit:
+            up.step(1)
+        up.go_back(up.stage.save_moment().number)
+        up.step(20)
+        assert [one["status"]["phase"] for one in up.table("pods").values()] == ["Running"] * 2
+        assert [one["spec"].get("unschedulable") for one in up.table("nodes").values()] == [None] * 2
 
 
 def test_an_api_server_alone_goes_back(tmp_path):

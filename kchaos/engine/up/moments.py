@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.boot import Booted, api_only_in, new_cluster, new_world
 from kchaos.engine.up.life import Life
+from kchaos.models.apiserver.store import StoreImage
 from kchaos.models.image import Image, renumbered
 from kchaos.models.openapi.builtin import gated_kinds
 from kchaos.models.rest.serving import serve
@@ -59,6 +60,8 @@ def content_of(life: Life, kept: Mapping[str, Any]) -> Content:
     if cluster is not None:
         nodes, numbers = cluster.topology.nodes, dict(cluster.machines.numbers)
         image = image._replace(pod_states={one.name: {} for one in nodes}, nodes=nodes, numbers=numbers)
+        if cluster.topology.scaling is not None:
+            image = image._replace(store=_in_service(image.store, cluster.machines.in_transit))
         webhooks = live.control.security.webhooks.said
         application = Application(
             cluster.topology, cluster.constants, cluster.assumptions, webhooks, life.booted.system
@@ -66,6 +69,19 @@ def content_of(life: Life, kept: Mapping[str, Any]) -> Content:
         scene = scene_of(cluster)
     hides_gated = live.backend.catalog.of_table(gated_kinds()[0].table) is None
     return Content(image, world.epoch_s, clock, application, scene, faults, hides_gated, kept)
+
+
+def _in_service(store: StoreImage, joining: Container[str]) -> StoreImage:
+    """Return the objects without the autoscaler's cordons and taints, which its successor would never remove."""
+    from kchaos.models.nodescaling.provider import TAINT  # slow to import
+
+    nodes = dict(store.tables.get("nodes", {}))
+    for key, node in nodes.items():
+        spec = {field: value for field, value in node["spec"].items() if field != "unschedulable" or key not in joining}
+        if taints := [one for one in spec.pop("taints", None) or () if one["key"] != TAINT]:
+            spec["taints"] = taints
+        nodes[key] = {**node, "spec": spec}
+    return store._replace(tables={**store.tables, "nodes": nodes})
 
 
 def new_moment(number: int, name: str, replayed: bool, content: Content) -> Moment:
