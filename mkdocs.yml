@@ -48,6 +48,7 @@ nav:
   - Real clients:
       - up.md
       - time.md
+      - watching.md
       - api.md
       - webhooks.md
   - Controllers:

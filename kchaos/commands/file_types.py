@@ -48,7 +48,7 @@ CASE_FILE = FileType(
     "a case of `kchaos operator`", "`kchaos replay {file}` runs it again, `kchaos explain {file}` lists its steps"
 )
 MOMENT_FILE = FileType(
-    "the objects at a finding of `kchaos operator`", "`kchaos up --replay {file}` serves them; its case is beside it"
+    "a moment of `kchaos operator`", "`kchaos up --replay {file}` serves its objects; its case is beside it"
 )
 OPERATOR_RESULT = FileType(
     "the result of `kchaos operator`", "`kchaos report {file}` writes its reports; each finding's `replay` is its case"

@@ -25,7 +25,7 @@ End = Literal["", "finished", "interrupted", "failed", "killed"]
 
 
 class Row(msgspec.Struct, frozen=True):
-    """``tone`` colours the last cell. ``run`` is the id of a run that the first one leads to."""
+    """``tone`` colours the last cell. With ``run``, the first cell leads to that run, and an empty one is its state."""
 
     cells: tuple[str, ...]
     tone: Tone = ""

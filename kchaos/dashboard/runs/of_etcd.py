@@ -15,12 +15,13 @@ from kchaos.engine.results.result import Result
 from kchaos.history.etcd.operations import OP, operation_of
 from kchaos.history.record import Entry, Mark
 from kchaos.reports.etcd.verdict import headline
-from kchaos.reports.etcd.words import describe_request, describe_response
+from kchaos.reports.etcd.words import describe_request, describe_response, shortened
 
 if TYPE_CHECKING:
     from kchaos.engine.etcd.result import EtcdResult
 
 OPERATIONS = 5
+CELL = 100
 _PHASES = {
     "boot": "starting the clients",
     "chaos": "injecting faults",
@@ -181,4 +182,5 @@ def _named(fault: Mark) -> str:
 
 def _operation(mark: Mark) -> Row:
     one = operation_of(mark)
-    return Row((describe_request(one), one.member, describe_response(one)), _TONES[one.outcome])
+    request, response = shortened(describe_request(one), CELL), shortened(describe_response(one), CELL)
+    return Row((request, one.member, response), _TONES[one.outcome])

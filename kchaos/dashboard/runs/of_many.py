@@ -53,7 +53,7 @@ class RepositoryNews:
         self._tell()
 
     def _tell(self) -> None:
-        running = [Row((name, "running"), run=one.run) for name, one in self._running.items()]
+        running = [Row((name, ""), run=one.run) for name, one in self._running.items()]
         title = "Applications" if self._done == len(self._rows) else "The last applications"
         table = Table(title, ("Application", "Result"), (*running, *self._rows))
         self._publisher.tell(done=self._done, now=", ".join(self._running), tables=[table])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import tempfile
 from collections import Counter
 from contextlib import ExitStack
@@ -66,7 +67,7 @@ def _counted(run: Run) -> str:
 def _list(visit: Visit) -> Values:
     board = visit.kept(Board)
     runs = [_standing(board, one) for one in reversed(board.runs.values()) if one.news.part_of not in board.runs]
-    return {"title": "Runs", "runs": runs, "counted": _counted, "kubeconfig": visit.stage.kubeconfig}
+    return {"title": "Runs", "runs": runs, "counted": _counted, "kubeconfig": shlex.quote(str(visit.stage.kubeconfig))}
 
 
 def _run(visit: Visit) -> Run:
@@ -86,6 +87,7 @@ def _one(visit: Visit) -> Values:
         "ending": _ENDS.get(standing.state, ""),
         "counted": _counted(run),
         "runs": board.runs,
+        "state": board.state,
         "report": REPORT if REPORT in run.files else "",
         "not_here": _why_not_here(visit),
     }

@@ -110,7 +110,9 @@ def publishing(title: str, command: str, if_killed: str, say: Say, warn: Say) ->
     try:
         remote = connect(None)
         news = json.dumps(plain(first_news(title, command))).encode()
-        url = remote.ask("PATCH", f"{PATH}/{run}", news, "runs (it has no dashboard?)", FIRST_S).get("url")
+        url = remote.ask("PATCH", f"{PATH}/{run}", news, "runs (was it started with --no-dashboard?)", FIRST_S).get(
+            "url"
+        )
         courier = _Courier(remote.file, run, if_killed, warn)
     except (KchaosError, OSError) as error:
         why = str(error).replace("--kubeconfig or ", "")  # these commands have no such option

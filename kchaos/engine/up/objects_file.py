@@ -47,7 +47,7 @@ def moment_beside(case: Path) -> Path:
 
 def boot_objects(file: Path, port: int, speed: float, stack: ExitStack, revision: int) -> Booted:
     """Return the cluster of a moment, or of the case beside one, after a ``revision``. Raises InvalidScenario."""
-    if file.name.endswith(CASE):
+    if file.name.endswith(CASE) and file.exists():
         file = moment_beside(file)
     where = Location(str(file))
     try:

@@ -61,6 +61,8 @@ class Remote:
             answer = json.loads(response.read())
         except ssl.SSLError as error:
             raise HarnessError(f"{self._url} is not the cluster of {self.file}: {_WRITTEN}") from error
+        except TimeoutError as error:
+            raise HarnessError(f"the cluster at {self._url} has not answered for {timeout_s:g} s") from error
         except (OSError, HTTPException, ValueError) as error:
             why = getattr(error, "strerror", None) or error
             raise HarnessError(
