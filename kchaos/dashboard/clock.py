@@ -75,7 +75,9 @@ async def _go_back(visit: Visit) -> Done:
 
 
 PAGES = (
-    Page("/moments", "saved.html.j2", _moments, "Moments", as_admin),
+    Page(
+        "/moments", "saved.html.j2", _moments, "Moments", lambda visit: as_admin(visit) and not visit.stage.no_moments
+    ),
     Action("/time/pause", _pause, as_admin),
     Action("/time/step", _step, as_admin),
     Action("/time/speed", _speed, as_admin),

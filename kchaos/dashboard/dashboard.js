@@ -93,6 +93,10 @@ function listen() {
   source.onopen = () => say("");
   source.onmessage = (event) => show(JSON.parse(event.data));
   source.onerror = () => say(NO_ANSWER);
+  source.addEventListener("failed", () => {
+    source.close();
+    say("This view is out of date, because of a bug in kchaos. Please report what its terminal shows.");
+  });
   source.addEventListener("signed-out", () => {
     source.close();
     location.reload();

@@ -35,6 +35,8 @@ from kchaos.server.yaml_text import write_yaml
 HIDDEN = "(hidden)"
 EVENTS = 20
 RELATED = 30
+_WAYS = {"services": "service", "pods": "source"}
+"""The field that names such an object on the network's page."""
 _OWNED = {"deployments": "replicasets", "cronjobs": "jobs", "services": "endpointslices"}
 
 
@@ -136,6 +138,8 @@ def _summary(visit: Visit, one: Summary, namespace: str) -> Values:
         if (event.get("involvedObject") or {}).get("uid") == obj["metadata"].get("uid")
     ]
     has_events = visit.viewer.may("list", "events", namespace or "default")
+    if table in _WAYS and visit.live.cluster is not None and visit.viewer.may("list", "services", namespace):
+        facts["Network"] = Cell("The way of a request", address("/network", **{_WAYS[table]: one.key}))
     return {
         "facts": facts,
         "labels": labels(obj),

@@ -45,8 +45,10 @@ async def _set_image(visit: Visit) -> Done:
     return Done(f"{name} now asks for {container['image']}.")
 
 
-async def _uncordon(visit: Visit) -> Done:
-    return Done(f"{await _patch(visit, ('Node',), {'spec': {'unschedulable': None}})} takes pods again.")
+async def _cordon(visit: Visit) -> Done:
+    closed = visit.query.get("to") == "cordon"
+    node = await _patch(visit, ("Node",), {"spec": {"unschedulable": closed or None}})
+    return Done(f"{node} takes no new pods." if closed else f"{node} takes pods again.")
 
 
 async def _drain(visit: Visit) -> Done:
@@ -72,6 +74,6 @@ PAGES = (
     Action("/restart", _restart),
     Action("/set-image", _set_image),
     Action("/drain", _drain),
-    Action("/uncordon", _uncordon),
+    Action("/cordon", _cordon),
     Action("/create", _create),
 )

@@ -41,7 +41,7 @@ def _tiles(visit: Visit, nodes: Sequence[Summary], pods: Sequence[Summary]) -> l
     def tile(name: str, path: str, found: Sequence[Summary]) -> _Tile:
         marks = Counter(one.state.mark for one in found)
         count, total = marks["ready"], len(found) - marks["ended"]
-        return _Tile(name, path, count, total, count < total)
+        return _Tile(name, path, count, total, bool(marks["unready"] or marks["pending"]))
 
     tiles = [tile("nodes ready", "/nodes", nodes)] if lists("nodes") else []
     if any(map(lists, WORKLOADS)):

@@ -40,6 +40,9 @@ class Updates:
             except SignedOut:
                 yield "event: signed-out\ndata:\n\n"
                 return
+            except Exception:
+                yield "event: failed\ndata:\n\n"  # or the browser would ask again, and have it logged each second
+                raise
             if changed := {name: html for name, html in parts.items() if sent.get(name) != html}:
                 yield f"data: {json.dumps(changed)}\n\n"
             sent = parts

@@ -148,9 +148,9 @@ def test_hostile_names_stay_text(site, page):
     assert page.locator("h1").inner_text() == HOSTILE and page.locator("img").count() == 0
 
 
-FIRST = ("/overview", "/pods", "/objects/pods/shop/POD", "/objects/pods/shop/POD?tab=logs", "/faults/new/disk-full")
+FIRST = ("/overview", "/objects/pods/shop/POD", "/objects/pods/shop/POD?tab=logs", "/faults/new/disk-full")
 OTHERS = (
-    *("/nodes", "/workloads", "/services", "/events", "/objects", "/objects/clusterroles", "/logs", "/none"),
+    *("/nodes", "/pods", "/workloads", "/services", "/events", "/objects", "/objects/clusterroles", "/logs", "/none"),
     *("/logs/kubelet-node-1", "/faults", "/faults/new/patch", "/faults/on/deployments/shop/web", "/moments", "/story"),
     *("/objects/nodes/node-2", "/objects/services/shop/web", "/objects/secrets/shop/login?tab=yaml"),
 )

@@ -71,7 +71,7 @@ def test_refusals_are_sentences_and_change_nothing(site):
     assert site.api(WEB_API)["metadata"]["generation"] == 1
 
 
-@pytest.mark.parametrize("text", ["", "nan", "/", "²"])
+@pytest.mark.parametrize("text", ["", "nan", "²/"])
 def test_no_form_is_a_bug(site, text):
     names = ("key", "replicas", "name", "image", "namespace", "fault", "target", "for", "number", "seconds", "speed")
     for one in ALL:
@@ -79,6 +79,26 @@ def test_no_form_is_a_bug(site, text):
             for table in ("nodes", "deployments"):
                 response = site.admin.press(one.path, "/moments", table=table, **dict.fromkeys(names, text))
                 assert said(response).startswith("Not done."), one.path
+
+
+def test_pods_that_start_fail_or_find_no_node_are_told_apart(site):
+    containers = {
+        "slow": {"readinessProbe": {"tcpSocket": {"port": 80}, "initialDelaySeconds": 600}},
+        "crashing": {"command": ["sh", "-c", "echo last words; exit 1"]},
+        "huge": {"resources": {"requests": {"cpu": "100"}}},
+    }
+    for name, container in containers.items():
+        spec = {"initContainers": [{"name": "first", "image": "a", "command": ["echo", "prepared"]}]}
+        spec["containers"] = [{"name": "main", "image": "a", **container}]
+        site.api("/api/v1/namespaces/default/pods", "POST", {"metadata": {"name": name}, "spec": spec})
+    site.settle()
+    for state, name in (("starting", "slow"), ("unready", "crashing"), ("pending", "huge")):
+        page = site.admin.get(f"/pods?state={state}").text
+        assert [one for one in links(page) if "/pods/" in one] == [f"/objects/pods/default/{name}"]
+    assert "On no node huge Pending" in site.admin.read("/overview")
+    assert "last words" in site.admin.read("/objects/pods/default/crashing?tab=logs&previous=on")
+    assert "prepared" in site.admin.read("/objects/pods/default/slow?tab=logs&container=first")
+    assert "on no node yet" in site.admin.read("/objects/pods/default/huge?tab=logs")
 
 
 def test_a_drain_waits_for_a_budget_and_an_uncordon_ends_it(site):
@@ -92,7 +112,9 @@ def test_a_drain_waits_for_a_budget_and_an_uncordon_ends_it(site):
     for node in ("node-1", "node-2"):
         page = site.admin.press("/drain", f"/objects/nodes/{node}", table="nodes", key=node)
         assert "Ready, cordoned" in page.text and "asks again every 5 s for 1 more" in page.text
-    assert "asks again" not in site.admin.press("/uncordon", page.url.path, table="nodes", key="node-2").text
+    assert (
+        "asks again" not in site.admin.press("/cordon", page.url.path, to="uncordon", table="nodes", key="node-2").text
+    )
     site.api(f"{BUDGETS}/web", "DELETE")
     eventually(lambda: site.settle() or not on("node-1"))
     assert spared in [one["metadata"]["name"] for one in on("node-2")]
@@ -130,6 +152,7 @@ def test_pages_are_read_while_no_api_server_runs(site):
     site.admin.press("/faults/inject", fault="apiserver-crash", target="master-0")
     text = site.signed_in("shopper-token").read("/pods")
     assert "No API server runs" in text and "Pods 3" in text
+    assert "unable to handle the request" in said(site.admin.press("/scale", **WEB, replicas=1))
     site.settle()
     assert "No API server runs" not in site.admin.read("/pods")
 
@@ -149,13 +172,26 @@ def test_every_fault_has_a_form(site):
         assert "Target (" in site.admin.read(path)
 
 
-@pytest.mark.parametrize(
-    "on", ["pods", *(pytest.param(one, marks=pytest.mark.soak) for one in ("nodes/node-1", "deployments/shop/web"))]
-)
-def test_each_fault_that_an_object_offers_is_taken(site, on):
+def offers(site, on):
     on = f"pods/shop/{site.pods('shop')[0]['metadata']['name']}" if on == "pods" else on
-    offered = [fields for action, fields in forms(site.admin.get(f"/faults/on/{on}").text) if "fault" in fields]
+    return [fields for _, fields in forms(site.admin.get(f"/faults/on/{on}").text) if "fault" in fields]
+
+
+def test_a_pod_offers_the_faults_that_fit_it(site):
+    offered = offers(site, "pods")
+    assert [one["fault"] for one in offered] == ["pod-kill", "container-kill", "oom-kill", "delete"]
+    assert "has no probes" in site.admin.read(f"/faults/on/pods/{offered[0]['target'].removeprefix('Pod/')}")
+    assert said(site.admin.press("/faults/inject", **offered[0])).startswith("Injected pod-kill Pod/shop/web-")
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("on", ["pods", "nodes/node-1", "deployments/shop/web"])
+def test_each_fault_that_an_object_offers_is_taken(site, on):
+    offered = offers(site, on)
     assert len(offered) > 3
     for fields in offered:
         assert said(site.admin.press("/faults/inject", **fields)).startswith(f"Injected {fields['fault']}")
+        site.settle()
+        for path in ("/overview", "/workloads", "/pods", "/events", WEB_PAGE):
+            assert site.admin.get(path).status_code in (200, 404), (fields, path)
         site.admin.press("/moments/back", number=2)

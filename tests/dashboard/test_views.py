@@ -85,6 +85,34 @@ def test_every_kind_has_a_list_and_pages(site):
             assert site.admin.get(first + tab).status_code == 200, first
 
 
+def test_objects_with_little_or_odd_content_have_pages(site):
+    version = {"name": "v1", "served": True, "storage": True}
+    version["schema"] = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    names = {"plural": "jobs", "kind": "Job"}
+    definition = {"group": "odd.example", "scope": "Namespaced", "names": names, "versions": [version]}
+    made = {
+        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/jobs.odd.example": {"spec": definition},
+        "/apis/odd.example/v1/namespaces/default/jobs/odd": {
+            "spec": [1],
+            "status": {"conditions": ["a", {"type": []}]},
+        },
+        "/api/v1/namespaces/default/services/odd": {"spec": {"type": "ExternalName", "externalName": "a.example"}},
+        "/api/v1/namespaces/default/secrets/odd": {},
+        "/api/v1/nodes/odd": {},
+    }
+    for path, body in made.items():
+        folder, _, name = path.rpartition("/")
+        kind = {"apiVersion": "odd.example/v1", "kind": "Job"} if "/jobs/" in path else {}
+        site.api(folder, "POST", {**kind, "metadata": {"name": name}, **body})
+        site.admin.press("/time/step", "/moments", seconds=1)
+    for path in ("jobs.odd.example/default/odd", "services/default/odd", "secrets/default/odd", "nodes/odd"):
+        for tab in ("", "?tab=yaml"):
+            assert "odd" in site.admin.read(f"/objects/{path}{tab}")
+    assert "odd" in site.admin.read("/overview") and "odd" in site.admin.read("/objects/jobs.odd.example")
+    for path in reversed(made):
+        site.api(path, "DELETE")
+
+
 def test_a_user_of_one_namespace_sees_nothing_else_and_has_no_dead_link_or_button(site):
     client = site.signed_in("shopper-token")
     pages = crawl(client)
