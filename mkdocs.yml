@@ -51,6 +51,9 @@ nav:
       - watching.md
       - api.md
       - webhooks.md
+      - metrics.md
+      - metrics-control-plane.md
+      - logs.md
   - Controllers:
       - operator.md
       - operator-inputs.md

@@ -19,7 +19,6 @@ class Aggregated:
 
     def __init__(self, control: ControlPlane, failed: Callable[[str, str], None]) -> None:
         self._control, self._failed = control, failed
-        self._served = control.hooks.extend is not None
         self._reasons: dict[str, str] = {}
         self._services: set[str] = set()
         """Those that are judged here. In a served cluster a controller does it."""
@@ -52,7 +51,7 @@ class Aggregated:
 
     def _condition(self, apiservice: Obj) -> Obj | None:
         """Return the condition Available. A simulation does not know it if the Service is not among its inputs."""
-        if self._served:
+        if self._control.hooks.extend is not None:
             return condition(apiservice, "Available")
         store = self._control.store
         for key in service_of(apiservice):

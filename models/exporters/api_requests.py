@@ -9,6 +9,8 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+import msgspec
+
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import AS_CONNECTED, Request
 from kchaos.models.certificates.kubeadm import BY_NAME, LIFE_S
@@ -17,7 +19,7 @@ from kchaos.models.controlplane import ControlPlane
 from kchaos.models.exporters.api_labels import NO_SPACE, UNAVAILABLE, Shape, StoreCall, labels_of, shape_of, store_call
 from kchaos.models.exporters.counting import Declared, Histogram, Histograms, Key, Numbers, counted, names
 from kchaos.models.exporters.families import Family, Wanted
-from kchaos.models.security.authentication import Certificate
+from kchaos.models.security.authentication import Certificate, Unauthorized
 
 _ABOUT = "component group resource scope subresource verb version"
 _SLOW = "0.05 0.1 0.2 0.4 0.6 0.8 1 1.25 1.5 2 3 4 5 6 8 10 15 20 30 45 60"
@@ -45,10 +47,17 @@ CALL_DURATION = Declared("etcd_request_duration_seconds", "histogram", "Time of 
 
 REQUEST_TIMEOUT_S = 60.0
 """When the server ends a request of a real client (--request-timeout). Simulated clients give up before."""
+MOST_ALIKE = 1000
+ALIKE_S = 60.0
+"""The life left to a certificate is worked out once in this time."""
 _CERTIFICATE_OF = {BY_NAME[one].shown_by: one for one in ("controller-manager.conf", "scheduler.conf", "kubelet.conf")}
 _FIRST_LISTS = (Request("list", "namespaces"), Request("list", "configmaps", "kube-system"))
 """A real server sends these to itself at its start. Without their series, the rules for slow reads give nothing."""
 _SUCCESS, _ERROR, _ALLOWED, _REFUSED = ("success",), ("error",), ("allowed",), ("no-opinion",)
+
+
+_Outcome = tuple[Shape, int, str]
+"""A request's shape, its code, and how its call to the store has failed."""
 
 
 class _Row(NamedTuple):
@@ -61,15 +70,19 @@ class _Row(NamedTuple):
     call_duration: Histogram | None
 
 
-class _Open:
+class _Open(msgspec.Struct):
     """A request that has no answer yet."""
 
-    __slots__ = ("began_s", "request", "webhooks_s")
+    request: Request
+    began_s: float
+    webhooks_s: float = 0.0
 
-    def __init__(self, request: Request, began_s: float) -> None:
-        self.request = request
-        self.began_s = began_s
-        self.webhooks_s = 0.0
+
+class _Alike(msgspec.Struct):
+    """Successful requests that differ in nothing that is counted. ``left_s`` is that of the first one's certificate."""
+
+    left_s: float | None
+    times: int = 0
 
 
 class RequestMeter:
@@ -92,7 +105,9 @@ class RequestMeter:
         self._hanging: dict[tuple[str, int], tuple[_Open, str]] = {}
         """The requests that will get no answer, each with how its call to the store ends."""
         self._swept_s = 0.0
-        self._rows: dict[tuple[Shape, int, str], _Row] = {}
+        self._alike: dict[tuple[Shape, int, float, object, float], _Alike] = {}
+        """Most requests are only tallied here, which takes a third of the time, and counted by :meth:`settle`."""
+        self._rows: dict[_Outcome, _Row] = {}
         self._watches = self._open_watches()
         """All that were ever open, by resource and whether they are of one namespace."""
         self._watch_keys: dict[tuple[str, bool], Key] = {}
@@ -126,21 +141,37 @@ class RequestMeter:
         """Note the outcome of a request, which is sent after a further time."""
         now_s = self._rt.now()
         entry = self._open.pop((sender, key), None) or _Open(request, now_s)
+        options, credential = request.options, request.credential
         if error is not None and not error.code:  # a fault drops the answer
             self._hang(sender, key, entry, "")
-        elif self._admit(sender, request.credential, error, 1) and "authorise_only" not in request.options:
-            took_s = now_s - entry.began_s + after_s
-            if error is None:
-                self._count(request, _success_code(request), "", took_s, entry.webhooks_s, 1)
-                return
-            self._count(request, error.code, _store_failure(error), took_s, entry.webhooks_s, 1)
-            if error.code == 504 or (error.code == 429 and error.message.startswith("too many requests")):
-                self._terminated(request, error.code)  # an eviction that a budget refuses has 429 too
+            return
+        if error is not None:
+            code = error.code
+        else:
+            code = options["reply"].get("code", 200) if "reply" in options else 201 if request.verb == "create" else 200
+        if (
+            error is None
+            and entry.began_s == now_s
+            and self._control.holders is None
+            and "authorise_only" not in options
+        ):
+            who = sender if credential is AS_CONNECTED else getattr(credential, "not_after", None)
+            which = (shape_of(request), code, after_s, who, now_s // ALIKE_S)
+            (self._alike.get(which) or self._new_alike(which, sender, credential)).times += 1
+            return
+        left_s = self._certificate_left_s(sender, credential)
+        if code == 401 and left_s is not None and credential is AS_CONNECTED:
+            left_s = min(left_s, 0.0)  # the fault certificate-expired leaves the dates as they are
+        if self._admit(left_s, error, 1) and "authorise_only" not in options:
+            failure = "" if error is None else _store_failure(error)
+            self._count((shape_of(request), code, failure), now_s - entry.began_s + after_s, entry.webhooks_s, 1)
+            if error is not None and (code == 504 or (code == 429 and error.message.startswith("too many requests"))):
+                self._terminated(request, code)  # an eviction that a budget refuses has 429 too
 
     def skipped(self, sender: str, request: Request, took_s: float, times: int) -> None:
         """Note successful requests that were never sent."""
-        self._admit(sender, request.credential, None, times)
-        self._count(request, 200, "", took_s, 0.0, times)
+        self._admit(self._certificate_left_s(sender, request.credential), None, times)
+        self._count((shape_of(request), 200, ""), took_s, 0.0, times)
 
     def watching(self, request: Request) -> None:
         """Note an authorised watch."""
@@ -148,20 +179,29 @@ class RequestMeter:
 
     def turned_away(self, sender: str, credential: Any) -> None:
         """Note a request that has not been received, because its certificate is refused."""
-        self._authenticated.values[_ERROR] += 1
-        if (left_s := self._certificate_left_s(sender, credential)) is not None:
-            self._certificates[()].observe(left_s)
+        self._admit(self._certificate_left_s(sender, credential), Unauthorized(), 1)
 
     # -- counting ------------------------------------------------------------------------------------------------------
 
-    def _admit(self, sender: str, credential: Any, error: ApiError | None, times: int) -> bool:
+    def settle(self) -> None:
+        """Count what has been put off."""
+        for (shape, code, took_s, _, _), alike in self._alike.items():
+            self._admit(alike.left_s, None, alike.times)
+            self._count((shape, code, ""), took_s, 0.0, alike.times)
+        self._alike.clear()
+        self._time_out()
+
+    def _new_alike(self, which: tuple[Shape, int, float, object, float], sender: str, credential: Any) -> _Alike:
+        if len(self._alike) >= MOST_ALIKE:
+            self.settle()
+        made = self._alike[which] = _Alike(self._certificate_left_s(sender, credential))
+        return made
+
+    def _admit(self, left_s: float | None, error: ApiError | None, times: int) -> bool:
         """Count authentication and authorisation, and return whether both let the request in."""
+        if left_s is not None:
+            self._certificates[()].observe(left_s, times)
         unknown = error is not None and error.code == 401
-        if (left_s := self._certificate_left_s(sender, credential)) is not None:
-            # The fault certificate-expired refuses a component's certificate without changing its dates.
-            self._certificates[()].observe(
-                min(left_s, 0.0) if unknown and credential is AS_CONNECTED else left_s, times
-            )
         self._authenticated.values[_ERROR if unknown else _SUCCESS] += times
         if unknown:
             return False
@@ -182,8 +222,7 @@ class RequestMeter:
         now_s = self._rt.wall()
         return credential.not_after - (self._real_s(now_s) if credential.fingerprint else now_s)
 
-    def _count(self, request: Request, code: int, failure: str, took_s: float, webhooks_s: float, times: int) -> None:
-        which = (shape_of(request), code, failure)
+    def _count(self, which: _Outcome, took_s: float, webhooks_s: float, times: int) -> None:
         key, duration, sli, call, call_duration = self._rows.get(which) or self._new_row(which)
         self._requests.values[key] += times
         duration.observe(took_s, times)
@@ -193,12 +232,12 @@ class RequestMeter:
         if call is not None and call_duration is not None:
             self._calls.values[call.key] += times
             call_duration.observe(own_s, times)
-            if failure:
+            if call.failure:
                 self._call_errors.values[call.key] += times
             if self._called is not None:
                 self._called(call, times)
 
-    def _new_row(self, which: tuple[Shape, int, str]) -> _Row:
+    def _new_row(self, which: _Outcome) -> _Row:
         shape, code, failure = which
         dry_run, about = labels_of(shape, self._control.security.custom)
         call = store_call(shape, self._control.security.custom, code, failure)
@@ -227,16 +266,16 @@ class RequestMeter:
             patience_s = REQUEST_TIMEOUT_S if "api_version" in request.options else TIMEOUT_S
             if now_s >= entry.began_s + patience_s:
                 del self._hanging[sender, key]
-                self._admit(sender, request.credential, None, 1)
+                self._admit(self._certificate_left_s(sender, request.credential), None, 1)
                 if "authorise_only" not in request.options:
-                    self._count(request, 504, failure, patience_s, entry.webhooks_s, 1)
+                    self._count((shape_of(request), 504, failure), patience_s, entry.webhooks_s, 1)
                     self._terminated(request, 504)
 
     # -- a scrape ------------------------------------------------------------------------------------------------------
 
     def families(self, wanted: Wanted) -> list[Family]:
         """Return what has been counted, and what is open now."""
-        self._time_out()
+        self.settle()
         found = []
         if wanted(REQUESTS.name) or wanted(LONG_RUNNING.name):
             still_open = self._open_watches()
@@ -260,12 +299,6 @@ class RequestMeter:
             shape = shape_of(Request("watch", watch[0], "any" if watch[1] else ""))
             self._watch_keys[watch] = labels_of(shape, self._control.security.custom)[1]
         return self._watch_keys[watch]
-
-
-def _success_code(request: Request) -> int:
-    if (reply := request.options.get("reply")) is not None:
-        return int(reply.get("code", 200))
-    return 201 if request.verb == "create" else 200
 
 
 def _store_failure(error: ApiError) -> str:

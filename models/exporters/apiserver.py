@@ -61,7 +61,7 @@ class ApiServerExporter:
     ) -> None:
         self._control, self._host, self._aggregated = control, host, aggregated
         self._api = control.apis[host]
-        self._meter = RequestMeter(control, host, real_s, called)
+        self.meter = RequestMeter(control, host, real_s, called)
         self.controllers: tuple[RestClient, WorkQueues] | tuple[()] = ()
         """Of the controllers inside it, if it has any."""
         self._hook_calls, self._hook_durations = Numbers(HOOK_CALLS), Histograms(HOOK_DURATION)
@@ -89,7 +89,7 @@ class ApiServerExporter:
 
     def families(self, wanted: Wanted) -> list[Family]:
         """Return what is at /metrics."""
-        found = self._meter.families(wanted)
+        found = self.meter.families(wanted)
         hooks = self._hook_calls, self._hook_durations, self._rejections, self._failed_open
         found += counted(wanted, (*hooks, self._outages))
         if wanted(UNAVAILABLE.name):

@@ -70,7 +70,10 @@ class PlaneExporters:
         if process == APISERVER:
             called = None if self._content is None else partial(self._store_called, host)
             server = ApiServerExporter(control, host, self._real_s, self._aggregated, called)
-            before = self._servers[host].controllers if host in self._servers else ()
+            before: tuple[RestClient, WorkQueues] | tuple[()] = ()
+            if (old := self._servers.get(host)) is not None:
+                old.meter.settle()
+                before = old.controllers
             self._servers[host] = server
             self._add(host, process, server)
             if before:  # in the model they are a process of their own, which has gone on
@@ -87,6 +90,7 @@ class PlaneExporters:
         if self._content is None:
             return
         for host in self._control.hosts:
+            self._servers[host].meter.settle()
             if not self._control.members.runs(host):
                 self._members.pop(host, None)
             elif host in self._members:
@@ -133,6 +137,8 @@ class PlaneExporters:
     def _scrape(self, host: str, process: str, wanted: Wanted) -> list[Family] | None:
         if not self._answers(host, process):
             return None
+        if process == ETCD:  # it counts what its API server tells it
+            self._servers[host].meter.settle()
         exporter, info = self._running[host, process]
         own = [one for one in info.families(wanted) if process != ETCD or one.name == STARTED.name]
         return [one for one in exporter.families(wanted) + own if one.samples]
