@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Iterable, Iterator
+from itertools import islice
 
 from kchaos.models.exporters.families import Family, Labels
 
@@ -19,16 +20,17 @@ _ESCAPED = {ord("\\"): r"\\", ord("\n"): r"\n"}
 
 
 def exposed(families: Iterable[Family]) -> Iterator[bytes]:
-    """Yield the text in pieces, so that the caller can do other work in between. Empty families are left out."""
+    """Yield the text in pieces, so that the caller can do other work in between. An empty family gives no text."""
     for family in families:
-        name = family.name
+        name, samples = family.name, iter(family.samples)
         head = f"# HELP {name} {family.help.translate(_ESCAPED)}\n# TYPE {name} {_declared_type(family)}\n"
-        for first in range(0, len(family.samples), SLICE):
-            lines = [
-                f"{name}{suffix}{_labels(labels)} {_number(value)}\n"
-                for labels, value, suffix in family.samples[first : first + SLICE]
-            ]
-            yield f"{'' if first else head}{''.join(lines)}".encode(errors="replace")
+        while lines := [
+            f"{name}{suffix}{_labels(labels)} {_number(value)}\n" for labels, value, suffix in islice(samples, SLICE)
+        ]:
+            yield (head + "".join(lines)).encode(errors="replace")
+            head = ""
+        if head:
+            yield b""  # finding no sample takes time too
 
 
 def _declared_type(family: Family) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from types import MappingProxyType
 from typing import Literal, NamedTuple
 
@@ -27,7 +27,8 @@ class Family(NamedTuple):
     name: str
     type: Type
     help: str
-    samples: Sequence[Sample]
+    samples: Iterable[Sample]
+    """Read them once: those of thousands of objects are worked out meanwhile."""
 
 
 class Target(NamedTuple):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
+from functools import cached_property
 
 from kchaos.models.api.pods import namespace, phase, uid
 from kchaos.models.api.tree import Obj, get
@@ -66,15 +67,25 @@ class KubeletMetrics:
     ) -> None:
         self._kubelet, self._store, self._certificate_s = kubelet, store, certificate_s
         self._process, self._client = ProcessInfo(started_s), RestClient(kubelet.client)
-        self._numbers = {one: Numbers(one) for one in _NUMBERS}
-        self._numbers[NAME].values[kubelet.node,] = 1
-        self._operation_time, self._pod_start = Histograms(OPERATION_TIME), Histograms(POD_START)
+        self._operation_time = Histograms(OPERATION_TIME)
         self._pending_since: dict[str, float] = {}
         """By uid."""
         self._stopping_since: dict[str, dict[str, float]] = {}
         """By uid and container."""
         kubelet.runtime.observers.append(self._observed)
         kubelet.on_pod(self._pod_changed)
+
+    # These are made at their first use, to save time at the start of a large cluster.
+
+    @cached_property
+    def _numbers(self) -> dict[Declared, Numbers]:
+        numbers = {one: Numbers(one) for one in _NUMBERS}
+        numbers[NAME].values[self._kubelet.node,] = 1
+        return numbers
+
+    @cached_property
+    def _pod_start(self) -> Histograms:
+        return Histograms(POD_START)
 
     def _count(self, declared: Declared, *key: str) -> None:
         self._numbers[declared].values[key] += 1

@@ -13,7 +13,7 @@ from kchaos.models.controlplane import APISERVER, ControlPlane
 from kchaos.models.exporters import state_cluster, state_workloads
 from kchaos.models.exporters.families import Family, Labels, Sample, Target, Wanted
 from kchaos.models.exporters.state_pods import PODS
-from kchaos.models.exporters.state_table import Kind
+from kchaos.models.exporters.state_table import Kind, Metric
 
 JOB = "kube-state-metrics"
 _WITH_UID = ("pods", "services")
@@ -90,21 +90,19 @@ class _View:
         self._families: dict[str, Family] = {}
 
     def family(self, name: str) -> Family:
-        if name in self._families:
-            return self._families[name]
-        metric = KNOWN[name]
-        rows = metric.rows
-        samples = [
-            Sample({**own, **more} if more else own, float(value))
-            for own, one in self._named
-            for more, value in rows(one)
-        ]
-        if metric.is_time:
-            samples = [Sample(one.labels, self._real_s(one.value) // 1) for one in samples]
-        family = Family(name, metric.type, metric.help, samples)
-        if len(self._named) <= MAX_KEPT:
-            self._families[name] = family
-        return family
+        if name not in self._families:
+            metric = KNOWN[name]
+            family = Family(name, metric.type, metric.help, self._samples(metric))
+            if len(self._named) > MAX_KEPT:
+                return family
+            self._families[name] = family._replace(samples=list(family.samples))
+        return self._families[name]
+
+    def _samples(self, metric: Metric) -> Iterator[Sample]:
+        rows, is_time, real_s = metric.rows, metric.is_time, self._real_s
+        for own, obj in self._named:
+            for more, value in rows(obj):
+                yield Sample({**own, **more} if more else own, real_s(value) // 1 if is_time else float(value))
 
 
 def _identity(kind: Kind, meta: Obj) -> Labels:

@@ -1,4 +1,4 @@
-"""kube-state-metrics: nodes, namespaces, quotas, volumes and Services (docs/metrics of that project)."""
+"""kube-state-metrics: nodes, namespaces, quotas, volumes and Services."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""kube-state-metrics: pods and their containers (docs/metrics/workload/pod-metrics.md of that project)."""
+"""kube-state-metrics: pods and their containers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""kube-state-metrics: workloads, their autoscalers and budgets (docs/metrics/workload of that project)."""
+"""kube-state-metrics: workloads, their autoscalers and budgets."""
 
 from __future__ import annotations
 

@@ -51,7 +51,8 @@ class Noting:
     requests: list[Request] = field(default_factory=list)
     watches: list[Watch] = field(default_factory=list)
     catalog: Catalog = field(default_factory=lambda: Catalog(lambda _: {}))
-    containers: Any = field(default_factory=lambda: SimpleNamespace(has_metrics=False, signer=None))
+    containers: Any = field(default_factory=lambda: SimpleNamespace(has_metrics=False, signer=None, components=None))
+    scraper: Any = None
 
     async def request(self, request: Request) -> Obj:
         self.requests.append(request)

@@ -1,5 +1,6 @@
 """The metrics of `kchaos up`, as Prometheus, promtool and kubectl see them."""
 
+import asyncio
 import json
 import signal
 import ssl
@@ -13,13 +14,14 @@ import pytest
 import yaml
 
 from kchaos.engine.up.faults import PATH as FAULTS
-from kchaos.engine.up.metrics import PATH
+from kchaos.engine.up.metrics import PATH, attached
 from kchaos.models.exporters import nodes, state
 from kchaos.models.exporters.families import KUBELET_PATHS
 from tests.conftest import tool
 from tests.up.client import PODS, Api, eventually
 from tests.up.prometheus import filled, scraping, unknown
 from tests.up.running import running
+from tests.up.staged import staged
 
 PUBLISHED = yaml.safe_load(Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8"))
 HOSTILE = 'a"} 1\nkube_pod_info{pod="planted",x="\\n\\ é{{$labels}}'
@@ -179,6 +181,21 @@ def test_failures_can_be_watched_and_nothing_is_left():
         assert 'kube_node_info{node="node-1"' in eventually(state_without_api_server)
         up.stop(signal.SIGINT)
         assert list(up.folder.iterdir()) == []
+
+
+def test_the_same_targets_show_the_moment_that_one_has_gone_back_to(tmp_path):
+    with staged(tmp_path, attachments=[attached]) as up:
+
+        def state():
+            with up.stream(STATE) as response:
+                return up.wait(asyncio.to_thread(response.read)).decode()
+
+        up.deploy("before")
+        moment = up.stage.save_moment("")
+        up.deploy("after")
+        assert 'deployment="after"' in state()
+        up.go_back(moment.number)
+        assert 'deployment="before"' in state() and 'deployment="after"' not in state()
 
 
 @pytest.mark.soak

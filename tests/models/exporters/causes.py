@@ -164,6 +164,11 @@ CAUSES = {
         kube_pod_deletion_timestamp                                             -  6
         """,
     ),
+    "a pod is gated": Cause(
+        (apply("Pod", f"spec: {{schedulingGates: [{{name: later}}], {MAIN}}}"), 5),
+        "pod=new",
+        "kube_pod_status_reason reason=SchedulingGated 0 1",
+    ),
     "a container crashes": Cause(
         (step("container-kill", WEB), 2),
         OF_WEB,

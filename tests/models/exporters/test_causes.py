@@ -120,6 +120,13 @@ def test_metrics_server_reads_the_same_usage(begin):
     assert sums["node_memory_working_set_bytes"] == 2e8 + 2**29
 
 
+def test_many_objects_give_the_same_samples_as_few(begin, monkeypatch):
+    few = series(begin()[1])
+    monkeypatch.setattr(state, "MAX_KEPT", 0)
+    exporters = begin()[1]
+    assert series(exporters) == series(exporters) == few
+
+
 def test_an_unchanged_family_is_not_made_again_and_an_unwanted_one_not_at_all(begin):
     session, exporters = begin()
 
