@@ -48,6 +48,7 @@ nav:
   - Real clients:
       - up.md
       - time.md
+      - dashboard-story.md
       - watching.md
       - api.md
       - webhooks.md

@@ -53,6 +53,8 @@ class Sort(NamedTuple):
     also: str = ""
     noun: str = ""
     """What one object is called, if not by its kind."""
+    by_hand: bool = False
+    """Whether ``actor`` is a user's name."""
 
 
 class Fact(NamedTuple):
@@ -96,7 +98,8 @@ class Line:
         note, before = fact.note, group.notes.get(fact.key)
         self.size += before is None
         if isinstance(note, Shift) and isinstance(before, Shift):
-            note = Shift(before.before, note.after)
+            ends = (*before, *note)  # it may have gone the other way in between
+            note = Shift(min(ends), max(ends)) if note.after > note.before else Shift(max(ends), min(ends))
         group.notes[fact.key] = note
         if fact.owner:
             group.owners[fact.owner] = None
@@ -134,7 +137,7 @@ class Journal:
         if (
             line is None
             or at_s - line.last_s > GAPS_S[min(earlier, len(GAPS_S) - 1)]
-            or (earlier < IN_ORDER and self._is_named_after(line, fact))
+            or (earlier < IN_ORDER and not isinstance(fact.note, Shift) and self._is_named_after(line, fact))
         ):
             self._numbers += 1
             line = Line(self._numbers, fact.sort, at_s, at_s, self.causes if cause else 0)
@@ -144,7 +147,7 @@ class Journal:
         line.add(fact)
         line.last_s = at_s
         self._names += line.size
-        while len(self.lines) > MAX_LINES or self._names > MAX_NAMES:
+        while len(self.lines) > MAX_LINES or (self._names > MAX_NAMES and len(self.lines) > 1):
             self._drop(self.lines.popleft())
 
     def _is_named_after(self, line: Line, fact: Fact) -> bool:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from kchaos.dashboard.story import hosts, marks, writes
 from kchaos.dashboard.story.lines import ANYBODY, FAULTS, Fact, Journal, Ref, Sort
-from kchaos.dashboard.story.requests import HOSTS, MAX_ENDPOINTS, Failing, Requests, Target
+from kchaos.dashboard.story.requests import HOSTS, MAX_ENDPOINTS, Failing, Requests, Target, takes_requests
 from kchaos.engine.story import changes
 from kchaos.history.record import Entry, Mark, Write
 from kchaos.models.api.pods import controller_of, terminating
@@ -177,34 +177,22 @@ class Narrator:
     def _heard(self, entry: Entry) -> None:
         if isinstance(entry, Mark):
             self._marked(entry)
-        elif entry.resource == "endpointslices" and entry.actor not in self._people:
-            self._slice(entry)
         elif entry.resource not in _UNTOLD:
             self._written(entry)
+            if entry.resource == "endpointslices":
+                self._slice(entry)
 
     def _written(self, entry: Write) -> None:
-        table, by_hand = entry.resource, entry.actor in self._people
-        ordered: list[Fact] = []
-        if table == "pods":
-            facts = list(writes.of_pod(entry, self._store.get))
-            if entry.type == "DELETED":
-                self._refused.pop(entry.key, None)
-            by_hand = by_hand and not self._is_drained(entry.obj)
-        elif table == "nodes":
-            facts = list(writes.of_node(entry))
-        elif table == "jobs":
-            facts = list(writes.progress(entry))
-        elif table in writes.WORKLOADS.values() and not self._is_part(entry):
-            ordered, facts = list(writes.orders(entry)), list(writes.progress(entry))
-        else:
-            facts = []
-        if table == "services" and entry.type == "DELETED":
+        table = entry.resource
+        ordered, facts = self._facts(entry)
+        if table == "pods" and entry.type == "DELETED":
+            self._refused.pop(entry.key, None)
+        elif table == "services" and (entry.type == "DELETED" or not takes_requests(entry.obj)):
             self.requests.drop(entry.key)
-        if by_hand:
-            for fact in ordered or facts or [writes.plainly(entry)] * _is_news(entry):
-                self._cause(entry.t, fact, entry.actor, disturbs=entry.type != "ADDED" or table == "networkpolicies")
-            if table == "endpointslices":
-                self._slice(entry)
+        elif table == HOSTS:
+            self._loop.soon(self.requests.drop_hosts, (), None)  # the routes are read after this
+        if entry.actor in self._people:
+            self._by_hand(entry, ordered or facts or [writes.plainly(entry)] * _is_news(entry))
             return
         for fact in ordered:
             if entry.actor != USER.actor and entry.t - self._told_s >= QUIET_S:
@@ -213,6 +201,27 @@ class Narrator:
                 self._tell(entry.t, fact)
         for fact in facts:
             self._tell(entry.t, fact)
+
+    def _facts(self, entry: Write) -> tuple[list[Fact], list[Fact]]:
+        """Return how a workload is told to change, and what else happens."""
+        table = entry.resource
+        if table == "pods":
+            return [], list(writes.of_pod(entry, self._store.get))
+        if table == "nodes":
+            return [], list(writes.of_node(entry))
+        if table == "jobs":
+            return [], list(writes.progress(entry))
+        if table in writes.WORKLOADS.values() and not self._is_part(entry):
+            return list(writes.orders(entry)), list(writes.progress(entry))
+        return [], []
+
+    def _by_hand(self, entry: Write, facts: list[Fact]) -> None:
+        table = entry.resource
+        for fact in (one._replace(sort=one.sort._replace(by_hand=True)) for one in facts):
+            if table == "pods" and self._is_drained(entry.obj):
+                self._tell(entry.t, fact)
+            else:
+                self._cause(entry.t, fact, entry.actor, disturbs=entry.type != "ADDED" or table == "networkpolicies")
 
     def _is_part(self, entry: Write) -> bool:
         """Return whether it is a Deployment's ReplicaSet, of which its pods tell enough."""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
+from itertools import islice, takewhile
 from typing import NamedTuple
 
 from kchaos.dashboard.clock import on_the_clock
-from kchaos.dashboard.page import Page, Refused, Values, Visit
+from kchaos.dashboard.page import Page, Refused, Values, Visit, with_cluster
 from kchaos.dashboard.story.lines import Fact, Line, Sort
 from kchaos.dashboard.story.narrator import Narrator, Story
 from kchaos.dashboard.story.requests import MAX_ENDPOINTS, MAX_SERVICES, failure, seconds
@@ -49,20 +50,20 @@ def _story(visit: Visit) -> Values:
         raise Refused("An API server alone has no story, since nothing follows. Start it without --api-only.", 404)
     now = cluster.world.loop.time()
     lines = list(narrator.journal.lines)
-    causes = dict(_causes(viewer, lines))
+    causes = _causes(viewer, lines)
     asked = visit.query.get("cause", "")
     if asked and not (asked.isascii() and asked.isdigit() and len(asked) < 10 and int(asked) in causes):
         raise Refused("There is no such cause, or it is too old to be kept. /story shows the latest.", 404)
     chosen = int(asked) if asked else next(iter(causes), 0)
-    first, title = causes.get(chosen, (lines[0] if lines else None, []))
-    began_s = first.first_s if first is not None else now
-    told = [one for one in lines if first is not None and one.number >= first.number and _is_seen(viewer, one)]
+    first = causes.get(chosen, lines[0])
+    began_s = first.first_s
+    told = [one for one in lines if one.number >= first.number and _is_seen(viewer, one)]
     left_out = 0 if visit.query.get("all") or len(told) <= LINES + 5 else len(told) - LINES
     parts = (told[: LINES // 2], told[-LINES // 2 :]) if left_out else (told, [])
     waiting = _waiting(viewer, waits(cluster, narrator.refused()))
     return {
         "title": "Story",
-        "cause": title,
+        "cause": _title(viewer, first) if chosen else [],
         "chosen": chosen,
         "is_latest": chosen == next(iter(causes), 0),
         "ago": seconds(math.floor(now - began_s)),
@@ -72,8 +73,8 @@ def _story(visit: Visit) -> Values:
         "waiting": waiting[:WAITS],
         "more_waits": max(0, len(waiting) - WAITS),
         "causes": [
-            (number, on_the_clock(line.first_s), plain(words).partition(": ")[0].replace(BREAK.text, " "))
-            for number, (line, words) in list(causes.items())[:CAUSES]
+            (number, on_the_clock(line.first_s), plain(_title(viewer, line)).partition(": ")[0].removesuffix("."))
+            for number, line in islice(causes.items(), CAUSES)
         ],
         "limit": _limit(viewer, cluster, narrator),
     }
@@ -85,14 +86,17 @@ def _is_seen(viewer: Viewer, line: Line) -> bool:
     return any(may_see(viewer, line.sort, space) for space in line.groups)
 
 
-def _causes(viewer: Viewer, lines: Sequence[Line]) -> Iterator[tuple[int, tuple[Line, Words]]]:
-    """Yield the causes that the viewer sees, the latest first, each with its first line."""
+def _causes(viewer: Viewer, lines: Sequence[Line]) -> dict[int, Line]:
+    """Return the first line of each cause that the viewer sees, the latest first."""
     firsts: dict[int, Line] = {}
     for line in lines:
         if line.cause and line.cause not in firsts and _is_seen(viewer, line):
             firsts[line.cause] = line
-    for number, line in reversed(firsts.items()):
-        yield number, (line, sentence(viewer, line))
+    return dict(reversed(firsts.items()))
+
+
+def _title(viewer: Viewer, line: Line) -> Words:
+    return list(takewhile(lambda word: word != BREAK, sentence(viewer, line)))
 
 
 def _row(viewer: Viewer, line: Line, began_s: float, chosen: int) -> Row:
@@ -152,4 +156,8 @@ def _limit(viewer: Viewer, cluster: Cluster, narrator: Narrator) -> str:
     return ""
 
 
-PAGES = (Page("/story", "story/story.html.j2", _story, nav="Story"),)
+def _is_open(visit: Visit) -> bool:
+    return with_cluster(visit) and any(map(visit.viewer.lists, ("pods", "nodes", "deployments", "services")))
+
+
+PAGES = (Page("/story", "story/story.html.j2", _story, nav="Story", allowed=_is_open),)

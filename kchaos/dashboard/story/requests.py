@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from kchaos.dashboard.story.lines import Fact, Sort
 from kchaos.engine.story.packets import REASONS
+from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
 from kchaos.models.network.services import service_ports
 
@@ -61,6 +62,11 @@ def seconds(span_s: float) -> str:
     return f"{minutes} min {rest} s".removeprefix("0 min ").removesuffix(" 0 s")
 
 
+def takes_requests(service: Obj) -> bool:
+    """Return whether kube-proxy sends a Service's requests to pods."""
+    return bool(service["spec"].get("selector") and service_ports(service))
+
+
 def failure(target: Target, failing: Failing) -> Fact:
     """Return that requests fail."""
     table, key = target
@@ -99,11 +105,7 @@ class Requests:
                 continue
             if ("services", key) in self.failing:
                 traffic.watch(key)
-            elif (
-                0 < endpoints.get(key, 0) <= MAX_ENDPOINTS
-                and service["spec"].get("selector")
-                and service_ports(service)
-            ):
+            elif 0 < endpoints.get(key, 0) <= MAX_ENDPOINTS and takes_requests(service):
                 self._usual[key] = None
                 traffic.watch(key)
         if len(traffic.services) > known:
@@ -115,6 +117,16 @@ class Requests:
             self._cluster.traffic.forget(key)
             self._usual.pop(key, None)
             self.failing.pop(("services", key), None)
+
+    def drop_hosts(self) -> None:
+        """Forget the failures of hosts that no rule has any more."""
+        if failing := [target for target in self.failing if target[0] == HOSTS]:
+            from kchaos.models.entrance.addon import Entrance  # slow to import, and loaded if there are hosts
+
+            entrance = self._cluster.addon(Entrance)
+            for target in failing:
+                if entrance is None or target[1] not in entrance.routing.hosts:
+                    del self.failing[target]
 
     def outcome(self, at_s: float, target: Target, lost: Mapping[str, float]) -> None:
         """Take the shares of a target's requests that are lost from now on, by reason."""

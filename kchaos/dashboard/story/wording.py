@@ -106,7 +106,7 @@ def sentence(viewer: Viewer, line: Line) -> Words:
         elif piece == "{note}":
             out += note
         elif piece == "{who}":
-            out.append(_actor(viewer, sort.actor))
+            out.append(_actor(viewer, sort))
         elif piece == "{detail}":
             out += phrase(viewer, sort.detail)
         elif piece:
@@ -122,11 +122,12 @@ def capital(words: Words) -> Words:
     return [Word(first.text[0].upper() + first.text[1:]), *words[1:]]
 
 
-def _actor(viewer: Viewer, actor: str) -> Word:
+def _actor(viewer: Viewer, sort: Sort) -> Word:
     """Name a part of the cluster to all, and a user only to administrators and themselves."""
-    words = _CONTROLLERS.get(actor) or who(actor)
-    if words != actor and ":" not in actor:
-        return Word(words)
+    actor = sort.actor
+    if not sort.by_hand and ":" not in actor:
+        words = _CONTROLLERS.get(actor) or who(actor)
+        return Word(words, words == actor)
     return Word(actor, True) if viewer.is_admin or actor == viewer.identity.user else Word("another user")
 
 

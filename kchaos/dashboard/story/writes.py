@@ -147,7 +147,8 @@ def orders(entry: Write) -> Iterator[Fact]:
         return
     before, after = (get(one, "spec", "replicas", default=0) for one in (old, new))
     if before != after:
-        yield Fact(Sort("{who} scales {them}", entry.resource, "", entry.actor), entry.key, Shift(before, after))
+        sort = Sort("{who} scales {them} " + ("up" if after > before else "down"), entry.resource, "", entry.actor)
+        yield Fact(sort, entry.key, Shift(before, after))
     if new["kind"] in ROLLED and old["spec"]["template"] != new["spec"]["template"]:
         sort = Sort("{who} starts a rollout of {them}", entry.resource, "", entry.actor)
         yield Fact(sort, entry.key, _novelty(old["spec"]["template"], new["spec"]["template"]))
