@@ -16,7 +16,6 @@ from kchaos.models.exporters.families import Labels, Type
 Row = tuple[Labels, float]
 """The labels besides those that name the object, and a value."""
 Rows = Callable[[Obj], Iterable[Row]]
-Parts = Callable[[Obj], Iterable[Obj]]
 LARGEST = 2**63 - 1
 """Quantities are capped here, as in Go."""
 _NO_NAME = re.compile(r"[^a-zA-Z0-9_]")
@@ -54,7 +53,8 @@ def amount(quantity: Quantity) -> float:
 
 @lru_cache(maxsize=4096)
 def _amount(quantity: str) -> float:
-    return float(max(-LARGEST, min(exact(quantity), LARGEST)))
+    found = exact(quantity)
+    return float(found) if abs(found) < LARGEST else float(LARGEST if found > 0 else -LARGEST)
 
 
 def field(path: str, default: Any = None) -> Callable[[Obj], Any]:
@@ -147,13 +147,14 @@ def owners(meaning: str) -> Metric:
     """Declare the owners of an object. One without owners has a sample too."""
 
     def rows(obj: Obj) -> list[Row]:
+        refs: list[Obj] = obj["metadata"].get("ownerReferences") or [{}]
         return ones(
             {
                 "owner_kind": ref.get("kind", ""),
                 "owner_name": ref.get("name", ""),
                 "owner_is_controller": text(bool(ref.get("controller"))) if ref else "",
             }
-            for ref in obj["metadata"].get("ownerReferences") or ({},)
+            for ref in refs
         )
 
     return Metric("owner", meaning, rows)
