@@ -49,10 +49,12 @@ class _Inbox:
         threading.Thread(target=self._read, args=(last,), daemon=True).start()
 
     def _read(self, last: dict[str, str]) -> None:
-        for line in sys.stdin.buffer:
-            if line.endswith(b"\n"):  # or else the run was killed while it wrote
-                self._add(json.loads(line))
-        self._add({run: {"news": last} for run in self._going})
+        try:
+            for line in sys.stdin.buffer:
+                if line.endswith(b"\n"):  # or else the run was killed while it wrote
+                    self._add(json.loads(line))
+        finally:  # even after a bug, this process ends
+            self._add({run: {"news": last} for run in self._going})
 
     def _add(self, later: Load) -> None:
         with self._changed:

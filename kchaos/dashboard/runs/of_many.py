@@ -9,7 +9,7 @@ from pathlib import Path
 from kchaos.dashboard.runs.news import MAX_FINDINGS, MAX_ROWS, Found, Moment, Row, Table, part_id
 from kchaos.dashboard.runs.of_run import Rate
 from kchaos.dashboard.runs.publisher import Parcel, Publisher
-from kchaos.dashboard.runs.sending import first_news
+from kchaos.dashboard.runs.sending import first_line, first_news
 from kchaos.engine.campaign.write_sweep import CaseResult
 from kchaos.engine.results.repository import ApplicationResult, RepositoryResult
 from kchaos.reports.repository import words
@@ -45,7 +45,7 @@ class RepositoryNews:
         """Show what has come of an application."""
         part = self._running.pop(one.name)
         if one.result is None:
-            part.tell(end="failed", why=one.error)
+            part.tell(end="failed", why=first_line(one.error))
         else:
             part.tell(end="interrupted" if one.result.examples.interrupted else "finished")
         self._done += 1

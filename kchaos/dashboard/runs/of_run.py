@@ -30,7 +30,7 @@ _PHASES = {
     CaseKind.DRAWN: "random scenarios",
     CaseKind.TRIGGERED: "faults at events",
 }
-_OF_INPUT = Moment(note="It is a mistake in the files that needs no fault, so it has no moment.")
+_OF_INPUT = Moment(note="It needs no fault, so it has no moment. `kchaos up` with the same files shows their cluster.")
 
 
 def up_command(file: str) -> str:
@@ -174,7 +174,8 @@ def _moment(one: Finding, result: Result, in_python: bool) -> Moment:
     if not one.examples:
         return _OF_INPUT
     if not one.replay:
-        return Moment(note=f"It has no saved scenario: a run saves those of its first {MAX_STORIES} findings.")
+        why = f"a run saves those of its first {MAX_STORIES} findings, if it can write"
+        return Moment(note=f"It has no saved scenario: {why}. A run with fewer `--faults` may save it.")
     if result.store is not None:
         return Moment(
             note="A run on a real etcd does not repeat, so this moment cannot be opened. You can list its steps, run "

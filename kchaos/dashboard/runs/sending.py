@@ -95,6 +95,12 @@ class _Courier:
             self._process.kill()
 
 
+def first_line(error: str) -> str:
+    """Return an error without the output of a program that it may quote, in which no Secret is hidden."""
+    first, _, rest = error.partition("\n")
+    return first + " (the run's terminal has more)" * bool(rest)
+
+
 def first_news(title: str, command: str) -> dict[str, str]:
     """Return what says which run it is."""
     return {"title": title, "command": command, "folder": os.path.realpath(".")}
@@ -130,7 +136,7 @@ def publishing(title: str, command: str, if_killed: str, say: Say, warn: Say) ->
         end = {"end": "interrupted"}
         raise
     except KchaosError as error:
-        end["why"] = str(error)
+        end["why"] = first_line(str(error))
         raise
     finally:
         publisher.tell(**end)

@@ -100,11 +100,13 @@ def test_news_arrive_while_it_runs_as_text_and_an_error_ends_it(site):
             eventually(lambda: "4 of 9 examples" in site.admin.read(path_in(said[0])))
             page = site.admin.get(path_in(said[0])).text
             assert "&lt;b&gt;busy" in page and "<i>app" not in page + site.admin.get("/runs").text
-            raise HarnessError("the disk is full")
+            raise HarnessError("the disk is full\npassword")
 
     with pytest.raises(HarnessError):
         fail()
-    assert "This run has ended with an error. the disk is full" in site.admin.read(path_in(said[0]))
+    assert "This run has ended with an error. the disk is full (the run's terminal has more)" in site.admin.read(
+        path_in(said[0])
+    )
 
 
 @pytest.mark.parametrize(
