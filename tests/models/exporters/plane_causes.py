@@ -1,4 +1,4 @@
-"""What each family of the masters shows of its cause, and of no other."""
+"""What each family of the masters shows of its cause, and of no other. The cluster is that of plane.yaml."""
 
 from kchaos.models.api.request import Identity, Request
 from tests.models.exporters.plane import at
