@@ -20,4 +20,4 @@ def log_store(options: Mapping[str, Any]) -> Store | None:
         return None
     from kchaos.engine.up.shipping_store import read_store
 
-    return read_store(options["logs"], options["logs_ca"], os.environ)
+    return read_store(options["logs"], options.get("logs_ca"), os.environ)

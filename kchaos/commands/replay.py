@@ -25,6 +25,7 @@ from kchaos.commands.file_types import (
     RUN_FILE,
     SCENARIO_FILE,
     STEPS_ON_ETCD,
+    FileType,
     require_type,
     type_of,
 )
@@ -199,7 +200,7 @@ def replay(
     return int(code)
 
 
-def _runner(file: Path, file_type: str, options: Mapping[str, Any]) -> Runner:
+def _runner(file: Path, file_type: FileType | None, options: Mapping[str, Any]) -> Runner:
     """Return what runs a simulated scenario, and sends its logs if a store is named."""
     store = log_store(options)
     if store is None:

@@ -5,8 +5,8 @@ Sources: pkg/registry/core/pod/strategy.go (LogLocation, streamLocation), pkg/ku
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from typing import Protocol
 
 from kchaos.models.api.errors import ApiError, bad_request, internal_error, no_such_resource, not_found, plain_error
@@ -28,7 +28,16 @@ from kchaos.models.security.tokens import DEFAULT_LIFE_S, account_token, bound_c
 
 _GROUPS = ("initContainers", "containers", "ephemeralContainers")
 _WAITING = {"ImagePullBackOff": "trying and failing to pull image", "Pulling": "ContainerCreating"}
-STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
+_STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
+Lives = dict[str, dict[str, list[Life]]]
+"""The last two runs of each container, by the pod's uid and the container's name."""
+
+
+def _copied(lives: Lives) -> Lives:
+    return {
+        uid: {name: [replace(one, events=[*one.events]) for one in runs] for name, runs in containers.items()}
+        for uid, containers in lives.items()
+    }
 
 
 def _at_once(callback: Callable[..., object], *args: object) -> None:
@@ -53,7 +62,7 @@ def spec_of(pod: Obj, name: str) -> Obj:
 
 
 def _status(pod: Obj, name: str) -> Obj:
-    statuses = (one for group in STATUSES for one in get(pod, "status", group, default=()))
+    statuses = (one for group in _STATUSES for one in get(pod, "status", group, default=()))
     return next((one for one in statuses if one.get("name") == name), {})
 
 
@@ -105,7 +114,8 @@ class Containers:
     """The containers of a cluster. It must be told of what the runtimes do, and of the store's writes.
 
     ``kubelet`` returns None for a node that cannot be reached. ``wall_s`` is the cluster's wall clock, and
-    ``real_time`` converts from it. ``soon`` calls back from within the simulated world.
+    ``real_time`` converts from it. ``soon`` calls back from within the simulated world. ``real_now`` is for a clock
+    that can pause.
     """
 
     def __init__(
@@ -118,6 +128,7 @@ class Containers:
         ca_pem: str = "",
         real_time: Callable[[float], float] = float,
         soon: Callable[..., None] = _at_once,
+        real_now: Callable[[], float] | None = None,
     ) -> None:
         self._tables = tables
         self._kubelet = kubelet
@@ -126,9 +137,9 @@ class Containers:
         self.signer = signer
         self._ca_pem = ca_pem
         self._real_time = real_time
+        self._real_now = real_now or (lambda: real_time(wall_s()))
         self._soon = soon
-        self._lives: dict[str, dict[str, list[Life]]] = {}
-        """The last two runs of each container, by the pod's uid and the container's name."""
+        self._lives: Lives = {}
         self.on_life: list[Callable[[Obj, str, Life], None]] = []
         """Called with a pod, a container's name and its run, when that begins and whenever something happens to it."""
         self.components: Components | None = None
@@ -180,6 +191,14 @@ class Containers:
     def _tell(self, pod: Obj, name: str, life: Life) -> None:
         for callback in self.on_life:
             callback(pod, name, life)
+
+    def keep(self) -> Lives:
+        """Return the logs of now, for :meth:`go_on_from`."""
+        return _copied(self._lives)
+
+    def go_on_from(self, lives: Lives) -> None:
+        """Take the logs of the moment that this cluster goes on from."""
+        self._lives = _copied(lives)
 
     # -- finding a container -------------------------------------------------------------------------------------------
 
@@ -237,7 +256,7 @@ class Containers:
                 "audiences": audience and [audience],
                 "expirationSeconds": projection.get("expirationSeconds", DEFAULT_LIFE_S),
             }
-            bound, real_s = bound_claims(self._tables, pod), self._real_time(self.wall_s())
+            bound, real_s = bound_claims(self._tables, pod), self._real_now()
             return account_token(self.signer, account, bound, asked, real_s, meta["uid"])
 
         return Surroundings(self._tables, pod, spec, token, self._ca_pem)
@@ -251,7 +270,7 @@ class Containers:
 
     # -- logs ----------------------------------------------------------------------------------------------------------
 
-    def life(self, pod: Obj, name: str, previous: bool) -> Life:
+    def _life(self, pod: Obj, name: str, previous: bool) -> Life:
         """Return the run whose log a client gets. One that began before this process did is taken from the status."""
         status = _status(pod, name)
         current = get(status, "state", "running") or get(status, "state", "terminated")
@@ -278,6 +297,13 @@ class Containers:
             self._lives.setdefault(pod["metadata"]["uid"], {})[name] = [life]
         return life
 
+    def running_lives(self) -> Iterator[tuple[Obj, str, Life]]:
+        """Yield what ``on_life`` would have been told of the containers that run by their status."""
+        for pod in self._tables("pods").values():
+            for name in (one["name"] for group in _GROUPS for one in pod["spec"].get(group) or ()):
+                if get(_status(pod, name), "state", "running"):
+                    yield pod, name, self._life(pod, name, False)
+
     def _course(self, spec: Obj, around: Surroundings, started_s: float) -> Course:
         return course(spec, around, lambda after_s: self._real_time(started_s + after_s))
 
@@ -292,14 +318,14 @@ class Containers:
 
     def _log(self, pod: Obj, name: str, options: LogOptions) -> Log:
         spec = spec_of(pod, name)
-        lines = self._lines(self.life(pod, name, options.previous), spec, self._surroundings(pod, spec))
+        lines = self._lines(self._life(pod, name, options.previous), spec, self._surroundings(pod, spec))
         return Log(lines, options, self._real_time)
 
     def log(self, pod: Obj, query: Query) -> Log | None:
         """Return the log that a request asks for, or None if the pod has no node yet. Raises ApiError."""
         components = self.components if self.components is not None and self.components.stands_in(pod) else None
         pod = pod if components is not None else self._stored(pod)
-        options = log_options(query, pod["metadata"]["name"], self._real_time(self.wall_s()))
+        options = log_options(query, pod["metadata"]["name"], self._real_now())
         name = container_name(pod, query)
         if components is not None:
             return components.log(pod, options)
@@ -313,7 +339,7 @@ class Containers:
     def execute(self, target: Target, argv: list[str], tty: bool) -> Process:
         """Start a command in a container."""
         around = self._surroundings(self._tables("pods").get(target.state.key) or target.state.pod, target.spec)
-        return Shell(around, lambda: self._real_time(self.wall_s()), tty).run(argv)
+        return Shell(around, self._real_now, tty).run(argv)
 
     def attach(self, target: Target, stdin: bool, tty: bool) -> Process | Log:
         """Return the container's own command if it waits for this client's input, else its log from now on.
@@ -358,5 +384,5 @@ class Containers:
         """Answer a get or a list of metrics.k8s.io. Raises ApiError."""
         if self._metrics is None:
             raise no_such_resource()
-        now = stamp(self._real_time(self.wall_s()))
+        now = stamp(self._real_now())
         return MetricsServer(self._tables, self._kubelet, self._metrics, now).answer(plural, namespace, name, query)

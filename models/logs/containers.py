@@ -6,8 +6,8 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from kchaos.models.api.tree import Obj, get
-from kchaos.models.containers.access import STATUSES, Containers
+from kchaos.models.api.tree import Obj
+from kchaos.models.containers.access import Containers
 from kchaos.models.containers.logs import ContainerLines, Life
 from kchaos.sim.world import Host, World
 
@@ -29,17 +29,15 @@ class _Run:
 class ContainerFeed:
     """Hands out each line once. What containers have written before it was made is left out."""
 
-    def __init__(self, containers: Containers, pods: dict[str, Obj], world: World) -> None:
+    def __init__(self, containers: Containers, world: World) -> None:
         self._containers = containers
         self._world = world
         self._runs: dict[_Key, _Run] = {}
         self._due: dict[_Key, float] = {}
         self._replaced: list[_Run] = []
-        for pod in pods.values():
-            for status in (one for group in STATUSES for one in get(pod, "status", group, default=())):
-                host = world.hosts.get(pod["spec"].get("nodeName", ""))
-                if get(status, "state", "running") and host is not None and host.up:
-                    self._noted(pod, status["name"], containers.life(pod, status["name"], False))
+        for pod, name, life in containers.running_lives():
+            if (host := world.hosts.get(pod["spec"].get("nodeName", ""))) is not None and host.up:
+                self._noted(pod, name, life)
         for run in self._runs.values():
             run.lines.take(containers.wall_s())
         containers.on_life.append(self._noted)
@@ -67,6 +65,8 @@ class ContainerFeed:
             yield from self._new(run, now_s)
         for key in [key for key, due_s in self._due.items() if due_s <= now_s]:
             run = self._runs[key]
+            if run.host.paused and not run.lines.ended:  # its agent is frozen too
+                continue
             yield from self._new(run, now_s)
             self._due[key] = run.lines.next_s
             if run.lines.ended or run.host.down_since != run.down_since or self._due[key] == math.inf:
@@ -78,5 +78,5 @@ class ContainerFeed:
         host = run.host
         until_s = math.inf if host.down_since == run.down_since else self._world.epoch_s + host.down_since
         for at_s, text in run.lines.take(min(now_s, until_s)):
-            if at_s <= until_s and not host.paused:
+            if at_s <= until_s:
                 yield at_s, run.pod, run.name, text

@@ -98,7 +98,7 @@ class Documents:
         self._feed = None
         logs.sinks.append(lambda writer, record: self._lines.append((writer, record)))
         if containers is not None:
-            self._feed = ContainerFeed(containers, control.store.table("pods"), control.world)
+            self._feed = ContainerFeed(containers, control.world)
             control.hooks.on_response.append(self._responded)
         elif logs.cluster is not None:
             logs.cluster.on_event.append(self._recorded)

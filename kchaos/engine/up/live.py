@@ -78,6 +78,7 @@ class Live:
             trust.ca_pem,
             clock.real_s,
             soon=self.pump.soon,
+            real_now=time.time,
         )
         if cluster is not None:
             control.store.subscribe(self.containers.committed)

@@ -29,10 +29,13 @@ async def attached(store: Store | None, stage: Stage) -> AsyncIterator[Mapping[s
         def follow(live: Live) -> None:
             logs = ComponentLogs(live.control, live.cluster)
             live.containers.components = StandIns(logs, live.clock.real_s)
+            of_components, of_containers = live.kept.get("logs", (None, None))
+            if of_containers is not None:
+                live.containers.go_on_from(of_containers)
             if forwarder is not None:
                 forwarder.follow(live, logs)
-            logs.go_on_from(live.kept["logs"]) if "logs" in live.kept else logs.listen()
-            stage.keep("logs", logs.keep)
+            logs.listen() if of_components is None else logs.go_on_from(of_components)
+            stage.keep("logs", lambda: (logs.keep(), live.containers.keep()))
             if not logs.has_members:  # a cluster on a real etcd is never replaced
                 from kchaos.engine.up.logs_etcd import MemberLogs
 

@@ -84,9 +84,10 @@ def test_lists_and_writes_of_pods_stay_as_they_were(tmp_path: Path) -> None:
 def test_a_return_to_a_moment_neither_loses_nor_repeats(tmp_path: Path, store: MockStore) -> None:
     with staged(tmp_path, attachments=[partial(logs.attached, read_store(store.url, None, {}))]) as up:
 
-        def scheduler() -> str:
+        def shown() -> list[bytes]:
             containers = up.stage.live.containers
-            return containers.log(containers.components.pod(SCHEDULER), {}).read(containers.wall_s()).decode()
+            pods = (containers.components.pod(SCHEDULER), *up.table("pods").values())
+            return [containers.log(pod, {}).read(containers.wall_s()) for pod in pods]
 
         def deploy(name: str) -> None:
             up.deploy(name, 1)
@@ -94,10 +95,10 @@ def test_a_return_to_a_moment_neither_loses_nor_repeats(tmp_path: Path, store: M
 
         up.stage.pause()
         deploy("before")
-        moment, then = up.stage.save_moment(), scheduler()
+        moment, then = up.stage.save_moment(), shown()
         deploy("abandoned")
         up.go_back(moment.number)
-        assert scheduler() == then
+        assert shown() == then
         deploy("after")
     assert not up.warnings and set(store.received.values()) == {1}
     for words, lives in (
