@@ -70,8 +70,8 @@ def ranked(result: AlertsResult) -> list[AlertFailure]:
     """Return the failures by standing, and in each those with the most harm first."""
 
     def key(one: AlertFailure) -> tuple[float, ...]:
-        harm = (max(one.harm.outage_s.values(), default=0), one.harm.lost_requests) if one.harm else (0, 0)
-        return list(STANDINGS).index(one.standing), -harm[0], -harm[1], -len(one.fired)
+        harm = sum(one.harm.outage_s.values()) + one.harm.lost_requests if one.harm else 0
+        return list(STANDINGS).index(one.standing), -harm, -len(one.fired)
 
     return sorted(result.failures, key=key)
 

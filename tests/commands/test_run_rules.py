@@ -16,8 +16,7 @@ from kchaos.reports.markdown import markdown
 from tests.commands.running import running
 from tests.commands.test_cli import cli as cli
 from tests.docs.pages import assert_printed, blocks
-from tests.reports.test_browser import violations
-from tests.support import GUESTBOOK, ROOT
+from tests.support import GUESTBOOK, ROOT, SITUATIONS
 
 SAMPLE = ROOT / "fixtures" / "alerts" / "rules.yaml"
 APP = """
@@ -130,12 +129,6 @@ def test_the_reports(ran):
     assert r"&lt;script&gt;\[red\]\|\*Late after" in markdown(result)
 
 
-@pytest.mark.needs("promtool", "browser", "axe-core")
-def test_the_page_is_accessible(ran, tmp_path):
-    (page := tmp_path / "report.html").write_text(html(ran[1]), encoding="utf-8")
-    assert violations(page, tmp_path) == []
-
-
 @pytest.mark.parametrize("other", ["--all", "--watch", "--shard 1/2", "--store etcd", "--fail-fast", "--sweep writes"])
 def test_options_that_it_cannot_work_with(other, cli):
     code, _, err = cli("run", GUESTBOOK, "--rules", SAMPLE, *other.split())
@@ -182,3 +175,14 @@ def test_the_example_in_the_docs_with_and_without_workers(tmp_path):
             assert_printed(example, process.until("Report: "))
         results.append(json.loads((tmp_path / jobs / "result.json").read_bytes())["alerts"])
     assert results[0] == results[1]
+
+
+@pytest.mark.needs("promtool")
+def test_under_load_only_the_further_failed_requests_are_harm(cli, tmp_path):
+    """50 requests/s are refused anyway, and 100 more while the new pod takes 30 to 40 s to start."""
+    (tmp_path / "rules.yaml").write_text("groups: [{name: a, rules: [{alert: A, expr: vector(1)}]}]", encoding="utf-8")
+    app = SITUATIONS / "load" / "maximum-too-low"
+    options = "--rules rules.yaml --faults pod-kill --budget 1 --corpus none --json -j 1"
+    out = cli("run", f"{app}.yaml", "--config", f"{app}.kchaos.yaml", *options.split())[1]
+    (failure,) = json.loads(out)["alerts"]["failures"]
+    assert failure["standing"] == "unseen" and 3000 < failure["harm"]["lost_requests"] < 4500

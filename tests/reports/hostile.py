@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from itertools import cycle
+
 import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.sensitivity import AssumptionTrial, Flips
 from kchaos.engine.results import timelines as pictures
+from kchaos.engine.results.alerts import AlertError, AlertFailure, AlertFired, AlertRule, AlertsResult, Harm
 from kchaos.engine.results.matrix import Matrix, MatrixRow, Violated
 from kchaos.engine.results.result import (
     Cell,
@@ -27,6 +30,7 @@ from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.engine.story import lanes as lanes_
 from kchaos.engine.story import moments as moments_
 from kchaos.engine.story import timeline as data
+from kchaos.reports.alerts import STANDINGS
 from kchaos.reports.workload_table import COLUMNS
 
 NASTY = (
@@ -208,7 +212,7 @@ def result(texts: tuple[str, ...] = NASTY, verdict: str = "fail") -> Result:
 
 
 def whole(texts: tuple[str, ...] = NASTY, verdict: str = "fail") -> Result:
-    """Return a result that also has the optional parts: a suggested fix and user-defined properties."""
+    """Return a result that also has the optional parts: a suggested fix, user-defined properties and alerts."""
     return msgspec.structs.replace(
         result(texts, verdict),
         change=ChangeResult(
@@ -237,6 +241,32 @@ def whole(texts: tuple[str, ...] = NASTY, verdict: str = "fail") -> Result:
         ),
         properties=tuple(
             PropertyResult(id=text, name=text, claim=text, source=text, file=text, line=1) for text in texts
+        ),
+        alerts=alerts(texts),
+    )
+
+
+def alerts(texts: tuple[str, ...]) -> AlertsResult:
+    """Return a rule and a failure for each text, with each standing in turn."""
+    of_rules, of_failures = cycle(("fires", "anyway", "never", "not judged")), cycle(STANDINGS)
+    return AlertsResult(
+        promtool="3.0.0",
+        history_s=300,
+        hold_s=900,
+        planned=len(texts),
+        rules=tuple(
+            AlertRule(name=text, severity=text, file=text, line=1, standing=next(of_rules), why=text) for text in texts
+        ),
+        failures=tuple(
+            AlertFailure(
+                fault="drain",
+                target=text,
+                standing=next(of_failures),
+                harm=Harm(outage_s={text: 5.0}, over_s=5.0),
+                fired=(AlertFired(rule=index, after_s=59.0),),
+                errors=(AlertError(rule=index, message=text),),
+            )
+            for index, text in enumerate(texts)
         ),
     )
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 from kchaos.engine.alerts.crash_loop import CRASH, CRASH_LOOP
@@ -11,14 +12,26 @@ from kchaos.engine.campaign.jobs import job_scenarios
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.targets import targets_of
+from kchaos.models.controlplane import MANAGER, SCHEDULER
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.jobs import RUN
 from kchaos.models.faults.load import DAY
 from kchaos.scenario import Scenario, Step
 
-ALSO = ("disk-full", "certificate-expired", "apiserver-crash", "leader-loss", "two-leaders", "masters-apart")
-"""Tried on their first target, and on each component, unless --faults says otherwise."""
-ALSO_STEPS = (Step(do="store-full", args={"target": "kubelet"}),)
+FIRST_NODE = "a node"
+ALSO = (
+    ("disk-full", FIRST_NODE, 1),
+    ("certificate-expired", FIRST_NODE, 1),
+    ("apiserver-crash", "master-0", 1),
+    ("two-leaders", MANAGER, 1),
+    ("two-leaders", SCHEDULER, 1),
+    ("cert-expiry", "apiserver", 1),
+    ("cert-expiry", "apiserver-etcd-client", 1),
+    ("store-full", "kubelet", 1),
+    ("masters-apart", "master-0", 3),
+    ("partition-halves", "cluster", 3),
+)
+"""What is tried beside level 1 unless --faults is given: a fault, its target, and the fewest masters."""
 
 
 class Failure(NamedTuple):
@@ -39,18 +52,18 @@ def failures_of(variants: Variants, system: System, booted: Boot, faults: str | 
     """Return the failures for ``--faults``. A fault that needs several masters gets three."""
     kinds, masters = catalog(), system.topology.masters
     chosen = [name for name in parse_faults(faults, kinds) if name != DAY]  # a day is no failure, and outlasts a hold
-    out: list[Failure] = []
-    for name in (*chosen, *(ALSO if faults is None else ())):
-        kind = kinds.get(name)
-        count = 3 if kind.needs.masters > masters else masters
+    singles: list[tuple[str, str, int]] = []
+    for name in chosen:
+        count = 3 if kinds.get(name).needs.masters > masters else masters
         targets = list(targets_of(name, variants.system(count), booted, kinds))
-        for target in targets if name in chosen or kind.target == "component" else targets[:1]:
-            out.append(Failure(name, target, (Step(do=name, args={"target": target}),), count))
-        if name == CRASH:
-            out += (Failure(CRASH_LOOP, one, (Step(do=CRASH_LOOP, args={"target": one}),), masters) for one in targets)
-    if faults is None:
-        out += (Failure(step.do, step.args["target"], (step,), masters) for step in ALSO_STEPS)
-    return [*out, *_of_jobs(system, booted, chosen)]
+        singles += ((one, target, count) for one in (name, *[CRASH_LOOP] * (name == CRASH)) for target in targets)
+    for name, target, fewest in ALSO if faults is None else ():
+        some = islice(targets_of(name, system, booted, kinds), 1) if target == FIRST_NODE else (target,)
+        singles += ((name, one, max(fewest, masters)) for one in some)
+    return [
+        *(Failure(name, target, (Step(do=name, args={"target": target}),), count) for name, target, count in singles),
+        *_of_jobs(system, booted, chosen),
+    ]
 
 
 def _of_jobs(system: System, booted: Boot, faults: Sequence[str]) -> Iterator[Failure]:

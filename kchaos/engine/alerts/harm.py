@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.check.property import Severity
@@ -14,6 +14,8 @@ from kchaos.history.record import Entry, Mark, Run, Write
 from kchaos.models.api.pods import is_true
 from kchaos.models.api.tree import get
 from kchaos.properties.model_checks import downgrade_model_bugs
+
+_LOAD = "load of "
 
 
 class Damage(NamedTuple):
@@ -32,11 +34,12 @@ class Damage(NamedTuple):
 def damage_of(outcome: Outcome, system: System, booted: Boot, fault_s: float) -> Damage:
     """Measure a run. What healing causes is left out: nothing was scraped then."""
     entries = outcome.run.entries
-    heal = next(at for at, one in enumerate(entries) if _is(one, "phase") and one.data["name"] == "heal")
-    held, healed_s = entries[: heal + 1], entries[heal].t
+    heal = entries.index(next(one for one in outcome.run.marks("phase") if one.data["name"] == "heal"))
+    healed_s = entries[heal].t
+    held = [*entries[:heal], Mark(healed_s, "load-end", {})]
     figures = measure(Run(outcome.run.header, held, ""), system.settings.get("rates", {}))
     lost = {key: count for key, count in figures.lost.items() if not _under_load(key, booted, system)}
-    lost |= {key: one.failed for key, one in figures.load.items()}
+    lost |= {_LOAD + key: one.failed for key, one in figures.load.items()}
     violated = [
         (prop.id, one.object)
         for prop, one in downgrade_model_bugs(outcome.violations)
@@ -47,7 +50,7 @@ def damage_of(outcome: Outcome, system: System, booted: Boot, fault_s: float) ->
         lost,
         violated,
         _undone_jobs(held),
-        {key: round(t - fault_s, 1) for key, t in dict(_ends(held, healed_s)).items() if t < healed_s - 1},
+        {key: round(t - fault_s, 1) for key, t in _ends(held, healed_s).items() if t < healed_s - 1},
     )
 
 
@@ -60,28 +63,27 @@ def _undone_jobs(entries: Sequence[Entry]) -> list[str]:
     ]
 
 
-def _is(entry: Entry, what: str) -> bool:
-    return isinstance(entry, Mark) and entry.what == what
-
-
 def _under_load(service: str, booted: Boot, system: System) -> bool:
     return any(workload in system.load.targets for workload in booted.backing.get(service, ()))
 
 
-def _ends(entries: Sequence[Entry], last_s: float) -> Iterator[tuple[str, float]]:
-    """Yield each workload and Service with the end of its outage or loss, as far as it is known by then."""
-    down: set[str] = set()
-    for one in entries:
-        if not isinstance(one, Mark):
-            continue
+def _ends(entries: Sequence[Entry], last_s: float) -> dict[str, float]:
+    """Return when each outage and loss last ended; ``last_s`` for those that go on."""
+    ends: dict[str, float] = {}
+
+    def note(key: str, t: float, goes_on: bool) -> None:
+        if goes_on or ends.get(key) == last_s:
+            ends[key] = last_s if goes_on else t
+
+    for one in (one for one in entries if isinstance(one, Mark)):
         if one.what == "traffic" and one.data["lost"]:
-            yield one.data["service"], one.data["end"]
-        elif one.what == "members" and not one.data["serving"]:
-            down.add(one.data["workload"])
-            yield one.data["workload"], last_s
-        elif one.what == "members" and one.data["workload"] in down:
-            down.remove(one.data["workload"])
-            yield one.data["workload"], one.t
+            ends[one.data["service"]] = one.data["end"]
+        elif one.what == "members":
+            note(one.data["workload"], one.t, not one.data["serving"])
+        elif one.what == "load":
+            note(_LOAD + one.data["workload"], one.t, bool(one.data["dropped"]))
+            note(_LOAD + one.data["workload"], one.t, one.data["refused"] + one.data["lost"] > 0)
+    return ends
 
 
 def harm_of(damage: Damage, healthy: Damage) -> Harm | None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
@@ -66,12 +67,12 @@ class Promtool:
     def __init__(self, path: str, folder: Path) -> None:
         self._path = path
         self._folder = folder
-        self._running: set[subprocess.Popen[bytes]] = set()
+        self._calls: list[_Call] = []
 
     def version(self) -> str:
         """Return its version, such as ``2.42.0``; empty if it was built without one."""
-        with self._call({}, "--version") as call:
-            found = re.search(r"promtool, version (\d[\d.]*)?", said := call.output())
+        said = self._call({}, "--version").output()
+        found = re.search(r"promtool, version (\d[\d.]*)?", said)
         if found is None:
             raise HarnessError(f"{self._path} is not promtool: --version says {said.strip()[:80]!r}; {HOW_TO_GET}")
         return found[1] or ""
@@ -79,10 +80,10 @@ class Promtool:
     def check(self, rules: Sequence[Rule]) -> None:
         """Raise InvalidScenario for the first rule that Prometheus would refuse."""
         text = _rule_file([_group(number, rule, rule.name) for number, rule in enumerate(rules)])
-        with self._call({"rules.yml": text}, "check", "rules", "--lint=none", "rules.yml") as call:
-            said = call.output()
-            if call.process.returncode == 0:
-                return
+        call = self._call({"rules.yml": text}, "check", "rules", "--lint=none", "rules.yml")
+        said = call.output()
+        if call.process.returncode == 0:
+            return
         found = _REFUSED.search(said)
         if found is None:
             raise HarnessError(f"promtool could not check the rules: {said.strip()[:400]}")
@@ -100,18 +101,20 @@ class Promtool:
 
     def _call(self, files: Mapping[str, str], *arguments: str) -> _Call:
         try:
-            folder = tempfile.TemporaryDirectory(dir=self._folder)
+            folder = Path(tempfile.mkdtemp(dir=self._folder))
             for name, text in files.items():
-                Path(folder.name, name).write_text(text, encoding="ascii")
-            return _Call([self._path, *arguments], folder, self._running)
+                (folder / name).write_text(text, encoding="ascii")
+            self._calls = [one for one in self._calls if one.process.returncode is None]
+            self._calls.append(_Call([self._path, *arguments], folder))
         except OSError as error:
             raise HarnessError(f"can't run {self._path} in {self._folder}: {error.strerror}") from error
+        return self._calls[-1]
 
     def stop(self) -> None:
         """End what still runs."""
-        for process in self._running:
-            process.kill()
-            process.wait()
+        for call in self._calls:
+            call.process.kill()
+            call.process.wait()
 
 
 @contextmanager
@@ -127,41 +130,31 @@ def promtool() -> Iterator[Promtool]:
 
 
 class _Call:
-    """One process, in a folder of its own. Leaving it removes the folder."""
+    """One process, in a folder of its own."""
 
-    def __init__(
-        self, command: Sequence[str], folder: tempfile.TemporaryDirectory[str], running: set[subprocess.Popen[bytes]]
-    ) -> None:
-        self._folder, self._running = folder, running
-        self._output = Path(folder.name, "output")
-        with self._output.open("wb") as output:
+    def __init__(self, command: Sequence[str], folder: Path) -> None:
+        self._folder = folder
+        with (folder / "output").open("wb") as output:
             self.process = subprocess.Popen(
                 command,
-                cwd=folder.name,
-                # Its database goes to TMPDIR. One thread and few collections halve its CPU time.
-                env={**os.environ, "TMPDIR": folder.name, "GOMAXPROCS": "1", "GOGC": "400"},
+                cwd=folder,
+                # Its database goes to TMPDIR. Several run at a time, so more threads would only cost.
+                env={**os.environ, "TMPDIR": str(folder), "GOMAXPROCS": "1", "GOGC": "400"},
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
                 start_new_session=True,  # Ctrl-C is for kchaos, which would else take this end for an error
             )
-        running.add(self.process)
-
-    def __enter__(self) -> _Call:
-        return self
-
-    def __exit__(self, *_error: object) -> None:
-        self.process.kill()
-        self.process.wait()
-        self._running.discard(self.process)
-        self._folder.cleanup()
 
     def output(self) -> str:
+        """Wait for the end, remove the folder, and return what was printed."""
         try:
             self.process.wait(LONGEST_S)
         except subprocess.TimeoutExpired:
             raise HarnessError(f"promtool gave no answer within {LONGEST_S:g} s: give fewer rules") from None
-        return self._output.read_text(encoding="utf-8", errors="replace")
+        said = (self._folder / "output").read_text(encoding="utf-8", errors="replace")
+        shutil.rmtree(self._folder)
+        return said
 
 
 class Screening:
@@ -173,26 +166,24 @@ class Screening:
 
     def empty(self) -> set[int]:
         """Wait, and return the rules whose queries all had neither a result nor an error."""
-        with self._call as call:
-            named = {int(one) for one in re.findall(r'expr: "# (\d+)\\n', call.output())}
-            return self._numbers - named if named or call.process.returncode == 0 else set()
+        named = {int(one) for one in re.findall(r'expr: "# (\d+)\\n', self._call.output())}
+        return self._numbers - named if named or self._call.process.returncode == 0 else set()
 
 
 class Evaluation:
     """A question that promtool is working on."""
 
     def __init__(self, question: Question, call: _Call) -> None:
-        self.question = question
+        self._question = question
         self._call = call
 
     def alerts(self) -> list[Alert]:
         """Wait for the alerts. Raises RuleFailed."""
-        with self._call as call:
-            said = call.output()
-        _, got, samples = said.partition(" got: ")
-        if (failed := _FAILED.search(said.partition(" got: ")[0])) is not None:
-            rules = self.question.rules
-            raise RuleFailed([one for one in rules if _name(one, rules[one]) == failed[1]], failed[2].strip())
+        said, got, samples = self._call.output().partition(" got: ")
+        if (failed := _FAILED.search(said)) is not None:
+            rules = self._question.rules
+            why = re.sub(r" for the match group .*;", ";", failed[2].strip())  # its example differs from run to run
+            raise RuleFailed([one for one in rules if _name(one, rules[one]) == failed[1]], why)
         if not got:
             raise HarnessError(f"promtool could not evaluate the rules: {' '.join(said.split())[:400]}")
         return [self._alert(inside, float(value)) for inside, value in _SAMPLE.findall(samples) if inside]
@@ -202,7 +193,7 @@ class Evaluation:
         number = int(labels.pop("alertname"))
         if labels.pop("alertstate") == "firing":
             return Alert(number, labels, value)
-        return Alert(number, labels, None, value * self.question.interval_s)
+        return Alert(number, labels, None, value * self._question.interval_s)
 
 
 def _name(number: int, rule: Rule) -> str:

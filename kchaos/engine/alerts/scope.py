@@ -20,8 +20,6 @@ SHORTEST_HISTORY_S = 300
 REACTION_S = 900
 """Time for the cluster to show a failure: a rollout counts as stuck after ten minutes."""
 UP = "up"
-SUFFIXES = ("", "_bucket", "_sum", "_count")
-"""What the name of a family's series may end with."""
 
 
 class Offer(NamedTuple):
@@ -106,7 +104,7 @@ class _Tracer:
         self._rules = rules
         self._targets = [{**labels, NAME: UP} for labels in offer.targets]
         self._jobs = {labels["job"] for labels in offer.targets}
-        self._scraped = {UP, *(name + suffix for name in offer.families for suffix in SUFFIXES)}
+        self._scraped = series_names(offer.families)
         self._recorders: dict[str, list[int]] = {}
         for number, rule in enumerate(rules):
             if not rule.is_alert:
@@ -127,11 +125,11 @@ class _Tracer:
         below: list[Judged] = []
         scraped: list[Selector] = []
         for selector in own.selectors:
-            recorders = [one for name in _named(selector, self._recorders) for one in self._recorders[name]]
+            recorders = [one for name in named(selector, self._recorders) for one in self._recorders[name]]
             below += (self._trace(one, found) for one in recorders)
             if not recorders:
                 self._check(selector)
-            if _named(selector, self._scraped):
+            if named(selector, self._scraped):
                 scraped.append(selector)
         found[number] = traced = Judged(
             number,
@@ -145,7 +143,7 @@ class _Tracer:
         """Refuse what kchaos does not export. Common names, such as ``up``, also exist in programs that it lacks."""
         if selector.name in ("ALERTS", "ALERTS_FOR_STATE"):
             raise _CannotJudge("reads other alerts")
-        if not _named(selector, self._scraped):
+        if not named(selector, self._scraped):
             raise _CannotJudge(f"reads {selector.name or selector}")
         if not any(selector.allows("job", job) for job in self._jobs):
             raise _CannotJudge(f"reads {Selector(tuple(one for one in selector.matchers if one[0] in (NAME, 'job')))}")
@@ -153,7 +151,12 @@ class _Tracer:
             raise _CannotJudge(f"reads {selector}")
 
 
-def _named(selector: Selector, names: Collection[str]) -> list[str]:
+def series_names(families: Collection[str]) -> dict[str, str]:
+    """Return the names that the series of some families may have, each with its family."""
+    return {family + suffix: family for suffix in ("_bucket", "_sum", "_count", "") for family in (UP, *families)}
+
+
+def named(selector: Selector, names: Collection[str]) -> list[str]:
     """Return the names that a selector can match."""
     if selector.name:
         return [selector.name] if selector.name in names else []

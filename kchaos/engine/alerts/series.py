@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import hashlib
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.engine.alerts.promql import NAME, Selector, quoted
-from kchaos.engine.alerts.scope import SUFFIXES, UP
-from kchaos.models.exporters.families import Family, Sample, Target
+from kchaos.engine.alerts.scope import UP, named, series_names
+from kchaos.models.exporters.families import Family, Labels, Sample, Target
 
 _UP, _DOWN = (Family(UP, "gauge", "", [Sample({}, value)]) for value in (1, 0))
 
@@ -46,7 +46,7 @@ class _Series:
         self.value: float | None = None
 
     def set(self, scrape: int, value: float | None) -> None:
-        if self.changes and self.changes[-1][0] == scrape:  # the same labels twice in one scrape
+        if self.changes and self.changes[-1][0] == scrape:  # it moved from one target to another
             self.changes.pop()
         self.changes.append((scrape, value))
         self.value = value
@@ -70,12 +70,15 @@ def _repeated(value: float, count: int) -> str:
 
 
 class _Feed:
-    """One family of one target: its latest samples, their series, and the series of all labels seen so far."""
+    """One family of one target: its latest samples, their labels and suffixes, and the series that are read."""
 
     def __init__(self) -> None:
-        self.samples: Sequence[Sample] = ()
-        self.present: set[_Series] = set()
+        self.samples: Iterable[Sample] = ()
+        self.shape: tuple[Sequence[Labels], Sequence[str]] = ((), ())
+        self.read: dict[_Series, int] = {}
+        """The place of each among the samples."""
         self.known: dict[tuple[object, ...], _Series | None] = {}
+        """By suffix and labels."""
 
 
 class _Source:
@@ -89,24 +92,17 @@ class _Source:
 class Scraper:
     """Keeps the series that some selector matches. ``first`` is the number of its first scrape since time 0."""
 
-    def __init__(self, selectors: Sequence[Selector], first: int) -> None:
+    def __init__(self, selectors: Sequence[Selector], families: Collection[str], first: int) -> None:
         self._scrape = first
         self._series: dict[str, _Series] = {}
         self._selected: dict[Selector, list[int]] = {one: [] for one in selectors}
         self._sources: dict[tuple[str, str, str], _Source] = {}
-        self._by_name: dict[str, list[Selector]] = {}
+        names = series_names(families)
+        self._readers: dict[str, list[Selector]] = {}
         for one in selectors:
-            self._by_name.setdefault(one.name, []).append(one)
-        self._needed: dict[str, bool] = {}
-
-    def _named(self, name: str) -> list[Selector]:
-        return [*self._by_name.get(name, ()), *(one for one in self._by_name.get("", ()) if one.allows(NAME, name))]
-
-    def _wanted(self, family: str) -> bool:
-        found = self._needed.get(family)
-        if found is None:
-            found = self._needed[family] = any(self._named(family + suffix) for suffix in SUFFIXES)
-        return found
+            for name in named(one, names):
+                self._readers.setdefault(name, []).append(one)
+        self._wanted = frozenset(names[name] for name in self._readers)
 
     def scrape(self, targets: Iterable[Target]) -> None:
         """Scrape each target once. What a target no longer gives, or gave before it went down or away, turns stale."""
@@ -114,49 +110,50 @@ class Scraper:
         for target in targets:
             key = target.job, target.instance, target.path
             source = gone.pop(key, None) or self._sources.setdefault(key, _Source())
-            given = target.scrape(self._wanted)
+            given = target.scrape(self._wanted.__contains__)
             families = [_DOWN] if given is None else [_UP, *given]
             if families != source.families:
                 self._take(source, target, families)
-        for key, source in gone.items():
-            for feed in source.feeds.values():
-                self._keep_only(feed, (), set())
-            del self._sources[key]
+        for key in gone:
+            for feed in self._sources.pop(key).feeds.values():
+                self._end(feed)
         self._scrape += 1
 
     def _take(self, source: _Source, target: Target, families: list[Family]) -> None:
         missing = dict(source.feeds)
         for family in families:
-            feed = missing.pop(family.name, None) or source.feeds.setdefault(family.name, _Feed())
-            if family.samples is not feed.samples and self._wanted(family.name):
-                self._keep_only(feed, family.samples, self._update(feed.known, target, family))
-        for feed in missing.values():
-            self._keep_only(feed, (), set())
+            if family.name in self._wanted:
+                feed = missing.pop(family.name, None) or source.feeds.setdefault(family.name, _Feed())
+                if family.samples is not feed.samples:
+                    self._update(feed, target, family)
+        for name in missing:
+            self._end(source.feeds.pop(name))
         source.families = families
 
-    def _update(self, known: dict[tuple[object, ...], _Series | None], target: Target, family: Family) -> set[_Series]:
-        """Note the values that have changed, and return the series that are present."""
-        present = set()
-        for labels, value, suffix in family.samples:
-            key = (suffix, *labels.items())
-            try:
-                series = known[key]
-            except KeyError:
-                series = known[key] = self._new(target, family.name + suffix, labels)
-            if series is not None:
-                present.add(series)
-                if series.value != value:
-                    series.set(self._scrape, value)
-        return present
-
-    def _keep_only(self, feed: _Feed, samples: Sequence[Sample], present: set[_Series]) -> None:
-        for series in feed.present - present:
+    def _end(self, feed: _Feed) -> None:
+        for series in feed.read:
             series.set(self._scrape, None)
-        feed.samples, feed.present = samples, present
+
+    def _update(self, feed: _Feed, target: Target, family: Family) -> None:
+        samples = list(family.samples)
+        labels, values, suffixes = zip(*samples, strict=True) if samples else ((), (), ())
+        if (labels, suffixes) != feed.shape:  # rare, and quick to tell: exporters keep their labels
+            before, feed.read, feed.shape = feed.read, {}, (labels, suffixes)
+            for at, (own, _, suffix) in enumerate(samples):
+                if (key := (suffix, *own.items())) not in feed.known:
+                    feed.known[key] = self._new(target, family.name + suffix, own)
+                if (series := feed.known[key]) is not None:
+                    feed.read[series] = at
+            for series in before.keys() - feed.read.keys():
+                series.set(self._scrape, None)
+        for series, at in feed.read.items():
+            if series.value != values[at]:
+                series.set(self._scrape, values[at])
+        feed.samples = family.samples
 
     def _new(self, target: Target, name: str, own: Mapping[str, str]) -> _Series | None:
         labels = {**labels_of(target), **{label: value for label, value in own.items() if value}, NAME: name}
-        readers = [one for one in self._named(name) if one.matches(labels)]
+        readers = [one for one in self._readers.get(name, ()) if one.matches(labels)]
         if not readers:
             return None
         series = _Series(labels)

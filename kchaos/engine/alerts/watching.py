@@ -88,12 +88,9 @@ def _history(setup: Setup, system: System, booted: Boot) -> _History:
     end_s = begin_s + setup.hold_s
     chaos_s = end_s + AFTER_SCRAPE_S - start_s
     budget = Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s)
-    session, scraper = (
-        Session(system, booted, Scenario(seed=setup.seed, budget=budget)),
-        Scraper(setup.selectors, first),
-    )
+    session = Session(system, booted, Scenario(seed=setup.seed, budget=budget))
     session.closes_at_end = True
-    _scrape_between(session.cluster, scraper, first * SCRAPE_S, end_s)
+    scraper = _scraper(session.cluster, setup.selectors, first, end_s)
     session.cluster.run_to(begin_s + AFTER_SCRAPE_S / 2)  # not by the session: triggers count from here
     return _History(session, scraper, begin_s, end_s)
 
@@ -136,12 +133,15 @@ def _watch(history: _History, failure: Failure, system: System, booted: Boot) ->
     )
 
 
-def _scrape_between(cluster: Cluster, scraper: Scraper, first_s: int, last_s: int) -> None:
+def _scraper(cluster: Cluster, selectors: Sequence[Selector], first: int, last_s: int) -> Scraper:
+    """Return a scraper that works by itself while time passes."""
     exporters, loop = _exporters(cluster), cluster.world.loop
+    scraper = Scraper(selectors, exporters.known, first)
 
     def scrape(at_s: int) -> None:
         scraper.scrape(exporters.targets())
         if at_s < last_s:
             loop.schedule(at_s + SCRAPE_S, scrape, (at_s + SCRAPE_S,), None, background=True)
 
-    loop.schedule(first_s, scrape, (first_s,), None, background=True)
+    loop.schedule(first * SCRAPE_S, scrape, (first * SCRAPE_S,), None, background=True)
+    return scraper

@@ -24,7 +24,6 @@ def or_sooner(minutes):
 # Minutes from the fault. The next evaluation after it is at 1, so `for: 15m` gives 16. Rules that also ask for
 # `changes(...[5m]) == 0` or `[10m]` wait that much longer, and a Deployment's deadline for progress is 10 minutes.
 CASES = {
-    "healthy": ([], {}),
     "one crash": ([step("container-kill", WEB)], {}),
     "rollout": ([step("rollout", DB)], {}),
     "drain": ([step("drain", "node-1")], {}),
@@ -48,18 +47,20 @@ CASES = {
         | {"KubeletDown": 16, "KubeDeploymentReplicasMismatch": 16, "KubeStatefulSetReplicasMismatch": 16},
     ),
 }
-"""The steps, and all alerts that fire."""
+"""The steps, and all alerts that fire. One that fires in the healthy cluster would be in each."""
 
-pytestmark = pytest.mark.needs("promtool")
+LONGER = ("rollout", "drain", "node fenced", "StatefulSet crashes", "DaemonSet crashes", "node lost")
+"""They show no further alert."""
 
 
-@pytest.fixture(scope="module")
-def fired():
+@pytest.mark.needs("promtool")
+@pytest.mark.parametrize(
+    "cases",
+    [[one for one in CASES if one not in LONGER], pytest.param(LONGER, marks=pytest.mark.soak)],
+    ids=["each alert", "more failures"],
+)
+def test_exactly_these_alerts_fire(cases):
     system = system_of((HERE / "shop.yaml").read_text(encoding="utf-8"), nodes=2, zones=1)
-    runs = [steps for steps, _ in CASES.values()]
-    return dict(zip(CASES, alerts_in(system, runs, [HERE / "kube-prometheus.yaml"]), strict=True))
-
-
-@pytest.mark.parametrize("case", CASES)
-def test_exactly_these_alerts_fire(case, fired):
-    assert {name: round(after_s / 60) for name, after_s in fired[case].items()} == CASES[case][1]
+    fired = alerts_in(system, [CASES[one][0] for one in cases], [HERE / "kube-prometheus.yaml"])
+    minutes = [{name: round(after_s / 60) for name, after_s in one.items()} for one in fired]
+    assert dict(zip(cases, minutes, strict=True)) == {one: CASES[one][1] for one in cases}

@@ -19,7 +19,7 @@ GONE = object()
 def scraped(expression, *scrapes):
     """Each scrape is a list of samples, None if the target is down, or GONE."""
     selectors = reads(expression).selectors
-    scraper = Scraper(selectors, first=2)
+    scraper = Scraper(selectors, ["m"], first=2)
     for samples in scrapes:
         families = None if samples is None else [Family("m", "gauge", "", samples)]
         target = Target("j", "i", lambda wanted, families=families: families, labels={"a": "target"})
