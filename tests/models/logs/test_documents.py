@@ -136,3 +136,13 @@ def test_no_name_can_forge_a_line() -> None:
         for kind in (lines.LEASE_UNWRITTEN, lines.NO_SPACE):
             text = Record(0.0, kind, (HOSTILE,)).text(component, 0.0)
             assert text.isprintable() and "{0}" in text
+
+
+def test_the_lines_of_a_frozen_node_wait_for_it() -> None:
+    cluster = Logged()
+    cluster.create(pod("a", "sh", "-c", "echo one; sleep 1000", nodeName="node-1"))
+    cluster.run(5)
+    undo = cluster.inject("node-pause", "node-1")
+    assert not cluster.new("container")
+    undo()
+    assert messages(cluster, "container") == ["one"]

@@ -82,3 +82,11 @@ def test_the_node_log_query() -> None:
         with pytest.raises(ApiError) as refused:
             ask(**wrong)
         assert refused.value.code == 400
+
+
+def test_the_logs_of_a_node_go_only_when_its_machine_is_removed() -> None:
+    cluster = Logged()
+    cluster.cluster.machines.in_transit["node-2"] = None
+    for node in ("node-1", "node-2"):
+        cluster.delete("nodes", node, "")
+    assert [name for name in cluster.logs.writers if "node" in name] == ["kubelet-node-1", "kube-proxy-node-1"]
