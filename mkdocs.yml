@@ -47,6 +47,7 @@ nav:
       - ingress.md
   - Real clients:
       - up.md
+      - dashboard.md
       - time.md
       - dashboard-story.md
       - watching.md

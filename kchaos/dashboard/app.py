@@ -89,10 +89,7 @@ class App:
             if not secrets.compare_digest(key.encode(), self._dashboard.secret.encode()):
                 return self._sign_in_page("This link is not that of this start of kchaos. Open the newest one.", "/")
             return self._enter(request, self._sessions.of_admin(), request.query_params.get("to", "/"))
-        session, visit = self._visit(request, {})
-        if home := self._renderer.home(visit):
-            return RedirectResponse(home, 303)
-        return self._document(session, visit, self._renderer.refusal(visit, Refused("There is nothing to show.")))
+        return RedirectResponse("/overview", 303)
 
     async def _sign_in(self, request: Request) -> Response:
         form: dict[str, str] = {}
@@ -122,7 +119,7 @@ class App:
         return response
 
     def _sign_in_page(self, why: str, to: str) -> Response:
-        values = {"title": "Sign in", "why": why, "to": to, "has_cluster": self._dashboard.stage is not None}
+        values = {"title": "Sign in", "why": why, "to": to}
         return HTMLResponse(self._renderer.text("sign_in.html.j2", values), 401)
 
     # -- pages and buttons ---------------------------------------------------------------------------------------------

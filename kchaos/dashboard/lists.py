@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import NamedTuple
 
-from kchaos.dashboard.page import Page, Refused, Values, Visit, with_cluster
+from kchaos.dashboard.page import Page, Refused, Values, Visit
 from kchaos.dashboard.summaries import POD_MARKS, WORKLOADS
 from kchaos.dashboard.tables import filtered, ordered, paged, table_of
 
@@ -35,7 +35,7 @@ def list_of(visit: Visit) -> str:
 
 
 def _may_list(tables: tuple[str, ...], visit: Visit) -> bool:
-    return with_cluster(visit) and any(map(visit.viewer.lists, tables))
+    return any(map(visit.viewer.lists, tables))
 
 
 def _listed(shown: _List, visit: Visit) -> Values:

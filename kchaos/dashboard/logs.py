@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import zlib
 
-from kchaos.dashboard.page import Page, Refused, Values, Visit, with_cluster
+from kchaos.dashboard.page import Page, Refused, Values, Visit
 from kchaos.dashboard.tables import paged
 from kchaos.engine.story.lanes import natural
 from kchaos.models.api.errors import ApiError
@@ -45,7 +45,7 @@ def log_values(visit: Visit, pod: Obj) -> Values:
 
 
 def _has_components(visit: Visit) -> bool:
-    return with_cluster(visit) and visit.live.containers.components is not None
+    return visit.live.containers.components is not None
 
 
 def _lists_components(visit: Visit) -> bool:

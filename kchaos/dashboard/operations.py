@@ -6,6 +6,7 @@ import time
 
 from kchaos.dashboard.drains import Drains
 from kchaos.dashboard.page import Action, Done, Refused, Visit
+from kchaos.models.api.errors import ApiError
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.times import micro
 from kchaos.models.api.tree import Obj
@@ -53,7 +54,10 @@ async def _cordon(visit: Visit) -> Done:
 
 async def _drain(visit: Visit) -> Done:
     node = await _patch(visit, ("Node",), {"spec": {"unschedulable": True}})
-    return Done(await visit.kept(Drains).begin(visit, node))
+    try:
+        return Done(await visit.kept(Drains).begin(visit, node))
+    except ApiError as error:
+        raise Refused(f"{node} is cordoned, but not drained: {error.message}.") from error
 
 
 async def _create(visit: Visit) -> Done:

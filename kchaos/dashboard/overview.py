@@ -30,7 +30,7 @@ class _Place(NamedTuple):
 class _Tile(NamedTuple):
     name: str
     href: str
-    count: int
+    number: int
     of: int | None
     bad: bool
 

@@ -52,9 +52,7 @@ class Visit:
 
     @property
     def stage(self) -> Stage:
-        """What is served. Raises Refused if this dashboard has no cluster."""
-        if self.dashboard.stage is None:
-            raise Refused("This dashboard has no cluster: `kchaos up` serves one.", 404)
+        """What is served."""
         return self.dashboard.stage
 
     @property
@@ -80,19 +78,23 @@ class Visit:
         return found
 
 
+def _anyone(_visit: Visit) -> bool:
+    return True
+
+
 def with_cluster(visit: Visit) -> bool:
-    """Return whether the dashboard has a cluster."""
-    return visit.dashboard.stage is not None
+    """Return whether more is served than an API server alone."""
+    return visit.live.cluster is not None
 
 
 def as_admin(visit: Visit) -> bool:
-    """Return whether the dashboard has a cluster, and the viewer is in system:masters."""
-    return with_cluster(visit) and visit.viewer.is_admin
+    """Return whether the viewer is in system:masters."""
+    return visit.viewer.is_admin
 
 
 def takes_faults(visit: Visit) -> bool:
-    """Return whether the viewer may inject faults, and the cluster is more than an API server."""
-    return as_admin(visit) and visit.live.cluster is not None
+    """Return whether the viewer may inject faults here."""
+    return as_admin(visit) and with_cluster(visit)
 
 
 @dataclass(frozen=True)
@@ -109,7 +111,7 @@ class Page:
     values: Callable[[Visit], Values]
     nav: str = ""
     """Its name in the navigation, if it has one."""
-    allowed: Callable[[Visit], bool] = with_cluster
+    allowed: Callable[[Visit], bool] = _anyone
     """Otherwise it is refused, and not in the navigation."""
     live: bool = True
     under: str | Callable[[Visit], str] = ""
@@ -123,7 +125,7 @@ class Document:
     path: str
     content: Callable[[Visit], str]
     policy: str
-    allowed: Callable[[Visit], bool] = with_cluster
+    allowed: Callable[[Visit], bool] = _anyone
 
 
 class Done(NamedTuple):
@@ -146,4 +148,4 @@ class Action:
 
     path: str
     do: Callable[[Visit], Awaitable[Done | Shown]]
-    allowed: Callable[[Visit], bool] = with_cluster
+    allowed: Callable[[Visit], bool] = _anyone

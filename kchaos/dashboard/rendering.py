@@ -66,12 +66,12 @@ def script() -> str:
 
 
 class Renderer:
-    """Templates are found in this package, and then among the report's."""
+    """The templates of this package."""
 
     def __init__(self, pages: Sequence[Page]) -> None:
         self._navigation = [one for one in pages if one.nav]
         self._templates = Environment(
-            loader=FileSystemLoader([_OWN, _REPORTS]),
+            loader=FileSystemLoader(_OWN),
             autoescape=True,
             trim_blocks=True,
             lstrip_blocks=True,
@@ -79,11 +79,7 @@ class Renderer:
             auto_reload=False,
         )
         self._templates.globals.update(address=address, object_address=object_address, shape=shape, POD_MARKS=POD_MARKS)
-        self._templates.filters.update(zip=zip, duration=human_duration, with_code=_with_code)
-
-    def home(self, visit: Visit) -> str:
-        """Return the path of the first page that the viewer may see; empty if there is none."""
-        return next((one.path for one in self._navigation if one.allowed(visit)), "")
+        self._templates.filters.update(duration=human_duration, with_code=_with_code)
 
     def page(self, page: Page, visit: Visit) -> Rendered:
         """Return a page, or why it can't be shown."""
@@ -111,7 +107,7 @@ class Renderer:
         pages = [one for one in self._navigation if one.allowed(visit)]
         return {
             "nav": self.text("nav.html.j2", {"visit": visit, "pages": pages, "current": current}),
-            "bar": self.text("bar.html.j2", bar_values(visit)) if visit.dashboard.stage is not None else "",
+            "bar": self.text("bar.html.j2", bar_values(visit)),
         }
 
     def whole(self, visit: Visit, rendered: Rendered, notices: Iterable[Notice], updates: bool) -> str:

@@ -27,13 +27,12 @@ HOST = "127.0.0.1"
 
 
 class Dashboard:
-    """One dashboard. Without a ``stage`` it has no cluster, and only the holder of ``link`` can sign in."""
+    """What all requests share."""
 
-    def __init__(self, stage: Stage | None, port: int) -> None:
+    def __init__(self, stage: Stage, port: int) -> None:
         self.stage = stage
         self.secret = secrets.token_urlsafe(18)
-        self.url = f"http://{HOST}:{port}"
-        self.link = f"{self.url}/?key={self.secret}"
+        self.link = f"http://{HOST}:{port}/?key={self.secret}"
         """Signs in the administrator."""
         self.kept: dict[object, Any] = {}
         """What pages keep between requests, by its class."""
@@ -64,10 +63,12 @@ def _listen(port: int, warn: Callable[[str], None]) -> socket.socket:
 
 
 @asynccontextmanager
-async def serving(stage: Stage | None, port: int, warn: Callable[[str], None]) -> AsyncIterator[Dashboard]:
-    """Serve a dashboard on the running loop. If ``port`` is 0 or can't be had, it takes a free one."""
-    with _listen(port, warn) as sock:
+async def attached(port: int, stage: Stage) -> AsyncIterator[Mapping[str, str]]:
+    """Serve a dashboard, and yield its link. If ``port`` is 0 or can't be had, it takes a free one."""
+    with _listen(port, stage.warn) as sock:
         dashboard = Dashboard(stage, sock.getsockname()[1])
+        runs.attach(dashboard, stage)
+        dashboard.kept[Story] = Story(stage)
         config = Config(
             dashboard.answer, ws="none", interface="asgi3", log_config=None, proxy_headers=False, access_log=False
         )
@@ -76,7 +77,7 @@ async def serving(stage: Stage | None, port: int, warn: Callable[[str], None]) -
         loop = asyncio.get_running_loop()
         listener = await loop.create_server(lambda: HttpToolsProtocol(config, state, {}), sock=sock)
         try:
-            yield dashboard
+            yield {"dashboard": dashboard.link}
         finally:
             listener.close()
             for connection in list(state.connections):
@@ -86,12 +87,3 @@ async def serving(stage: Stage | None, port: int, warn: Callable[[str], None]) -
                     task.cancel()
                 await asyncio.wait(tasks)
             await asyncio.sleep(0)  # transports close their sockets in the next turn of the loop
-
-
-@asynccontextmanager
-async def attached(port: int, stage: Stage) -> AsyncIterator[Mapping[str, str]]:
-    """Serve the dashboard of `kchaos up`, and yield its link."""
-    async with serving(stage, port, stage.warn) as dashboard:
-        runs.attach(dashboard, stage)
-        dashboard.kept[Story] = Story(stage)
-        yield {"dashboard": dashboard.link}

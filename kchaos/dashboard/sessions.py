@@ -7,8 +7,9 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
+from cryptography.hazmat.primitives.serialization import Encoding
+
 from kchaos.dashboard.viewer import Viewer
-from kchaos.models.api.request import USER
 from kchaos.models.security.authentication import Bearer, Credential, Unauthorized
 
 if TYPE_CHECKING:
@@ -39,23 +40,17 @@ class SignedOut(Exception):
 class Sessions:
     """The sessions of one dashboard. They end with its process."""
 
-    def __init__(self, stage: Stage | None) -> None:
+    def __init__(self, stage: Stage) -> None:
         self._stage = stage
         self._open: dict[str, Session] = {}
 
     def of_admin(self) -> str:
         """Sign in with the certificate of the kubeconfig, and return the cookie."""
-        if self._stage is None:
-            return self._begin(None)
-        from cryptography.hazmat.primitives.serialization import Encoding
-
         pki = self._stage.pki
         return self._begin(pki.recogniser()((pki.admin.certificate.public_bytes(Encoding.DER),)))
 
     def of_token(self, token: str) -> str:
         """Sign in with a bearer token, and return the cookie. Raises SignedOut."""
-        if self._stage is None:
-            raise SignedOut("This dashboard has no cluster that could know a token. Open the link that kchaos printed.")
         self._viewer(Bearer(token), "The cluster does not accept this token")
         return self._begin(Bearer(token))
 
@@ -79,8 +74,6 @@ class Sessions:
         return cookie
 
     def _viewer(self, credential: Credential, refusal: str) -> Viewer:
-        if self._stage is None:
-            return Viewer(None, USER, None)
         live = self._stage.live
         try:
             identity = live.control.security.authenticator.authenticate(credential, live.wall_s())

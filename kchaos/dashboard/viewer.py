@@ -28,11 +28,10 @@ _USUAL = ("pods", "deployments", "services", "events", "configmaps", "secrets")
 class Viewer:
     """A user at one moment. It remembers decisions, so never keep it beyond one request or update.
 
-    A ``table`` is a plural such as ``pods``, and a ``key`` is ``namespace/name`` or a name alone. Without a cluster,
-    there is nothing to see.
+    A ``table`` is a plural such as ``pods``, and a ``key`` is ``namespace/name`` or a name alone.
     """
 
-    def __init__(self, live: Live | None, identity: Identity, credential: Credential) -> None:
+    def __init__(self, live: Live, identity: Identity, credential: Credential) -> None:
         self._live = live
         self.identity = identity
         self._credential = credential
@@ -43,13 +42,13 @@ class Viewer:
 
     def kind(self, table: str) -> Kind | None:
         """Return the kind of a table, or None if it is not served."""
-        return self._live.backend.catalog.of_table(table) if self._live is not None else None
+        return self._live.backend.catalog.of_table(table)
 
     def kind_named(self, api_version: str, name: str) -> Kind | None:
         """Return the kind that a reference names, or None if it is not served."""
         if (api_version, name) not in self._named:
             wanted = (api_version.rpartition("/")[0], name)
-            kinds = self._live.backend.catalog.kinds() if self._live is not None else ()
+            kinds = self._live.backend.catalog.kinds()
             found = (one for one in kinds if (one.resource.group, one.resource.kind) == wanted)
             self._named[api_version, name] = next(found, None)
         return self._named[api_version, name]
@@ -59,7 +58,7 @@ class Viewer:
         asked = (verb, table, namespace, name, subresource)
         if asked not in self._decided:
             kind, allowed = self.kind(table), False
-            if kind is not None and self._live is not None:
+            if kind is not None:
                 space = name if table == "namespaces" else namespace
                 attrs = Attributes(
                     self.identity, verb, kind.resource.group, kind.resource.plural, subresource, space, name
@@ -112,7 +111,6 @@ class Viewer:
         """Send a request to an API server in their name, so that RBAC, admission and audit apply. Raises ApiError."""
         kind = self.kind(table)
         assert kind is not None
-        assert self._live is not None
         namespace, _, name = key.rpartition("/")
         sent = {"api_version": kind.api_version, "query": {}, "user_agent": AGENT, "warnings": [], "reply": {}}
         request = Request(verb, table, namespace, name, subresource, body, sent | options, ANONYMOUS, self._credential)
@@ -125,10 +123,10 @@ class Viewer:
             ) from None
 
     def _table(self, table: str) -> Mapping[str, Obj]:
-        return self._live.control.store.table(table) if self._live is not None else {}
+        return self._live.control.store.table(table)
 
     def _bound_in(self) -> list[str]:
-        return sorted(self._live.control.security.rbac.holdings(self.identity).spaces) if self._live is not None else []
+        return sorted(self._live.control.security.rbac.holdings(self.identity).spaces)
 
     def _listed_in(self, table: str) -> set[str]:
         kind = self.kind(table)

@@ -106,6 +106,23 @@ def test_updates_keep_focus_scrolling_and_typed_text_and_can_be_held(site, page)
     link("later").wait_for()
 
 
+def test_a_log_follows_its_end_unless_one_has_scrolled_up(site, page):
+    def write():
+        last = page.locator("#log span").last.inner_text()
+        site.admin.press("/time/step", "/moments", seconds=10)
+        eventually(lambda: page.locator("#log span").last.inner_text() != last)
+        return page.locator("#log").evaluate("(log) => log.scrollHeight - log.scrollTop - log.clientHeight")
+
+    script = "; ".join(f"echo {number}; sleep 1" for number in range(100))
+    container = {"name": "c", "image": "a", "command": ["sh", "-c", script]}
+    site.api(f"{SHOP}/pods", "POST", {"metadata": {"name": "talker"}, "spec": {"containers": [container]}})
+    site.settle()
+    page.goto(f"{site.link}&to=/objects/pods/shop/talker%3Ftab=logs")
+    assert write() < 2 < page.locator("#log").evaluate("(log) => log.scrollTop")
+    page.locator("#log").evaluate("(log) => log.scrollTo(0, 100)")
+    assert write() > 100 == page.locator("#log").evaluate("(log) => log.scrollTop")
+
+
 def test_a_refusal_stays_on_the_page_and_a_revoked_token_leaves_it(site, page):
     rbac = "rbac.authorization.k8s.io"
     binding = {

@@ -10,7 +10,8 @@ import pytest
 
 from kchaos.dashboard.page import Action
 from kchaos.dashboard.pages import ALL
-from tests.dashboard.site import served, words
+from tests.dashboard.site import links, served, words
+from tests.up.running import running
 
 ACCOUNTS = "/api/v1/namespaces/shop/serviceaccounts"
 
@@ -108,10 +109,16 @@ def test_a_second_dashboard_on_the_port_takes_another_and_has_its_own_cookie(sit
         client = site.client(site.link)
         for url in (second.link, site.url, second.url):
             assert client.get(url).status_code == 200
-        assert second.admin.get("/faults").status_code == 403, "an API server alone takes none"
+        assert not {"/faults", "/story", "/network"} & set(links(second.admin.get("/").text))
         with second.admin.updates("/overview") as updates:
             next(updates)
             assert second.up.stop() == 143, "an open page does not hold up the end"
+        assert second.up.errors().splitlines()[1:] == ["", "terminated"]
+
+
+def test_without_a_dashboard():
+    with running("--api-only", "--no-dashboard") as up:
+        assert "dashboard" not in up.ready
 
 
 def test_the_start_imports_no_library_of_the_pages():
