@@ -236,6 +236,7 @@ class Kubelet:
     def _free_address(self) -> str:
         """Return the next address that no pod has: a served node outlives its 253, and its API server checks them."""
         used = {one.ip for one in self.pod_states.values() if one.admitted and (one.running or not one.over)}
+        used.add(f"{self._subnet}.1")  # the bridge's
         for _ in range(253):
             if (address := f"{self._subnet}.{1 + self._addresses % 253}") not in used:
                 break

@@ -10,7 +10,7 @@ from kchaos.dashboard.network import choices, to_host, to_service, topology
 from kchaos.dashboard.network.drawing import draw
 from kchaos.dashboard.network.to_service import NoWay, Source
 from kchaos.dashboard.network.ways import ANSWERED, UNKNOWN, Hop, Trace, Way, together
-from kchaos.dashboard.page import Page, Refused, Values, Visit, with_cluster
+from kchaos.dashboard.page import Page, Values, Visit, with_cluster
 from kchaos.dashboard.story.lines import Ref
 from kchaos.dashboard.story.requests import percent
 from kchaos.dashboard.story.wording import NAMED, Word, Words, capital, joined, name, phrase
@@ -61,8 +61,7 @@ def _asked(visit: Visit, cluster: Cluster, addresses: list[str]) -> Asked:
 
 def _network(visit: Visit) -> Values:
     cluster, viewer = visit.live.cluster, visit.viewer
-    if cluster is None:
-        raise Refused("An API server alone has no network. Start it without --api-only.", 404)
+    assert cluster is not None
     services, addresses = viewer.objects("services"), to_host.addresses(cluster, viewer)
     asked = _asked(visit, cluster, addresses)
     trace = asked.trace

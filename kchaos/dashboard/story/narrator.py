@@ -192,8 +192,9 @@ class Narrator:
         elif table == HOSTS:
             self._loop.soon(self.requests.drop_hosts, (), None)  # the routes are read after this
         if entry.actor in self._people:
-            self._by_hand(entry, ordered or facts or [writes.plainly(entry)] * _is_news(entry))
-            return
+            deeds = [one for one in (*ordered, *facts) if one.sort.actor]
+            self._by_hand(entry, deeds or [writes.plainly(entry)] * _is_news(entry))
+            ordered, facts = [], [one for one in facts if not one.sort.actor]
         for fact in ordered:
             if entry.actor != USER.actor and entry.t - self._told_s >= QUIET_S:
                 self._cause(entry.t, fact, (entry.actor, entry.t))
@@ -330,7 +331,9 @@ def _is_news(entry: Write) -> bool:
     old, new = entry.prev, entry.obj
     if entry.type != "MODIFIED" or old is None:
         return True
-    fields = ("labels", "annotations", "deletionTimestamp")
+    if terminating(new) != terminating(old):
+        return True
+    fields = ("labels", "annotations", "finalizers")
     return any(old["metadata"].get(one) != new["metadata"].get(one) for one in fields) or any(
         old.get(one) != new.get(one) for one in (old.keys() | new.keys()) - {"metadata", "status"}
     )

@@ -46,8 +46,7 @@ def since(span_s: float) -> str:
 
 def _story(visit: Visit) -> Values:
     narrator, cluster, viewer = visit.dashboard.kept[Story].narrator, visit.live.cluster, visit.viewer
-    if narrator is None or cluster is None:
-        raise Refused("An API server alone has no story, since nothing follows. Start it without --api-only.", 404)
+    assert cluster is not None
     now = cluster.world.loop.time()
     lines = list(narrator.journal.lines)
     causes = _causes(viewer, lines)

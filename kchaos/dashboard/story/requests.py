@@ -32,11 +32,11 @@ Target = tuple[str, str]
 
 
 class Failing(NamedTuple):
-    """Since when requests fail, which share of them does now, the main reason, and the share that was told."""
+    """Since when requests fail, which share of them does now, the main reasons, and the least since it was told."""
 
     since_s: float
     share: float
-    reason: str
+    reasons: tuple[str, ...]
     told: float
 
 
@@ -70,7 +70,7 @@ def takes_requests(service: Obj) -> bool:
 def failure(target: Target, failing: Failing) -> Fact:
     """Return that requests fail."""
     table, key = target
-    noun, why = "host" * (table == HOSTS), (reason_words(failing.reason),)
+    noun, why = "host" * (table == HOSTS), ("; ".join(map(reason_words, failing.reasons)),)
     if failing.share >= _ALL:
         return Fact(Sort("all requests to {them} fail: {detail}", table, "bad", detail=why, noun=noun), key)
     sort = Sort("some requests to {them} fail: {detail}", table, "bad", detail=why, noun=noun)
@@ -140,10 +140,11 @@ class Requests:
                 del self._usual[key]
         before = self.failing.pop(target, None)
         if lost:
-            share, reason = sum(lost.values()), max(lost, key=lost.__getitem__)
+            share, most = sum(lost.values()), max(lost.values())
+            reasons = tuple(one for one in sorted(lost) if lost[one] >= most / 4)
             since_s, told = (at_s, 0.0) if before is None else (before.since_s, before.told)
             is_news = before is None or share >= told + WORSE or told < _ALL <= share
-            self.failing[target] = Failing(since_s, share, reason, share if is_news else told)
+            self.failing[target] = Failing(since_s, share, reasons, share if is_news else min(told, share))
             if is_news:
                 self._tell(at_s, failure(target, self.failing[target]))
         elif before is not None:

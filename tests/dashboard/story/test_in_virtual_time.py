@@ -11,6 +11,7 @@ from kchaos.dashboard.story.narrator import Narrator
 from kchaos.dashboard.story.waits import waits
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import Session
+from kchaos.models.network.addresses import number
 from kchaos.scenario import Scenario
 from tests.support import step, system_of
 
@@ -131,3 +132,9 @@ def test_a_service_that_is_forgotten_leaves_nothing_and_can_be_watched_again(ses
     session.inject(step("node-power-loss", "node-2"))
     session.cluster.run_for(0.1)
     assert traffic.outcomes()["default/web"][1].lost.keys() == {"timeout"}
+
+
+def test_no_pod_of_a_served_node_gets_the_address_of_its_bridge(session):
+    kubelet, bridge = session.cluster.kubelets["node-1"], session.cluster.network.tables("node-1").bridge
+    kubelet._addresses = 253  # they begin again
+    assert number(kubelet._free_address()) > bridge

@@ -4,7 +4,7 @@ import pytest
 
 from kchaos.dashboard.story import lines
 from kchaos.dashboard.story.lines import Fact, Journal, Shift, Sort
-from kchaos.dashboard.story.requests import percent, seconds
+from kchaos.dashboard.story.requests import Requests, percent, seconds
 
 MADE, READY = Sort("made", "pods"), Sort("ready", "pods")
 
@@ -59,6 +59,14 @@ def test_a_copy_does_not_grow_with_the_original():
     copy = journal.copy()
     journal.add(0, Fact(MADE, "b"))
     assert (told(journal), told(copy)) == ([("made", ["a", "b"])], [("made", ["a"])])
+
+
+def test_failing_requests_are_told_when_they_begin_get_worse_and_end():
+    facts = []
+    requests = Requests(None, lambda at_s, fact: facts.append((at_s, fact.sort.text.split()[0], fact.note)), {})
+    for at_s, share in enumerate((1.0, 0.5, 0.55, 1.0, 0.3, 0.0)):
+        requests.outcome(at_s, ("services", "shop/web"), {"timeout": share} if share else {})
+    assert facts == [(0, "all", ()), (3, "all", ()), (5, "requests", ("after 5 s",))]
 
 
 def test_figures():

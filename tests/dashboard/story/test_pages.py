@@ -106,6 +106,13 @@ def test_a_write_is_a_cause_and_earlier_causes_can_be_chosen(site):
         assert site.admin.get("/story", params={"cause": cause}).status_code == 404
 
 
+def test_a_pod_that_is_deleted_by_force_is_one_deed(site):
+    inject(site, "node-power-loss", "node-2", 400)
+    site.api("/api/v1/namespaces/shop/pods/db-0?gracePeriodSeconds=0", "DELETE")
+    step(site, 1)
+    in_order(read(site.admin), "Story kubernetes-admin deletes pod shop/db-0", "is gone", "controller creates pod")
+
+
 def test_a_drain_waits_for_a_budget_until_it_is_undone(site):
     inject(site, "drain", "node-2", 30)
     waiting = "The eviction of pod shop/db-0 waits"
@@ -240,19 +247,25 @@ def test_by_keyboard_in_a_browser(site, page):
     check()
 
 
+NEED_MORE = (
+    *("probe-flap", "scale", "run-job", "two-leaders", "apiserver-each", "masters-apart", "corrupt-claim"),
+    *("webhook-timeout", "webhook-refused", "load-spike", "load-day", "reapply"),
+)
+"""Than this cluster has, or than a target."""
+TYPED = {"workload": "Deployment/shop/web", "actor": "kubelet", "resource": "pods"}
+
+
 @pytest.mark.soak
-@pytest.mark.parametrize("kind", [one for one in catalog() if one.target != "object"], ids=lambda one: one.name)
+@pytest.mark.parametrize(
+    "kind", [one for one in catalog() if one.target != "object" and one.name not in NEED_MORE], ids=lambda one: one.name
+)
 def test_every_fault_can_be_told_and_drawn(site, kind):
     form = site.admin.get(f"/faults/new/{kind.name}").text.partition('name="target"')[2]
-    target = (
-        "Deployment/shop/web" if kind.target == "workload" else "".join(re.findall("<option[^>]*>([^<]*)", form)[:1])
-    )
-    answer = site.admin.press("/faults/inject", "/moments", fault=kind.name, target=target)
-    path = "/network?service=shop/web"
-    for seconds in (1, 70, 400):
+    inject(site, kind.name, TYPED.get(kind.target) or re.findall("<option[^>]*>([^<]*)", form)[0])
+    for seconds in (70, 400):
+        assert f"The fault {kind.name} of" in read(site.admin)
+        assert "Topology" in read(site.admin, "/network?service=shop/web")
         step(site, seconds)
-        assert "Not done" in answer.text or f"The fault {kind.name} of" in read(site.admin)
-        assert "Topology" in read(site.admin, path)
     site.admin.press("/faults/undo", number="all")
     step(site, 60)
-    assert "{" not in read(site.admin).replace('{"', "")
+    assert not re.search(r"\{\w+\}|\[\w+\|", read(site.admin)), "a field of a sentence is not filled in"
