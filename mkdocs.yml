@@ -118,3 +118,4 @@ nav:
           - adr/0016-no-compiled-code.md
           - adr/0017-shared-runs.md
           - adr/0018-upkeep-in-closed-form.md
+          - adr/0019-watching-a-cluster.md
