@@ -114,7 +114,7 @@ class EtcdNews:
         self._tell_totals(result)
         self._publisher.show(findings)
         self._publisher.report(None, page.encode)
-        self._publisher.conclude(result.verdict.value, headline(result), result.reasons)
+        self._publisher.conclude(result.verdict.value, headline(result), () if findings else result.reasons)
 
     def conclude_cluster(self, result: Result, folder: Path | None, formats: Collection[str]) -> None:
         """Show the result of `kchaos run --store etcd`."""
@@ -153,8 +153,8 @@ class EtcdNews:
 
     def _members(self) -> Iterator[Row]:
         terms = [one["raft_term"] for one in self._statuses.values() if "error" not in one]
-        for name, event in self._events.items():
-            status = self._statuses.get(name, {"error": ""})
+        for name, status in sorted(self._statuses.items()):
+            event = self._events.get(name, "")
             if "error" in status or event in _DOWN:
                 yield Row((name, "", "", "", event if event in _DOWN else "does not answer"), "fail")
                 continue

@@ -1,14 +1,19 @@
 """The news of a real etcd."""
 
+import lzma
+
 import msgspec
 import pytest
 
 from kchaos.dashboard.runs import publisher
 from kchaos.dashboard.runs.news import News
 from kchaos.dashboard.runs.of_etcd import EtcdNews
+from kchaos.dashboard.runs.sending import publishing
+from kchaos.engine.etcd.judge import result_of
 from kchaos.history.etcd.operations import Operation, Outcome, mark_data
-from kchaos.history.record import Mark
+from kchaos.history.record import Mark, load
 from tests.dashboard.runs.conftest import APP, kchaos, path_in
+from tests.support import ROOT
 
 
 def test_members_faults_and_operations_follow_the_history(monkeypatch):
@@ -26,7 +31,8 @@ def test_members_faults_and_operations_follow_the_history(monkeypatch):
 
     for member in ("m1", "m2", "m3"):
         after(0, "member", member=member, event="started")
-        status(0, member, "m1", 2)
+    for member in ("m1", "m2", "m3"):
+        assert status(0, member, "m1", 2)[1][0][-1][0] == member, "none is listed before it was asked"
     after(1, "phase", name="chaos")
     after(3, "fault", step=0, name="isolate", action="injected", args={"target": "m1"})
     after(3, "member", member="m3", event="killed")
@@ -39,6 +45,16 @@ def test_members_faults_and_operations_follow_the_history(monkeypatch):
     after(6, "fault", step=0, name="isolate", action="healed")
     found, (members, faults, _) = status(7, "m1", "m2", 3)
     assert (members[0][-1], faults[0][-1], found.now) == ("follower of m2", "6.0 s", "")
+
+
+@pytest.mark.soak
+def test_a_lost_write_has_no_cluster_to_open(site, tmp_path):
+    file, said = tmp_path / "etcd.run.jsonl", []
+    file.write_bytes(lzma.decompress((ROOT / "tests/on_etcd/lost-write.etcd.run.jsonl.xz").read_bytes()))
+    with publishing("etcd", "", "", said.append, said.append) as published:
+        EtcdNews(published, 60).conclude(result_of(load(file), command="", saved=str(file), kinds=()), "")
+    page = site.admin.read(path_in(said[0]))
+    assert "KC402 durable" in page and "no cluster to open" in page and f"kchaos etcd check {file}" in page
 
 
 @pytest.mark.soak
