@@ -191,3 +191,17 @@ def test_on_etcd_time_obeys_and_moments_are_refused(tmp_path):
         for refused in (up.stage.save_moment, lambda: up.go_back(1), lambda: up.wait(up.stage.open_replay(tmp_path))):
             with pytest.raises(InvalidScenario, match="real etcd cannot go to another moment"):
                 refused()
+
+
+def test_a_pause_leaves_a_busy_second_to_later_turns(up, monkeypatch):
+    monkeypatch.setattr("kchaos.engine.up.pump.RUSH_S", 0.0)
+    monkeypatch.setattr("kchaos.engine.up.pump.LONGEST_TURN_S", -1.0)
+    live, done = up.stage.live, []
+    live.pause()
+    live.clock.step(time.time() - 1, 1)
+    for number in range(50):
+        live.control.world.loop.schedule(_now_s(up) + 0.01 * (number + 1), done.append, (number,), None)
+    live.pump.run_to(live.clock.until_s)
+    assert len(done) <= 1
+    up.step(1)
+    assert len(done) == 50

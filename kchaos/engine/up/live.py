@@ -116,7 +116,7 @@ class Live:
         self.pump.run_to(self.clock.cluster_s(now_s))
 
     def pause(self) -> None:
-        """Finish the cluster's present second at once, and stand still. This also ends a step."""
+        """Finish the cluster's present second quickly, and stand still. This also ends a step."""
         if self.clock.paused:
             self.clock.stand_after(self.reached_s())
         else:

@@ -20,6 +20,8 @@ SHORTEST_TURN_S, LONGEST_TURN_S = 0.0003, 0.02
 """A busy world gets as much real time as the clients have just had, within these limits."""
 SLICE_S = 0.001
 """How much virtual time passes between two looks at the real clock."""
+RUSH_S = 0.25
+"""The most CPU time for which a pause or a change of speed holds up the clients. One second can start 5,000 pods."""
 MAX_LAG_S = 1.0
 """Real seconds that the world may be behind. Beyond that its wall clock is set forward, as after a suspend."""
 HELD_S = 0.005
@@ -102,8 +104,13 @@ class Pump:
         self._rest(self._catch_up())
 
     def run_to(self, wall_s: float) -> None:
-        """Run until a time on the world's wall clock, without a break. It must not be far."""
-        self._run(max(wall_s - self._world.epoch_s, self._sim.time()))
+        """Run until a near time on the world's wall clock. What takes more than ``RUSH_S`` is left to the turns."""
+        sim, until = self._sim, time.thread_time() + RUSH_S
+        target = max(wall_s - self._world.epoch_s, sim.time())
+        while (due := sim.next_due()) <= target and time.thread_time() < until:
+            self._run(max(min(due + SLICE_S, target), sim.time()))
+        if due > target:
+            sim.skip_to(target)
         self.turn()
 
     def _catch_up(self) -> float:
