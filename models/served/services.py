@@ -19,6 +19,8 @@ MANAGER, MANAGED_BY = "endpoints.kubernetes.io/managed-by", "endpoint-controller
 MAX_ADDRESSES = 1000
 BATCH_S = 0.05
 """Changes of pods are collected for this long, because each write holds all addresses."""
+BATCH_PER_ADDRESS_S = 0.001
+"""Or for longer if there are many, so that the writes for a large Service cost no more in a second."""
 
 
 def subsets_of(service: Obj, pods: list[Obj]) -> list[Obj]:
@@ -71,7 +73,12 @@ class EndpointsController(Controller):
         for service in self._services.by("namespace", namespace(pods[0])):
             selector = service["spec"].get("selector")
             if selector and any(selector.items() <= labels(one).items() for one in pods):
-                self._queue.add_after(key_of(service), BATCH_S)
+                self._queue.add_after(key_of(service), self._batch_s(key_of(service)))
+
+    def _batch_s(self, key: str) -> float:
+        subsets = get(self._endpoints.get(key) or {}, "subsets", default=())
+        count = sum(len(one.get(group) or ()) for one in subsets for group in ("addresses", "notReadyAddresses"))
+        return max(BATCH_S, count * BATCH_PER_ADDRESS_S)
 
     async def _sync(self, key: str) -> None:
         service, found = self._services.get(key), self._endpoints.get(key)
