@@ -32,6 +32,7 @@ nav:
       - property.md
   - What runs:
       - campaign.md
+      - alerts.md
       - fault.md
       - network.md
       - etcd.md

@@ -126,11 +126,12 @@ def _alerts(result: AlertsResult, one: AlertFailure, named: int) -> str:
 def notes(result: AlertsResult, named: int = NAMED) -> list[tuple[str, str]]:
     """Return a title and a sentence for each thing to know about the rules and the remaining failures."""
     idle = [one for one in result.failures if one.harm is None and not one.fired]
+    never = "Never fired" if len(result.failures) == result.planned else "Not fired so far"
     out = {
         "No harm and no alert": _names((one.fault for one in idle if one.standing == "harmless"), named),
         "Without effect, so nothing is known": _names((one.fault for one in idle if one.standing == "inert"), named),
         "Fire without a fault, which does not count": _names((r.name for r in result.rules if r.fires_anyway), named),
-        "Never fired": _names((one.name for one in result.rules if one.standing == "never"), named),
+        never: _names((one.name for one in result.rules if one.standing == "never"), named),
         "Prometheus fails to evaluate": listed(_errors(result), named, "; "),
         "Not judged, and may see more": _names(
             (f"{one.name} ({one.why})" for one in result.rules if one.standing == "not judged"), named // 2

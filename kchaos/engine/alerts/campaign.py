@@ -16,9 +16,9 @@ from kchaos.engine.alerts.failures import Failure, failures_of
 from kchaos.engine.alerts.promql import Selector
 from kchaos.engine.alerts.promtool import Promtool, promtool
 from kchaos.engine.alerts.rule_files import Rule, read_rules, rule_texts
-from kchaos.engine.alerts.scope import SCRAPE_S, scope_of
+from kchaos.engine.alerts.scope import SCRAPE_S
 from kchaos.engine.alerts.summary import Evaluated, failure_result, rule_results
-from kchaos.engine.alerts.watching import Setup, offer_of, watch
+from kchaos.engine.alerts.watching import Setup, survey, watch
 from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.results.alerts import AlertFailure, AlertsResult
 from kchaos.engine.simulation.beginnings import Beginnings
@@ -28,8 +28,8 @@ from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
 from kchaos.errors import InvalidScenario
 from kchaos.scenario import Step
 
-MOST_SAMPLES = 500_000_000
-"""In all failures together."""
+MOST_SAMPLES = 200_000_000
+"""In all failures together. That takes up to an hour of CPU time."""
 
 
 class Rehearsal:
@@ -39,7 +39,8 @@ class Rehearsal:
         self, rules: Sequence[Rule], tool: Promtool, system: System, booted: Boot, seed: int, faults: str | None
     ) -> None:
         self._version = tool.version()
-        self._scope = scope = scope_of(rules, offer_of(system, booted, seed))
+        scope, series = survey(rules, system, booted, seed)
+        self._scope = scope
         variants = Variants(system, booted, seed)
         self._setup = Setup(variants, seed, scope.selectors, scope.history_s, scope.hold_s, Beginnings())
         self._evaluator = Evaluator(scope, tool)
@@ -48,8 +49,8 @@ class Rehearsal:
         self._healthy: dict[int, Evaluated] = {}
         self._done: list[AlertFailure] = []
         self.failures = failures_of(variants, system, booted, faults) if scope.judged else []
+        self._refuse_too_much(series)
         healthy = watch(self._setup, Failure("", "", (), self._masters))
-        self._refuse_too_much(len(healthy.series.lines))
         self._healthy[self._masters] = self._evaluated(self._evaluator.ask(healthy))
 
     def _refuse_too_much(self, series: int) -> None:
@@ -57,7 +58,7 @@ class Rehearsal:
         if samples * len(self.failures) > MOST_SAMPLES:
             raise InvalidScenario(
                 f"too much for --rules: {len(self.failures):,} failures with {series:,} series each, and the limit "
-                f"for that many series is {MOST_SAMPLES // samples:,} failures",
+                f"for that many series is {MOST_SAMPLES // samples:,}",
                 hint="name some faults with --faults, or give fewer workloads or rules",
             )
 

@@ -14,7 +14,8 @@ from kchaos.engine.alerts.crash_loop import CRASH_LOOP, start_crash_loop
 from kchaos.engine.alerts.failures import Failure, booted_with
 from kchaos.engine.alerts.harm import Damage, damage_of
 from kchaos.engine.alerts.promql import Selector
-from kchaos.engine.alerts.scope import EVALUATION_S, SCRAPE_S, Offer
+from kchaos.engine.alerts.rule_files import Rule
+from kchaos.engine.alerts.scope import EVALUATION_S, SCRAPE_S, Offer, Scope, scope_of
 from kchaos.engine.alerts.series import Scraper, Written, labels_of
 from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.simulation.beginnings import Beginnings
@@ -60,11 +61,14 @@ def _exporters(cluster: Cluster) -> Exporters:
     return Exporters(cluster, lambda wall_s: wall_s - EPOCH_S)  # promtool's clock begins at 0
 
 
-def offer_of(system: System, booted: Boot, seed: int) -> Offer:
-    """Return what can be scraped in a booted system."""
+def survey(rules: Sequence[Rule], system: System, booted: Boot, seed: int) -> tuple[Scope, int]:
+    """Return what can be judged in a booted system, and how many series one scrape gives for that."""
     with closing(Session(system, booted, Scenario(seed=seed))) as session:
         exporters = _exporters(session.cluster)
-        return Offer(exporters.known, [labels_of(one) for one in exporters.targets()])
+        scope = scope_of(rules, Offer(exporters.known, [labels_of(one) for one in exporters.targets()]))
+        scraper = Scraper(scope.selectors, exporters.known, 0)
+        scraper.scrape(exporters.targets())
+        return scope, len(scraper.written().lines)
 
 
 class _History(NamedTuple):

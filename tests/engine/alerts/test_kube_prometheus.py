@@ -3,22 +3,26 @@
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from kchaos.engine.alerts.campaign import alerts_in
+from kchaos.scenario import At
 from tests.support import step, system_of
-
-HERE = Path(__file__).parent
-WEB, DB, AGENT = "Deployment/default/web", "StatefulSet/default/db", "DaemonSet/default/agent"
-JOB = "Job/default/migrate"
-NODE_LOST = {"KubeNodeNotReady": 16, "KubeNodeUnreachable": 16, "KubeletInstanceUnreachable": 16}
-ITS_PODS = {"KubePodNotReady": 16, "KubeDaemonSetMisScheduled": 16, "KubeDaemonSetRolloutStuck": 21}
-LOOPING = {"KubePodCrashLooping": 16, "KubePodNotReady": 16}
-NO_IMAGE = {"KubePodNotReady": 16, "KubeContainerWaiting": 61}
 
 
 def or_sooner(minutes):
     """Prometheus 3 leaves the sample at the beginning of a range out."""
     return pytest.approx(minutes - 0.5, abs=0.5)
+
+
+HERE = Path(__file__).parent
+WEB, DB, AGENT = "Deployment/default/web", "StatefulSet/default/db", "DaemonSet/default/agent"
+JOB = "Job/default/migrate"
+NODE_LOST = {"KubeNodeNotReady": 16, "KubeNodeUnreachable": 16, "KubeletInstanceUnreachable": 16}
+ITS_PODS = {"KubePodNotReady": 16, "KubeDaemonSetMisScheduled": 16, "KubeDaemonSetRolloutStuck": or_sooner(21)}
+LOOPING = {"KubePodCrashLooping": 16, "KubePodNotReady": 16}
+NO_PODS = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "none"}, "spec": {"hard": {"pods": "0"}}}
+NO_IMAGE = {"KubePodNotReady": 16, "KubeContainerWaiting": 61}
 
 
 # Minutes from the fault. The next evaluation after it is at 1, so `for: 15m` gives 16. Rules that also ask for
@@ -39,6 +43,10 @@ CASES = {
         [step("image-pull-failure", DB)],
         NO_IMAGE
         | {"KubeStatefulSetUpdateNotRolledOut": or_sooner(21), "KubeStatefulSetReplicasMismatch": or_sooner(26)},
+    ),
+    "DaemonSet without room": (
+        [step("apply", "ResourceQuota/default/none", object=NO_PODS), replace(step("pod-kill", AGENT), when=At(5))],
+        {"KubeDaemonSetNotScheduled": 11, "KubeDaemonSetRolloutStuck": or_sooner(21)},
     ),
     "all nodes lost": (
         [step("node-power-loss", "node-1"), step("node-power-loss", "node-2")],
