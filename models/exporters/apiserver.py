@@ -103,15 +103,16 @@ class ApiServerExporter:
     def health(self, wanted: Wanted) -> list[Family]:
         """Return what is at /metrics/slis: the checks whose outcome the model knows."""
         checks = [*_CHECKS, ("etcd-readiness", "readyz")]
-        values: dict[Key, float] = {one: one[0] == "ping" or self._has_store() for one in checks}
+        values: dict[Key, float] = {one: one[0] == "ping" or self.has_store() for one in checks}
         return [self._health.of(values)] if wanted(HEALTH.name) else []
 
-    def _has_store(self) -> bool:
+    def has_store(self) -> bool:
+        """Return whether it can read and write."""
         return self._api.ready and self._host not in self._control.hooks.alone
 
     def _of_store(self) -> list[Family]:
         counts: dict[Key, float] = {}
-        answers = self._has_store()
+        answers = self.has_store()
         for table, count in (dict.fromkeys(_TABLES, 0) | self._api.parts[1].counts()).items():
             group, _, resource = names_of(table, self._control.security.custom)
             counts[group, resource] = count if answers else -1

@@ -22,6 +22,8 @@ from kchaos.models.served.api_controllers import PROCESS as API_CONTROLLERS
 
 SLIS = "/metrics/slis"
 _PORTS = {MANAGER: 10257, SCHEDULER: 10259, ETCD: 2381}
+LEAVES_S = 25.0
+"""An API server's lease lasts 15 s, and the others look at it every 10 s (pkg/controlplane/reconcilers)."""
 _Exporter = ApiServerExporter | ManagerExporter | SchedulerExporter | MemberExporter
 
 
@@ -40,6 +42,9 @@ class PlaneExporters:
         self._servers: dict[str, ApiServerExporter] = {}
         self._members: dict[str, MemberExporter] = {}
         self._targets: list[Target] = []
+        self._lapsed_s: dict[str, float] = {}
+        """Since when the API servers that can't renew their leases are known not to."""
+        self._removed: set[str] = set()
         self._aggregated = Aggregated(control, self._became_unavailable)
         self._content = None if control.real_members() else Content(control.store)
         for process, hosts in ((APISERVER, control.apis), (MANAGER, control.managers), (SCHEDULER, control.schedulers)):
@@ -51,9 +56,28 @@ class PlaneExporters:
         control.members.on_change.append(self._members_changed)
         control.security.webhooks.on_call = self._webhook_called
 
-    def targets(self) -> list[Target]:
+    def all_targets(self) -> list[Target]:
         """Return one target for each master and process, and one for the health checks of each API server."""
         return list(self._targets)
+
+    def targets(self) -> list[Target]:
+        """Return those that Prometheus discovers now: API servers only while they are behind their Service."""
+        self._follow_leases()
+        removed = {f"{host}:{API_PORT}" for host in self._removed}
+        return [one for one in self._targets if one.instance not in removed]
+
+    def _follow_leases(self) -> None:
+        """Only a server that works can remove another, so the last ones stay."""
+        control = self._control
+        now_s = control.world.loop.time()
+        self._lapsed_s = {
+            host: self._lapsed_s.get(host, now_s)
+            for host, server in self._servers.items()
+            if not (self._runs(host, APISERVER) and server.has_store() and control.members.has_quorum(host))
+        }
+        self._removed.intersection_update(self._lapsed_s)
+        if len(self._lapsed_s) < len(self._servers):
+            self._removed.update(host for host, since_s in self._lapsed_s.items() if now_s - since_s >= LEAVES_S)
 
     def real_members(self) -> Mapping[str, str]:
         """Return the ``host:port`` of each member of a real etcd by its name. They are not among the targets."""
@@ -89,6 +113,7 @@ class PlaneExporters:
     def _members_changed(self) -> None:
         if self._content is None:
             return
+        self._follow_leases()
         for host in self._control.hosts:
             self._servers[host].meter.settle()
             if not self._control.members.runs(host):
@@ -146,17 +171,20 @@ class PlaneExporters:
     def _scrape_health(self, host: str, wanted: Wanted) -> list[Family] | None:
         return self._servers[host].health(wanted) if self._answers(host, APISERVER) else None
 
-    def _answers(self, host: str, process: str) -> bool:
-        control, world = self._control, self._control.world
-        if not world.hosts[host].up or world.hosts[host].paused or self._cut_off(host):
+    def _runs(self, host: str, process: str) -> bool:
+        world = self._control.world
+        if not world.hosts[host].up or world.hosts[host].paused:
             return False
         if process == ETCD:
-            return control.members.runs(host)
+            return self._control.members.runs(host)
         owner = world.processes[f"{host}/{process}"].owner
-        if owner.crashed or owner.paused:
+        return not (owner.crashed or owner.paused)
+
+    def _answers(self, host: str, process: str) -> bool:
+        if not self._runs(host, process) or self._cut_off(host):
             return False
         # kube-prometheus checks the certificates of the API servers, and of no other part of a master.
-        holders = control.holders
+        holders = self._control.holders
         return (
             process != APISERVER
             or holders is None

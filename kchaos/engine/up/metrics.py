@@ -72,7 +72,7 @@ class _Scraper:
 
     def api_server(self, path: str) -> Iterable[Family] | None:
         master = self._live.backend.master
-        servers = (one for one in self.plane.targets() if one.job == "apiserver" and one.path == path)
+        servers = (one for one in self.plane.all_targets() if one.job == "apiserver" and one.path == path)
         return next(one for one in servers if one.instance.startswith(f"{master}:")).scrape(everything)
 
     def kubelet(self, node: str, path: str) -> Iterable[Family] | None:

@@ -59,7 +59,7 @@ def followed(steps, end_s):
 def series(exporters):
     """Return the values by name, and then as scraping.total reads them. ``on`` has the job and the master."""
     found = defaultdict(dict)
-    for target in exporters.targets():
+    for target in exporters.all_targets():
         on = f"on={target.job}@{target.instance.partition(':')[0]}"
         families = target.scrape(everything)
         if target.path == "/metrics":

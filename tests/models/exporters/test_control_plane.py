@@ -94,6 +94,30 @@ def test_counters_begin_again_with_their_process():
         assert (total(after(cause), "rest_client_requests_total on=kube-scheduler@master-0") < 150) == fewer
 
 
+@pytest.mark.parametrize(
+    ("step", "left"),
+    [
+        (at(0, "masters-apart", "master-0"), 2),
+        (at(0, "partition-halves"), 2),
+        (at(0, "cert-expiry", "etcd-peer"), 3),
+        (at(0, "apiserver-crash", "master-0"), 3),
+    ],
+)
+def test_an_api_server_without_a_lease_is_not_discovered_if_another_can_remove_it(step, left):
+    def found_at(time_s):
+        run.advance(time_s)
+        jobs = [one.job for one in exporters.targets() if one.path == "/metrics"]
+        assert jobs.count("kube-scheduler") == jobs.count("kube-controller-manager") == 3
+        return jobs.count("apiserver")
+
+    with closing(session()) as run:
+        exporters = PlaneExporters(run.cluster.control, float)
+        run.inject(step)
+        assert [found_at(5), found_at(28), found_at(60)] == [3, left, left]
+        run.undo(0)
+        assert found_at(600) == 3  # certificates are renewed on one master after the other
+
+
 def test_a_frozen_process_and_a_server_with_a_bad_certificate_do_not_answer():
     def silent(step):
         return [key for key, value in followed([step], 5)["up"].items() if not value]

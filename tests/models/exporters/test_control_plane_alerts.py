@@ -9,7 +9,7 @@ from tests.models.exporters.plane import HERE, at, system
 pytestmark = pytest.mark.needs("promtool")
 RULES = HERE / "control_plane_rules.yaml"
 ADAPTER = "Deployment/default/adapter"
-CUT_OFF = "KubeAPIInstanceUnreachable KubeSchedulerInstanceUnreachable KubeControllerManagerInstanceUnreachable"
+CUT_OFF = "KubeSchedulerInstanceUnreachable KubeControllerManagerInstanceUnreachable"
 GRPC, BURN = "etcdHighNumberOfFailedGRPCRequests", "KubeAPIErrorBudgetBurn"
 FLAPPING = [at(20 * turn, "scale", ADAPTER, replicas=turn % 2) for turn in range(40)]
 ELECTIONS = [at(60 * turn, "masters-apart", f"master-{2 * (turn % 2)}", for_s=20) for turn in range(6)]
