@@ -19,9 +19,9 @@ _CONFIDENTIAL = ("secrets", "tokenreviews", "token")
 
 
 def described(request: Request) -> tuple[str, str, str]:
-    """Return the verb, the resource and the name of a request."""
+    """Return the verb, the resource and the name of a request. A whole namespace is ``default/``, as in klog."""
     resource = f"{request.resource}/{request.subresource}".rstrip("/") or request.options.get("path", "")
-    return request.verb[:LONGEST], resource[:LONGEST], f"{request.namespace}/{request.name}".strip("/")[:LONGEST]
+    return request.verb[:LONGEST], resource[:LONGEST], f"{request.namespace}/{request.name}".lstrip("/")[:LONGEST]
 
 
 def error_text(request: Request, reason: str, message: str) -> str:

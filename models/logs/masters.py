@@ -73,7 +73,8 @@ class MasterLines:
             return
         if code == 200:
             addresses = [one for one in get(answer, "spec", "clusterIPs", default=()) if one != "None"]
-            if request.verb == "create" and addresses and "dryRun" not in request.options.get("query", ()):
+            is_new = request.verb == "create" or get(request.options, "reply", "code") == 201  # by an apply
+            if is_new and addresses and "dryRun" not in request.options.get("query", ()):
                 writer.say(lines.ALLOCATED, key_of(answer), tuple(addresses))
             return
         message, what = answer.get("message", ""), clients.described(request)

@@ -95,6 +95,11 @@ def install(obj: dict[str, Any]) -> Callable[[Logged], object]:
     return lambda cluster: cluster.create(obj)
 
 
+def apply_service(cluster: Logged) -> None:
+    options = {"api_version": "v1", "query": {"fieldManager": ["me"]}, "patch_type": "apply", "reply": {}}
+    assert cluster.send(Request("patch", "services", "default", "web", body=SERVICE, options=options)) is None
+
+
 class Case(NamedTuple):
     cause: Callable[[Logged], object]
     after_s: float
@@ -114,6 +119,7 @@ CASES = {
     "a client's mistake": Case(both(create(CONFIG_MAP), create(CONFIG_MAP), create({"metadata": {}})), 5, ""),
     "a pod": Case(create(pod("a"), "pods"), 10, RUNS),
     "a Service": Case(create(SERVICE, "services"), 5, "api:service-allocated kube-proxy:rules-synced"),
+    "a Service by server-side apply": Case(apply_service, 5, "api:service-allocated kube-proxy:rules-synced"),
     "no room": Case(both(large("a"), large("b")), 10, f"{RUNS} scheduler:pod-unschedulable"),
     "preemption": Case(
         both(large("a"), large("b", priorityClassName="system-cluster-critical")),
