@@ -22,6 +22,7 @@ from kchaos.nemesis.fault import Catalog
 from kchaos.properties.common import workload_of
 
 LONGEST = 28
+MOST_NAMES = 12
 """Most sentences in a story. The middle of a longer one is left out."""
 _PODS = {
     "created": ("{who} creates|{name}", "make {who}"),
@@ -90,7 +91,15 @@ def _merge(sentences: list[Sentence]) -> list[Sentence]:
                 out[-1] = Sentence(last.t, f"{head}|{tail.strip()}, {extra.strip()}", last.key)
             continue
         out.append(one)
-    return [Sentence(one.t, one.text.replace("|", " ").replace("  ", " ").strip(), one.key) for one in out]
+    return [Sentence(one.t, _shortened(one.text).replace("  ", " ").strip(), one.key) for one in out]
+
+
+def _shortened(text: str) -> str:
+    """Return a merged sentence with its first names, and the number of the others."""
+    head, _, tail = text.partition("|")
+    names = tail.replace("|", " ").split(", ")
+    more = f" and {len(names) - MOST_NAMES} more" if len(names) > MOST_NAMES else ""
+    return f"{head} {', '.join(names[:MOST_NAMES])}{more}"
 
 
 class _StoryBuilder:
