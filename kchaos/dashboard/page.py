@@ -62,8 +62,12 @@ class Visit:
 
     def require(self, allowed: Callable[[Visit], bool]) -> None:
         """Raise Refused unless the viewer is ``allowed``."""
-        if not allowed(self):
-            raise Refused(f"This is not open to {self.viewer.identity.user} here.")
+        if allowed(self):
+            return
+        if self.viewer.is_admin:  # who is refused only what does not exist
+            option = "--store etcd" if with_cluster(self) else "--api-only"
+            raise Refused(f"`kchaos up {option}` does not have this.", 404)
+        raise Refused(f"This is not open to {self.viewer.identity.user} here.")
 
     def here(self, /, **changed: object) -> str:
         """Return this page's address, with some of its query changed."""

@@ -5,7 +5,6 @@ It reads the store and not an API server, so it works while they are down. Times
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -59,7 +58,7 @@ class Viewer:
         if asked not in self._decided:
             kind, allowed = self.kind(table), False
             if kind is not None:
-                space = name if table == "namespaces" else namespace
+                space = name if table == "namespaces" else namespace * kind.resource.namespaced
                 attrs = Attributes(
                     self.identity, verb, kind.resource.group, kind.resource.plural, subresource, space, name
                 )
@@ -112,15 +111,19 @@ class Viewer:
         kind = self.kind(table)
         assert kind is not None
         namespace, _, name = key.rpartition("/")
+        if namespace and not kind.resource.namespaced:  # or a role of that namespace would count
+            raise ApiError("NotFound", f"a {kind.resource.kind} is in no namespace")
         sent = {"api_version": kind.api_version, "query": {}, "user_agent": AGENT, "warnings": [], "reply": {}}
         request = Request(verb, table, namespace, name, subresource, body, sent | options, ANONYMOUS, self._credential)
+        backend = self._live.backend
+        master = backend.master
         try:
-            async with asyncio.timeout(ANSWER_S):
-                return await self._live.backend.request(request)
-        except TimeoutError:
-            raise ApiError(
-                "Timeout", f"no API server has answered within {ANSWER_S:g} s, but one may still do it"
-            ) from None
+            return await backend.request(request, ANSWER_S)
+        except ApiError as error:
+            if error.reason != "Timeout":
+                raise
+            then = f". The next request goes to {backend.master}" * (backend.master != master)
+            raise ApiError("Timeout", f"the API server has not answered in time, but may still do it{then}") from error
 
     def _table(self, table: str) -> Mapping[str, Obj]:
         return self._live.control.store.table(table)

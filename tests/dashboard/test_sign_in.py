@@ -110,6 +110,7 @@ def test_a_second_dashboard_on_the_port_takes_another_and_has_its_own_cookie(sit
         for url in (second.link, site.url, second.url):
             assert client.get(url).status_code == 200
         assert not {"/faults", "/story", "/network"} & set(links(second.admin.get("/").text))
+        assert "--api-only</code> does not have this" in second.admin.get("/story").text
         with second.admin.updates("/overview") as updates:
             next(updates)
             assert second.up.stop() == 143, "an open page does not hold up the end"

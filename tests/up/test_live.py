@@ -66,6 +66,14 @@ def test_a_server_that_is_cut_off_times_out(start: Start, monkeypatch: pytest.Mo
     assert refused.value.code == 504
 
 
+def test_after_a_shorter_timeout_too_another_server_is_asked(start: Start) -> None:
+    live, _ = start(masters=3)
+    live.control.world.network.cut(backend.HOST, "master-0")
+    with pytest.raises(ApiError, match="Timeout"):
+        live.loop.run_until_complete(live.backend.request(_request("list"), 0.01))
+    assert _create(live, "a")
+
+
 def test_a_watch_gets_real_times_and_ends_with_its_server(start: Start) -> None:
     live, _ = start(speed=60)
     changes: list[Any] = []

@@ -82,8 +82,11 @@ class ClusterBackend:
         """The master whose API server gets the next request."""
         return self._servers[self._first].partition("/")[0]
 
-    async def request(self, request: Request) -> Obj:
-        """Send a request to an API server as a message, and return the answer. Raises ApiError."""
+    async def request(self, request: Request, timeout_s: float | None = None) -> Obj:
+        """Send a request to an API server as a message, and return the answer. Raises ApiError.
+
+        After a timeout, the next request goes to another server.
+        """
         if self._closed:
             raise ApiError("ServiceUnavailable", NO_SERVER)
         if not self._clock.is_real and isinstance(request.body, dict | list):
@@ -93,7 +96,7 @@ class ClusterBackend:
         call = self._calls[key] = _Call(("req", key, request))
         self._pump.send(self._send, call)
         if call.answer is None:
-            await self._wait(key, call)
+            await self._wait(key, call, timeout_s or TIMEOUT_S)
         assert call.answer is not None
         response, status = call.answer
         if response is None:
@@ -103,10 +106,10 @@ class ClusterBackend:
             response = to_real(self._clock, request.resource, response)
         return response
 
-    async def _wait(self, key: int, call: _Call) -> None:
+    async def _wait(self, key: int, call: _Call, timeout_s: float) -> None:
         loop = asyncio.get_running_loop()
         call.waiter = loop.create_future()
-        timer = loop.call_later(TIMEOUT_S, self._pump.do, self._time_out, key)
+        timer = loop.call_later(timeout_s, self._pump.do, self._time_out, key)
         try:
             await call.waiter
         finally:
