@@ -164,6 +164,12 @@ class Proxy:
         for service in missed:
             self._sync_due(service)
 
+    def sync_now(self) -> None:
+        """Write the rules that are due without waiting, as if it had always run."""
+        for batch in list(self._dirty):
+            self._sync(batch)
+            self._dirty[batch] = {}  # its timer is still set
+
     def tables(self) -> dict[str, Table]:
         """Return all tables of the node."""
         return assemble((fragment(*one, ANY) for entry in self.rules.values() for one in entry.use), self._options)

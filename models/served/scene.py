@@ -118,6 +118,8 @@ def resumed(cluster: Cluster, scene: Scene) -> Iterator[None]:
     for process in waiting:
         process.owner.paused = True
     world.run(loop.time() + _PROXIES_S)
+    for proxy in cluster.proxies.values():
+        proxy.sync_now()
     yield
     for process in waiting:
         if not process.host.paused:

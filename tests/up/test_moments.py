@@ -189,6 +189,13 @@ def test_every_fault_goes_on_and_is_undone(tmp_path, caplog, name):
     assert caplog.records == []
 
 
+def test_each_node_has_its_rules_at_once_even_if_its_proxy_is_stopped(up):
+    up.inject("proxy-stopped", "node-1")
+    up.go_back(up.stage.save_moment().number)
+    cluster = up.stage.live.cluster
+    assert [one.outdated(cluster.control.store) for one in cluster.proxies.values()] == [[], [], []]
+
+
 def test_a_node_that_the_user_had_cordoned_stays_so(up):
     node = up.ask("get", "nodes", "node-2")
     up.ask("update", "nodes", "node-2", {**node, "spec": {**node["spec"], "unschedulable": True}})

@@ -67,7 +67,7 @@ def of_mark(mark: Mark, store: Store) -> Iterator[Fact]:
     elif what == "call":
         tone = "good" if data["state"] == "answered" else "bad"
         yield Fact(Sort("for {them}, {detail}", "pods", tone, detail=(changes.call(data),), also=FAULTS), data["pod"])
-    elif what == "operation" and data["state"] != "blocked" and (text := changes.operation(data)):
+    elif what == "operation" and (text := changes.operation(data)):
         yield said(text, store)
     elif what == "corruption":
         yield said(changes.corruption(data), store)

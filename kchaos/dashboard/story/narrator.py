@@ -20,6 +20,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.eviction import matching_pdbs
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.cluster import Cluster
+from kchaos.models.served.scene import LEAD_S
 
 if TYPE_CHECKING:
     from kchaos.engine.up.live import Live
@@ -33,8 +34,6 @@ LOOK_S, LOOK_FOR_S = 0.5, 90.0
 """The control plane records nothing of itself, so it is looked at this often, for this long after a fault."""
 TRIED_S = 7.0
 """A drain tries again every five seconds."""
-RULES_S = 2.0
-"""After so long, the proxies of a cluster that starts from a moment have written their rules."""
 _KEPT = "story"
 _UNTOLD = frozenset(("events", "leases", "endpoints", "controllerrevisions"))
 _START = Fact(Sort("the cluster starts", ANYBODY))
@@ -115,7 +114,7 @@ class Narrator:
             self._count_endpoints(one, writes.ready_endpoints(one))
         if kept is not None:
             self._tell(now, _RETURN)
-            self._later(RULES_S, partial(self.requests.follow, self.endpoints))
+            self._later(LEAD_S, partial(self.requests.follow, self.endpoints))  # when it has reached its moment
             return
         self.journal.begin()
         self.journal.add(run.entries[0].t if replayed else now, _START, cause=True)
@@ -162,14 +161,15 @@ class Narrator:
             self._people.add(who.actor)
 
     def _answered(self, request: Request, code: int) -> None:
-        if code != 429 or request.subresource != "eviction":
-            return
-        key = f"{request.namespace}/{request.name}"
+        if code == 429 and request.subresource == "eviction":
+            now = self._loop.time if request.identity.actor == USER.actor else self._real_s  # a fault's, or kubectl's
+            self._refuse(self._loop.time(), f"{request.namespace}/{request.name}", now)
+
+    def _refuse(self, at_s: float, key: str, now: Callable[[], float]) -> None:
         if (pod := self._store.get("pods", key)) is not None and (budgets := matching_pdbs(self._store, pod)):
             if not self._is_refused(key):
                 sort = Sort("a PodDisruptionBudget refuses the eviction of {them}", "pods", "bad")
-                self._tell(self._loop.time(), Fact(sort, key, (Ref("poddisruptionbudgets", key_of(budgets[0])),)))
-            now = self._loop.time if request.identity.actor == USER.actor else self._real_s  # a fault's, or kubectl's
+                self._tell(at_s, Fact(sort, key, (Ref("poddisruptionbudgets", key_of(budgets[0])),)))
             self._refused[key] = (now, now())
 
     # -- writes --------------------------------------------------------------------------------------------------------
@@ -258,6 +258,8 @@ class Narrator:
             self._fault(mark)
         elif what == "members":
             self._members(mark.t, data["workload"], data["serving"])
+        elif what == "operation" and data["state"] == "blocked":  # the answer may have come within a replay
+            self._refuse(mark.t, data["pod"], self._loop.time)
         elif what == "lost":
             self.requests.outcome(mark.t, ("services", data["service"]), data["lost"])
         elif what == "site":

@@ -30,6 +30,7 @@ def _pods(text: str, tone: str = "") -> Sort:
     return Sort(text, "pods", tone)
 
 
+_SLACK_S = 0.01
 _OF_CONTAINERS = {  # the first that a pod has is the one that is told
     ContainerRuntime._restart: _pods("the back-off of {them} ends, and the kubelet restarts a container"),
     ContainerRuntime._pull_again: _pods("the kubelet tries again to pull the image of {them}"),
@@ -102,7 +103,7 @@ def _of_plane(control: ControlPlane) -> Iterator[Wait]:
 
 
 def _of_controllers(cluster: Cluster) -> Iterator[Wait]:
-    control, constants = cluster.control, cluster.constants
+    control, constants, loop = cluster.control, cluster.constants, cluster.world.loop
     leader = control.leader(MANAGER)
     for controller in control.managers[leader].controllers if leader is not None else ():
         if isinstance(controller, AttachDetachController):
@@ -110,9 +111,14 @@ def _of_controllers(cluster: Cluster) -> Iterator[Wait]:
         elif isinstance(controller, NodeLifecycleController):
             grace_s = constants.node_monitor_grace_s
             overdue_s = constants.node_lease_renew_s + 2 * constants.node_monitor_period_s
+            # Only a pass marks a node. After a return to a moment, passes come at other times than before.
+            passes = (one.when() for one in loop.timers() if one.callback == controller.monitor_nodes)
+            pass_s = next(passes, loop.time()) - loop.time()
             for node, silent_s in controller.silences().items():
                 if silent_s > overdue_s or (node in cluster.kubelets and hosts.machine_state(cluster, node)):
-                    yield Wait(Fact(_MARKED._replace(detail=(f"{grace_s:g} s",)), node), max(0.0, grace_s - silent_s))
+                    left_s = max(0.0, grace_s - silent_s)
+                    left_s += (pass_s - left_s + _SLACK_S) % constants.node_monitor_period_s - _SLACK_S
+                    yield Wait(Fact(_MARKED._replace(detail=(f"{grace_s:g} s",)), node), left_s)
             for node, due_s in controller.untainted().items():
                 yield Wait(Fact(_HALTED if due_s is None else _TAINTED, node), due_s)
 

@@ -23,7 +23,6 @@ def settled():
 @pytest.fixture
 def site(settled):
     press(settled, "/moments/back", number=2)
-    step(settled, 5)
     return settled
 
 
