@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import math
 
 from kchaos.dashboard.page import Visit
+from kchaos.engine.support.words import counted
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import name, namespace, uid
 from kchaos.models.api.tree import Obj, get
@@ -33,6 +35,7 @@ class Drains:
         listed = await visit.viewer.request("list", "pods", query={"fieldSelector": [fields]}, field_selector=fields)
         if node in self._tasks:
             self._tasks.pop(node).cancel()
+            self._said.pop(node, None)
         pods = [pod for pod in listed["items"] if not stays(pod)]
         left = await self._evict(visit, node, pods)
         if left:
@@ -40,7 +43,10 @@ class Drains:
             visit.dashboard.tasks.add(task)
             task.add_done_callback(visit.dashboard.tasks.discard)
         command = " ".join(("kubectl drain", node, *drain_flags(listed["items"])))
-        return f"As `{command}`: it is cordoned, and {len(pods) - len(left)} of {len(pods)} pods are evicted."
+        evicted = (
+            f"has evicted {len(pods) - len(left)} of {counted(len(pods), 'pod')}" if pods else "has no pod to evict"
+        )
+        return f"`{command}` has cordoned it, and {evicted}."
 
     async def _evict(self, visit: Visit, node: str, pods: list[Obj]) -> list[Obj]:
         """Return the pods whose eviction was refused for now."""
@@ -56,7 +62,6 @@ class Drains:
                 await visit.viewer.request("create", "pods", key_of(pod), "eviction", body)
             except ApiError as error:
                 if error.code in _FINAL:
-                    self._said[node] = f"The drain has stopped at {key_of(pod)}: {error.message}"
                     raise
                 if error.reason not in ("NotFound", "Conflict"):  # gone, or another pod of that name
                     left.append(pod)
@@ -70,13 +75,13 @@ class Drains:
     async def _retry(self, visit: Visit, node: str, left: list[Obj]) -> None:
         live = visit.live
         next_s = live.wall_s() + RETRY_S
-        try:
-            while left and visit.live is live and _cordoned(visit, node):
-                if live.wall_s() >= next_s:
+        while left and visit.live is live and _cordoned(visit, node):
+            if live.wall_s() >= next_s:
+                try:
                     left, next_s = await self._evict(visit, node, left), live.wall_s() + RETRY_S
-                await asyncio.sleep(_LOOK_S)
-        except ApiError:
-            return  # the node's page says it
+                except ApiError as error:
+                    self._said[node], next_s = f"The drain has stopped: {error.message}", math.inf
+            await asyncio.sleep(_LOOK_S)
         self._said.pop(node, None)
 
 

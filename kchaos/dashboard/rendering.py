@@ -51,7 +51,7 @@ def _capital(text: str) -> str:
 
 
 def _with_code(text: str) -> Markup:
-    return Markup(re.sub("`([^`]+)`", r"<code>\1</code>", escape(text)))
+    return Markup(re.sub("`([^`]+)`", r"<code>\1</code>", str(escape(text))))  # a Markup would escape the tags
 
 
 def style() -> str:

@@ -70,6 +70,8 @@ def _of_replicas(obj: Obj) -> State:
     words = f"{up} of {wanted} ready"
     updated = status.get("updatedNumberScheduled" if daemons else "updatedReplicas", 0)
     rolls = obj["kind"] != "ReplicaSet" and updated < status.get("currentNumberScheduled" if daemons else "replicas", 0)
+    if obj["kind"] == "StatefulSet":  # it does not count a pod that terminates as updated
+        rolls = rolls and status.get("currentRevision") != status.get("updateRevision")
     if up < wanted or rolls:
         return State("unready" if up < wanted else "starting", words + f", {updated} updated" * rolls)
     return State("ready" if wanted else "ended", words)

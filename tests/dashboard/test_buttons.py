@@ -6,6 +6,7 @@ import pytest
 
 from kchaos.dashboard.page import Action
 from kchaos.dashboard.pages import ALL
+from kchaos.dashboard.summaries import summary_of
 from tests.dashboard.site import FILES, forms, links, served, words
 from tests.up.client import eventually
 
@@ -66,9 +67,27 @@ def test_refusals_are_sentences_and_change_nothing(site):
         assert said(shopper.press(path, to="resume")) == "Not done. This is not open to shopper here."
     assert "whole number" in said(site.admin.press("/scale", **WEB, replicas="-1"))
     assert "Required value" in said(site.admin.press("/set-image", **WEB, container="web"))
+    assert "no container old now" in said(site.admin.press("/set-image", **WEB, container="old", image="a"))
+    assert "<code>kchaos faults</code> lists" in site.admin.press("/faults/inject", fault="none").text
     assert "write a second to an hour" in said(site.admin.press("/time/step", seconds="1e9")).lower()
     assert "larger than 256 KiB" in said(site.admin.press("/scale", **WEB, replicas="1" * 300_000))
     assert site.api(WEB_API)["metadata"]["generation"] == 1
+
+
+def test_a_role_in_a_namespace_gives_no_right_to_nodes(site):
+    binding = {
+        "metadata": {"name": "owner"},
+        "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"kind": "User", "name": "nobody"}],
+    }
+    site.api("/apis/rbac.authorization.k8s.io/v1/namespaces/shop/rolebindings", "POST", binding)
+    owner = site.signed_in("nobody-token")
+    assert said(owner.press("/scale", **WEB, replicas=2)) == "web is scaled to 2."
+    for path in ("/cordon", "/drain"):
+        for key in ("node-1", "shop/node-1"):
+            assert said(owner.press(path, table="nodes", key=key, to="cordon")).startswith("Not done.")
+    assert "unschedulable" not in site.api("/api/v1/nodes/node-1")["spec"]
+    assert owner.get("/objects/nodes/shop/node-1").status_code == 403
 
 
 @pytest.mark.parametrize("text", ["", "nan", "²/"])
@@ -119,6 +138,34 @@ def test_a_drain_waits_for_a_budget_and_an_uncordon_ends_it(site):
     eventually(lambda: site.settle() or not on("node-1"))
     assert spared in [one["metadata"]["name"] for one in on("node-2")]
     assert "asks again" not in site.admin.read("/objects/nodes/node-1")
+
+
+def test_a_drain_that_loses_its_right_says_so_until_the_uncordon(site):
+    bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+    binding = {
+        "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"kind": "User", "name": "nobody"}],
+    }
+    site.api(bindings, "POST", {"metadata": {"name": "all"}, **binding})
+    site.api(BUDGETS, "POST", {"metadata": {"name": "all"}, "spec": {"minAvailable": 3, "selector": {}}})
+    node, page = {"table": "nodes", "key": "node-1"}, "/objects/nodes/node-1"
+    assert "kubectl drain node-1 has cordoned it" in said(site.signed_in("nobody-token").press("/drain", **node))
+    site.api(f"{bindings}/all", "DELETE")
+    eventually(lambda: site.settle() or "The drain has stopped: " in site.admin.read(page))
+    eventually(
+        lambda: (
+            site.admin.press("/cordon", **node, to="uncordon")
+            and "The drain" not in site.admin.press("/cordon", page, **node, to="cordon").text
+        )
+    )
+
+
+def test_a_stateful_set_whose_pod_terminates_does_not_roll_out():
+    status = {"replicas": 3, "readyReplicas": 2, "updatedReplicas": 2, "currentRevision": "a"}
+    for revision, expected in (("a", "2 of 3 ready"), ("b", "2 of 3 ready, 2 updated")):
+        obj = {"kind": "StatefulSet", "metadata": {"name": "db"}, "spec": {"replicas": 3}}
+        obj["status"] = {**status, "updateRevision": revision}
+        assert summary_of("statefulsets", "shop/db", obj).state.words == expected
 
 
 def test_a_fault_with_arguments_and_a_duration(site):

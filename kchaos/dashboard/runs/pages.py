@@ -125,7 +125,9 @@ async def _open(visit: Visit) -> Done:
         raise Refused(f"Can't write a temporary file: {error.strerror}.") from error
     except InvalidScenario as error:  # its place is the temporary file
         raise InvalidScenario(f"{name} can't be opened: {error.message}", hint=error.hint) from error
-    return Done(f"The cluster is paused at this moment: {moment.rstrip('.')}. What ran before is under Moments.", "/")
+    text = f"The cluster is paused at this moment: {moment.rstrip('.')}. What ran before is under Moments."
+    # When a node is lost, the overview shows all as well for a minute. A controller's finding has no story.
+    return Done(text, "/story" if stage.life.booted.nemesis is not None else "/")
 
 
 def _without_code(content: bytes) -> bytes:

@@ -33,6 +33,6 @@ def test_a_run_appears_and_its_finding_opens(site, page):
         page.keyboard.press("Tab")
     page.keyboard.press("Enter")
     assert "where KC202 begins. Deployment/default/web" in page.locator(".notice.done").inner_text()
-    assert "cordoned" in page.locator("#content").inner_text()
+    assert "No pod of Deployment web serves" in page.locator("#content").inner_text()
     page.get_by_role("link", name="Moments").click()
     assert "before KC202-" in page.locator("#content").inner_text()

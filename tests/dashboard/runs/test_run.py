@@ -67,7 +67,8 @@ def test_each_button_opens_its_own_finding_and_no_code_or_path(site, capsys, tmp
     for file, wanted in zip(
         files, ("KC203 begins. Deployment/default/db", "KC202 begins. Deployment/default/web"), strict=True
     ):
-        assert wanted in words(site.admin.press(f"{path}/open", file=file).text)
+        story = words(site.admin.press(f"{path}/open", file=file).text)
+        assert wanted in story and "waits until a PodDisruptionBudget allows it" in story
     assert [one["fault"] for one in site.api("/kchaos/faults")["faults"]] == ["drain"]
     assert Path("loaded").read_text(encoding="utf-8") == "x"
     for name in (outside, "report.html"):
