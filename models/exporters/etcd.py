@@ -39,6 +39,11 @@ UNSENT = Declared(
 _GAUGES = (HAS_LEADER, IS_LEADER, QUOTA, SIZE, KEYS, REVISION, PUTS, DELETES)
 
 
+def said_by_faults(control: ControlPlane, attribute: str) -> list[object]:
+    """Return an attribute of each fault that refuses requests now; None for those that lack it."""
+    return [getattr(getattr(one, "__self__", None), attribute, None) for one in control.hooks.interceptors]
+
+
 class _Content(NamedTuple):
     revision: int
     deletes: int
@@ -126,9 +131,7 @@ class MemberExporter:
         """Return what is at /metrics."""
         self._count_heartbeats()
         has = self._kept or self._content.now(wanted(SIZE.name))
-        full = any(
-            getattr(getattr(one, "__self__", None), "fills_store", False) for one in self._control.hooks.interceptors
-        )
+        full = any(said_by_faults(self._control, "fills_store"))
         deletes = has.deletes - self._first.deletes
         values = {
             HAS_LEADER.name: self._leader is not None,

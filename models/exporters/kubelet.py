@@ -47,8 +47,8 @@ VOLUMES = Declared("volume_manager_total_volumes", "gauge", "Number of volumes i
 CERTIFICATE = Declared(
     "kubelet_certificate_manager_client_ttl_seconds", "gauge", "Seconds until the kubelet's client certificate expires."
 )
-_NUMBERS = (NAME, PODS, CONTAINERS, STARTS, START_ERRORS, OPERATIONS, OPERATION_ERRORS, EVICTIONS, VOLUMES)
-NAMES = names(*_NUMBERS, OPERATION_TIME, POD_START, CERTIFICATE) | ProcessInfo.NAMES | RestClient.NAMES
+_NUMBERS = (NAME, PODS, CONTAINERS, STARTS, START_ERRORS, OPERATIONS, OPERATION_ERRORS, EVICTIONS, VOLUMES, CERTIFICATE)
+NAMES = names(*_NUMBERS, OPERATION_TIME, POD_START) | ProcessInfo.NAMES | RestClient.NAMES
 _PLUGINS = {
     "configMap": "configmap",
     "downwardAPI": "downward-api",
@@ -60,11 +60,9 @@ _PLUGINS = {
 
 
 class KubeletMetrics:
-    """Counts for one process from now on. ``certificate_s`` returns how long its certificate lasts, if known."""
+    """Counts for one process from now on. ``certificate_s`` returns how long its certificate lasts."""
 
-    def __init__(
-        self, kubelet: Kubelet, store: Store, started_s: float, certificate_s: Callable[[], float | None]
-    ) -> None:
+    def __init__(self, kubelet: Kubelet, store: Store, started_s: float, certificate_s: Callable[[], float]) -> None:
         self._kubelet, self._store, self._certificate_s = kubelet, store, certificate_s
         self._process, self._client = ProcessInfo(started_s), RestClient(kubelet.client)
         self._operation_time = Histograms(OPERATION_TIME)
@@ -137,10 +135,10 @@ class KubeletMetrics:
         """Return what has been counted, and what runs now."""
         if wanted(PODS.name) or wanted(CONTAINERS.name) or wanted(VOLUMES.name):
             self._measure(wanted)
-        left_s = self._certificate_s() if wanted(CERTIFICATE.name) else None
+        if wanted(CERTIFICATE.name):
+            self._numbers[CERTIFICATE].values[()] = self._certificate_s()
         return [
             *counted(wanted, (*self._numbers.values(), self._operation_time, self._pod_start)),
-            *([] if left_s is None else [Numbers(CERTIFICATE).of({(): left_s})]),
             *self._process.families(wanted),
             *self._client.families(wanted),
         ]

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING
 
+from kchaos.models.certificates.kubeadm import LIFE_S
 from kchaos.models.cluster import KUBELET, PROXY, Cluster
 from kchaos.models.exporters import kubelet, proxy
+from kchaos.models.exporters.etcd import said_by_faults
 from kchaos.models.exporters.families import KUBELET_PATHS, Family, Target, Wanted
 from kchaos.models.exporters.probes import PROBES, Probes
 from kchaos.models.exporters.usage import CADVISOR, Usage
@@ -19,9 +20,6 @@ from kchaos.models.network.overlay import new_lease
 from kchaos.models.network.proxy import Proxy
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.topology import NodeSpec
-
-if TYPE_CHECKING:
-    from kchaos.models.certificates.connections import Connections
 
 KNOWN = kubelet.NAMES | CADVISOR | {PROBES.name} | proxy.NAMES
 SCRAPED = KUBELET_PATHS[:-1]
@@ -87,12 +85,14 @@ class NodeExporters:
         self._endpoints[node][PROXY] = metrics.families
         self._targets[node].append(Target(PROXY, node, partial(self.scrape, node, PROXY)))
 
-    def _certificate_s(self, node: str) -> float | None:
-        """The model has certificates only from the first fault of certificates on."""
-        connections: Connections | None = self._cluster.holds.find("connections")
-        if connections is None:
-            return None
-        return (connections.holders.get("kubelet.conf", node).not_after - connections.holders.now_s(node)) // 1
+    def _certificate_s(self, node: str) -> float:
+        """The model has certificates only from the first fault of certificates on. Until then they are as new."""
+        control = self._cluster.control
+        if node in said_by_faults(control, "expired_node"):
+            return 0.0
+        if (holders := control.holders) is None:
+            return LIFE_S
+        return (holders.get("kubelet.conf", node).not_after - holders.now_s(node)) // 1
 
     def _published(self, workload: str) -> None:
         control = self._cluster.control

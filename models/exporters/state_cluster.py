@@ -46,6 +46,8 @@ _endpoint = labelled(
     endpoint_nodename="nodeName",
     endpoint_zone="zone",
 )
+_PORT = {"port_name": "name", "port_protocol": "protocol", "port_number": "port"}
+_port = labelled(**_PORT)
 
 
 def _node_info(node: Obj) -> Iterator[Row]:
@@ -85,6 +87,10 @@ def _addresses(endpoints: Obj) -> list[Row]:
         for key, ready in (("addresses", "true"), ("notReadyAddresses", "false"))
         for one in subset.get(key) or ()
     )
+
+
+def _ports(endpoints: Obj) -> list[Row]:
+    return ones(_port(one) for subset in endpoints.get("subsets") or () for one in subset.get("ports") or ())
 
 
 NODES = Kind(
@@ -214,6 +220,7 @@ ENDPOINTS = Kind(
         CREATED,
         info("info", "Information about endpoint."),
         Metric("address", "Information about Endpoint available and non available addresses.", _addresses),
+        Metric("ports", "Information about the Endpoint ports.", _ports),
     ),
 )
 SLICES = Kind(
@@ -223,14 +230,7 @@ SLICES = Kind(
         CREATED,
         info("info", "Information about endpointslice.", addresstype="addressType"),
         Metric("endpoints", "Endpoints attached to the endpointslice.", _endpoints),
-        each(
-            "ports",
-            "Ports attached to the endpointslice.",
-            "ports",
-            port_name="name",
-            port_protocol="protocol",
-            port_number="port",
-        ),
+        each("ports", "Ports attached to the endpointslice.", "ports", **_PORT),
     ),
 )
 KINDS = (NODES, NAMESPACES, QUOTAS, VOLUMES, CLAIMS, ATTACHMENTS, SERVICES, ENDPOINTS, SLICES)

@@ -28,7 +28,16 @@ from kchaos.models.exporters.state_table import (
 )
 
 _PHASES = ("Pending", "Succeeded", "Failed", "Unknown", "Running")
-_REASONS = ("Evicted", "NodeAffinity", "NodeLost", "SchedulingGated", "Shutdown", "UnexpectedAdmissionError")
+_REASONS = (
+    "Evicted",
+    "NodeAffinity",
+    "NodeLost",
+    "PreemptionByScheduler",
+    "SchedulingGated",
+    "Shutdown",
+    "TerminationByKubelet",
+    "UnexpectedAdmissionError",
+)
 _STATUSES = "containerStatuses"
 _conditions = field("status.conditions", ())
 

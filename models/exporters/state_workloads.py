@@ -57,6 +57,12 @@ def _failed_pods(job: Obj) -> list[Row]:
     return [({"reason": one}, one == reason) for one in _JOB_FAILURES]
 
 
+def _cronjob_info(cronjob: Obj) -> list[Row]:
+    spec = cronjob["spec"]
+    labels = {"schedule": spec.get("schedule", ""), "concurrency_policy": spec.get("concurrencyPolicy", "")}
+    return [({**labels, "timezone": spec.get("timeZone") or "local"}, 1)]
+
+
 def _next_run(cronjob: Obj) -> list[Row]:
     spec = cronjob["spec"]
     if spec.get("suspend"):
@@ -186,13 +192,8 @@ CRONJOBS = Kind(
     "cronjob",
     (
         CREATED,
-        info(
-            "info",
-            "Info about cronjob.",
-            schedule="spec.schedule",
-            concurrency_policy="spec.concurrencyPolicy",
-            timezone="spec.timeZone",
-        ),
+        Metric("info", "Info about cronjob.", _cronjob_info),
+        number("metadata_resource_version", "The resource version of the cronjob.", "metadata.resourceVersion"),
         number("spec_suspend", "Whether the controller suspends subsequent executions.", "spec.suspend"),
         number(
             "spec_starting_deadline_seconds",

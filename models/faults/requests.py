@@ -131,6 +131,8 @@ class _Expired(Refusing):
     """A node's client certificate has expired: all its requests, including Lease renewals, fail until healing."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
+        self.expired_node = node
+        """Whose certificate counts as expired (kchaos.models.exporters)."""
         self._user = f"system:node:{node}"
         super().__init__(cluster)
 

@@ -82,7 +82,9 @@ DAEMON = apply("DaemonSet", f"spec: {{{PODS % MAIN}}}")
 VOLUME = "spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /data}}"
 CRON = f"spec: {{schedule: '* * * * *', startingDeadlineSeconds: 20, jobTemplate: {{spec: {{{RUN}}}}}}}"
 SCALER = "spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}, minReplicas: 2, maxReplicas: 5}"
-ADDRESSES = "subsets: [{addresses: [{ip: 10.1.1.1}, {ip: 10.1.1.2}], notReadyAddresses: [{ip: 10.1.1.3}]}]"
+ADDRESSES = (
+    "subsets: [{addresses: [{ip: 10.1.1.1}, {ip: 10.1.1.2}], notReadyAddresses: [{ip: 10.1.1.3}], ports: [{port: 80}]}]"
+)
 NEW, OF_WEB, OF_MESH = "new|kubelet@node-3", "web|kubelet@node-1|kube-proxy", "mesh|kubelet@node-2"
 
 CAUSES = {
@@ -257,8 +259,11 @@ CAUSES = {
     ),
     "a node's certificate is refused": Cause(
         (step("certificate-expired", "node-3"), 25),
-        "rest_client.*kubelet@node-3",
-        "rest_client_requests_total code=401 - 1..20",
+        "(rest_client|client_ttl).*kubelet@node-3",
+        """
+        rest_client_requests_total code=401                                     -  1..20
+        kubelet_certificate_manager_client_ttl_seconds on=*node-3        31536000  0
+        """,
     ),
     "a node's link is slow": Cause(
         (step("network-delay", "node-3"), 25),
@@ -271,6 +276,7 @@ CAUSES = {
         """
         kubelet_evictions eviction_signal=nodefs.available                      -  1
         kube_pod_status_reason reason=Evicted                                   0  1
+        kube_pod_status_reason reason=TerminationByKubelet                      0  1
         kube_node_status_condition condition=DiskPressure status=true           0  1
         """,
     ),
@@ -297,7 +303,7 @@ CAUSES = {
     "certificates near their end": Cause(
         (step("cert-rotation", "cluster"), 1),
         "client_ttl",
-        "kubelet_certificate_manager_client_ttl_seconds on=*node-1 - 1..600",
+        "kubelet_certificate_manager_client_ttl_seconds on=*node-1 31536000 1..600",
     ),
     "kube-proxy has stopped": Cause(
         (step("proxy-stopped", "node-3"), step("scale", WEB, replicas=1), 20),
@@ -416,7 +422,8 @@ CAUSES = {
         NEW,
         """
         kube_cronjob_created                                                    -  0
-        kube_cronjob_info concurrency_policy=Allow                              -  1
+        kube_cronjob_info concurrency_policy=Allow timezone=local               -  1
+        kube_cronjob_metadata_resource_version                                  -  1..9999
         kube_cronjob_spec_starting_deadline_seconds                             -  20
         kube_cronjob_spec_successful_job_history_limit                          -  3
         kube_cronjob_spec_failed_job_history_limit                              -  1
@@ -503,6 +510,7 @@ CAUSES = {
         "endpoint=new",
         """
         kube_endpoint_created                                                   -  0
+        kube_endpoint_ports port_number=80                                      -  1
         kube_endpoint_info                                                      -  1
         kube_endpoint_address ready=true                                        -  2
         """,
