@@ -9,7 +9,7 @@ from typing import NamedTuple
 from rich.console import Console
 from rich.text import Text
 
-from kchaos.engine.results.alerts import AlertFailure, AlertRule, AlertsResult, span
+from kchaos.engine.results.alerts import FAILS, AlertFailure, AlertRule, AlertsResult, span
 from kchaos.engine.support.words import counted, listed
 
 STANDINGS = {
@@ -41,7 +41,7 @@ def headline(result: AlertsResult) -> str:
     """Say how many of the failures that did harm are seen."""
     judged = sum(one.standing != "not judged" for one in result.rules)
     if not judged:
-        return "none can be judged with what kchaos has, so no failure was tried"
+        return "none can be judged, so no failure was tried"
     if not result.failures:
         return "no failure was tried"
     unseen, late, seen = (sum(one.standing == it for one in result.failures) for it in ("unseen", "late", "seen"))
@@ -127,15 +127,16 @@ def notes(result: AlertsResult, named: int = NAMED) -> list[tuple[str, str]]:
     """Return a title and a sentence for each thing to know about the rules and the remaining failures."""
     idle = [one for one in result.failures if one.harm is None and not one.fired]
     never = "Never fired" if len(result.failures) == result.planned else "Not fired so far"
+    silent = [one for one in result.rules if one.standing == "never"]
+    left_out = [one for one in result.rules if one.standing == "not judged" and not one.why.startswith(FAILS)]
     out = {
         "No harm and no alert": _names((one.fault for one in idle if one.standing == "harmless"), named),
         "Without effect, so nothing is known": _names((one.fault for one in idle if one.standing == "inert"), named),
         "Fire without a fault, which does not count": _names((r.name for r in result.rules if r.fires_anyway), named),
-        never: _names((one.name for one in result.rules if one.standing == "never"), named),
+        never: _names((one.name for one in silent if not one.why), named),
+        f"{never}, and lack a series": _names((f"{one.name} ({one.why})" for one in silent if one.why), named // 2),
         "Prometheus fails to evaluate": listed(_errors(result), named, "; "),
-        "Not judged, and may see more": _names(
-            (f"{one.name} ({one.why})" for one in result.rules if one.standing == "not judged"), named // 2
-        ),
+        "Not judged, and may see more": _names((f"{one.name} ({one.why})" for one in left_out), named // 2),
     }
     return [(title, text) for title, text in out.items() if text]
 
@@ -145,7 +146,11 @@ def _names(names: Iterable[str], limit: int) -> str:
 
 
 def _errors(result: AlertsResult) -> Sequence[str]:
-    first: dict[int, str] = {}
+    first = {
+        index: f"{one.name} without a fault ({one.why.removeprefix(FAILS)[:200]})"
+        for index, one in enumerate(result.rules)
+        if one.why.startswith(FAILS)
+    }
     for failure in result.failures:
         for one in failure.errors:
             where = f"{result.rules[one.rule].name} in {failure.fault} of {failure.target}"

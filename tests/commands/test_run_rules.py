@@ -125,6 +125,7 @@ def test_the_reports(ran):
         assert "pod-kill of Deployment/default/web" in text and "AppGone (reads http" in text
         assert "Prometheus fails to evaluate: Ambiguous in " in text and "each held for 25 min after 5 min" in text
     assert f"{HOSTILE} after 9 min" in out
+    assert "Never fired: Ambiguous\n  Never fired, and lack a series: NotReady (no series matches kube_pod_" in out
     assert "&lt;script&gt;[red]|*Late after" in html(result) and "<script>[" not in html(result)
     assert r"&lt;script&gt;\[red\]\|\*Late after" in markdown(result)
 
@@ -186,3 +187,16 @@ def test_under_load_only_the_further_failed_requests_are_harm(cli, tmp_path):
     out = cli("run", f"{app}.yaml", "--config", f"{app}.kchaos.yaml", *options.split())[1]
     (failure,) = json.loads(out)["alerts"]["failures"]
     assert failure["standing"] == "unseen" and 3000 < failure["harm"]["lost_requests"] < 4500
+
+
+@pytest.mark.needs("promtool")
+def test_what_only_healing_loses_is_no_harm_and_a_broken_rule_is_called_so(cli, tmp_path):
+    app = APP.replace("NAME", "web").replace("SYSTEM", "linux").replace("spec:\n  sel", "spec:\n  replicas: 2\n  sel")
+    probed = app.replace('"web:1"', '"web:1", readinessProbe: {tcpSocket: {port: 80}}')
+    (tmp_path / "app.yaml").write_text(probed, encoding="utf-8")
+    rules = "groups: [{name: a, rules: [{alert: A, expr: up == 0}, {alert: B, expr: 'up[5m]'}]}]"
+    (tmp_path / "rules.yaml").write_text(rules, encoding="utf-8")
+    options = "app.yaml --rules rules.yaml --faults scale-up --budget 2 --corpus none -j 1"
+    out = cli("run", *options.split())[1]
+    assert "KC205" in out and "none of 1 failure did harm" in out
+    assert "Prometheus fails to evaluate: B without a fault" in out and "may see more" not in out

@@ -42,7 +42,7 @@ class Rehearsal:
         scope, series = survey(rules, system, booted, seed)
         self._scope = scope
         variants = Variants(system, booted, seed)
-        self._setup = Setup(variants, seed, scope.selectors, scope.history_s, scope.hold_s, Beginnings())
+        self._setup = Setup(variants, seed, scope.selectors, scope.history_s, scope.hold_s, scope.round_s, Beginnings())
         self._evaluator = Evaluator(scope, tool)
         self._masters = system.topology.masters
         self._matched: set[Selector] = set()

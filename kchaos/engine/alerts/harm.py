@@ -16,6 +16,8 @@ from kchaos.models.api.tree import get
 from kchaos.properties.model_checks import downgrade_model_bugs
 
 _LOAD = "load of "
+_OF_LOST_REQUESTS = "KC205"
+"""Its time does not tell whether it came with the fault or with healing, as when a workload is scaled back."""
 
 
 class Damage(NamedTuple):
@@ -90,7 +92,8 @@ def harm_of(damage: Damage, healthy: Damage) -> Harm | None:
     """Return what a failure did beyond a run without a fault; None if nothing."""
     outage_s = {key: round(s, 1) for key, s in _beyond(damage.outage_s, healthy.outage_s).items()}
     lost = _beyond(damage.lost, healthy.lost)
-    findings = tuple(sorted({prop for prop, where in damage.violated if (prop, where) not in healthy.violated}))
+    violated = {prop for prop, where in damage.violated if (prop, where) not in healthy.violated}
+    findings = tuple(sorted(violated if lost else violated - {_OF_LOST_REQUESTS}))
     jobs = tuple(one for one in damage.jobs if one not in healthy.jobs)
     if not (outage_s or lost or findings or jobs):
         return None

@@ -27,6 +27,8 @@ class Offer(NamedTuple):
 
     families: Collection[str]
     targets: Sequence[Mapping[str, str]]
+    assumed: Collection[str] = ()
+    """The families whose values are only assumed, for lack of a load."""
 
 
 class Judged(NamedTuple):
@@ -48,6 +50,15 @@ class Scope(NamedTuple):
     left_out: Mapping[int, str]
     history_s: int
     hold_s: int
+
+    @property
+    def round_s(self) -> int:
+        """Return how often the scrape and the evaluations of all alerts coincide, as far as an hour allows."""
+        common_s = EVALUATION_S
+        for interval_s in sorted({interval_of(self.rules[one.number]) for one in self.judged}, reverse=True):
+            if (both_s := math.lcm(common_s, interval_s)) <= LONGEST_S:
+                common_s = both_s
+        return common_s
 
     @property
     def selectors(self) -> tuple[Selector, ...]:
@@ -105,6 +116,7 @@ class _Tracer:
         self._targets = [{**labels, NAME: UP} for labels in offer.targets]
         self._jobs = {labels["job"] for labels in offer.targets}
         self._scraped = series_names(offer.families)
+        self._assumed = offer.assumed
         self._recorders: dict[str, list[int]] = {}
         for number, rule in enumerate(rules):
             if not rule.is_alert:
@@ -145,6 +157,8 @@ class _Tracer:
             raise _CannotJudge("reads other alerts")
         if not named(selector, self._scraped):
             raise _CannotJudge(f"reads {selector.name or selector}")
+        if selector.name in self._assumed:
+            raise _CannotJudge(f"reads {selector.name}, which needs a load in kchaos.yaml")
         if not any(selector.allows("job", job) for job in self._jobs):
             raise _CannotJudge(f"reads {Selector(tuple(one for one in selector.matchers if one[0] in (NAME, 'job')))}")
         if selector.name == UP and not any(map(selector.matches, self._targets)):

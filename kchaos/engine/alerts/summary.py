@@ -12,7 +12,7 @@ from kchaos.engine.alerts.promql import Selector
 from kchaos.engine.alerts.promtool import Alert
 from kchaos.engine.alerts.scope import Scope
 from kchaos.engine.alerts.watching import AFTER_SCRAPE_S, Watched
-from kchaos.engine.results.alerts import AlertError, AlertFailure, AlertFired, AlertPending, AlertRule, Harm
+from kchaos.engine.results.alerts import FAILS, AlertError, AlertFailure, AlertFired, AlertPending, AlertRule, Harm
 
 _OF_ONE_POD = ("uid", "node", "instance", "container_id", "id", "name", "pod_ip", "host_ip")
 
@@ -90,7 +90,7 @@ def rule_results(
     for index, number in enumerate(_alerting(scope)):
         rule, answer = scope.rules[number], healthy.get(number, Answer())
         anyway = any(one.fired_s is not None for one in answer.alerts)
-        why = scope.left_out.get(number) or (answer.error and f"fails in Prometheus: {answer.error}")
+        why = scope.left_out.get(number) or (answer.error and FAILS + answer.error)
         standing = "not judged" if why else "fires" if index in fired else "anyway" if anyway else "never"
         if standing in ("never", "anyway"):
             why = next((f"no series matches {one}" for one in selectors[number] if one not in matched), "")

@@ -15,7 +15,7 @@ from kchaos.engine.alerts.failures import Failure, booted_with
 from kchaos.engine.alerts.harm import Damage, damage_of
 from kchaos.engine.alerts.promql import Selector
 from kchaos.engine.alerts.rule_files import Rule
-from kchaos.engine.alerts.scope import EVALUATION_S, SCRAPE_S, Offer, Scope, scope_of
+from kchaos.engine.alerts.scope import SCRAPE_S, Offer, Scope, scope_of
 from kchaos.engine.alerts.series import Scraper, Written, labels_of
 from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.simulation.beginnings import Beginnings
@@ -25,6 +25,7 @@ from kchaos.engine.support.workers import collected_after
 from kchaos.history.record import Write
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.cluster import Cluster
+from kchaos.models.exporters import usage
 from kchaos.models.exporters.targets import Exporters
 from kchaos.models.faults.jobs import RUN
 from kchaos.scenario import At, Budget, Scenario
@@ -42,6 +43,7 @@ class Setup(NamedTuple):
     selectors: Sequence[Selector]
     history_s: int
     hold_s: int
+    round_s: int
     histories: Beginnings
 
 
@@ -65,7 +67,8 @@ def survey(rules: Sequence[Rule], system: System, booted: Boot, seed: int) -> tu
     """Return what can be judged in a booted system, and how many series one scrape gives for that."""
     with closing(Session(system, booted, Scenario(seed=seed))) as session:
         exporters = _exporters(session.cluster)
-        scope = scope_of(rules, Offer(exporters.known, [labels_of(one) for one in exporters.targets()]))
+        assumed = () if system.load.targets else (usage.CPU.name, usage.MEMORY.name)
+        scope = scope_of(rules, Offer(exporters.known, [labels_of(one) for one in exporters.targets()], assumed))
         scraper = Scraper(scope.selectors, exporters.known, 0)
         scraper.scrape(exporters.targets())
         return scope, len(scraper.written().lines)
@@ -88,7 +91,7 @@ class _History(NamedTuple):
 def _history(setup: Setup, system: System, booted: Boot) -> _History:
     start_s = booted.image.at_s + BEFORE_CHAOS_S
     first = math.floor(start_s / SCRAPE_S) + 1
-    begin_s = math.ceil((first * SCRAPE_S + setup.history_s) / EVALUATION_S) * EVALUATION_S
+    begin_s = math.ceil((first * SCRAPE_S + setup.history_s) / setup.round_s) * setup.round_s
     end_s = begin_s + setup.hold_s
     chaos_s = end_s + AFTER_SCRAPE_S - start_s
     budget = Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s)

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
+FAILS = "fails in Prometheus: "
+"""Begins the ``why`` of a rule that is broken, whatever kchaos exports."""
+
 
 class AlertRule(msgspec.Struct, frozen=True, kw_only=True):
     """One alerting rule, and how it did."""

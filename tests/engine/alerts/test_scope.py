@@ -6,7 +6,7 @@ from kchaos.engine.alerts.rule_files import Rule
 from kchaos.engine.alerts.scope import Offer, scope_of
 from kchaos.errors import Location
 
-OFFER = Offer({"kube_a", "seconds"}, [{"job": "kubelet", "instance": "n"}])
+OFFER = Offer({"kube_a", "seconds", "usage"}, [{"job": "kubelet", "instance": "n"}], {"usage"})
 RECORDS = [
     Rule(name, False, expr, Location(""))
     for name, expr in {
@@ -31,6 +31,7 @@ def scope(expr, **more):
         ('absent(up{app="shop"})', 'reads up{app="shop"}'),
         ('seconds_count{job=~"shop.*", code="500"}', 'reads seconds_count{job=~"shop.*"}'),
         ('{__name__=~"node_.*"}', 'reads {__name__=~"node_.*"}'),
+        ("usage > 1e9", "reads usage, which needs a load in kchaos.yaml"),
         ("ALERTS", "reads other alerts"),
         ("kube_a and on() hour() > 8", "depends on the hour or the date"),
         ("avg_over_time(good[2h])", "looks back 2.2 h, and the limit is 60 min"),
@@ -57,3 +58,9 @@ def test_only_what_an_alert_needs_is_recorded_and_written():
 def test_times_follow_from_the_rules(expr, for_min, history_min, hold_min):
     found = scope(expr, for_s=for_min * 60)
     assert (found.history_s, found.hold_s) == (history_min * 60, hold_min * 60)
+
+
+@pytest.mark.parametrize(("intervals", "round_s"), [([0, 10], 60), ([45, 300], 900), ([1800, 61, 120], 1800)])
+def test_the_fault_waits_for_an_evaluation_of_each_group(intervals, round_s):
+    rules = [Rule("A", True, "kube_a", Location(""), interval_s=one) for one in intervals]
+    assert scope_of(rules, OFFER).round_s == round_s
