@@ -10,6 +10,7 @@ from kchaos.dashboard.page import Page, Values, Visit, address, takes_faults
 from kchaos.dashboard.summaries import POD_MARKS, WORKLOADS, State, Summary
 from kchaos.dashboard.tables import ZONE, filtered, ordered, paged, summaries
 from kchaos.engine.story.lanes import natural
+from kchaos.models.api.pods import is_true
 from kchaos.models.api.tree import get
 
 NODES = 30
@@ -41,6 +42,8 @@ def _tiles(visit: Visit, nodes: Sequence[Summary], pods: Sequence[Summary]) -> l
     def tile(name: str, path: str, found: Sequence[Summary]) -> _Tile:
         marks = Counter(one.state.mark for one in found)
         count, total = marks["ready"], len(found) - marks["ended"]
+        if found is nodes:  # one that is cordoned or short of space is Ready too
+            count = sum(is_true(one.obj, "Ready") for one in nodes)
         return _Tile(name, path, count, total, bool(marks["unready"] or marks["pending"]))
 
     tiles = [tile("nodes ready", "/nodes", nodes)] if lists("nodes") else []

@@ -25,7 +25,10 @@ class Client(httpx.Client):
 
     def __init__(self, link: str) -> None:
         self.origin = link.partition("/?")[0]
-        super().__init__(base_url=self.origin, follow_redirects=True, timeout=60, trust_env=False, verify=False)
+        fresh = httpx.Limits(max_keepalive_connections=0)  # the server may close an idle one just as it is used
+        super().__init__(
+            base_url=self.origin, follow_redirects=True, timeout=60, trust_env=False, verify=False, limits=fresh
+        )
         self.get(link)
 
     def press(self, path: str, on: str = "/", /, **fields: object) -> httpx.Response:

@@ -108,16 +108,19 @@ def test_updates_keep_focus_scrolling_and_typed_text_and_can_be_held(site, page)
 
 def test_a_log_follows_its_end_unless_one_has_scrolled_up(site, page):
     def write():
-        last = page.locator("#log span").last.inner_text()
-        site.admin.press("/time/step", "/moments", seconds=10)
-        eventually(lambda: page.locator("#log span").last.inner_text() != last)
+        before = site.admin.read(path).split()[-1]
+        site.settle()
+        last = site.admin.read(path).split()[-1]  # the cluster is paused, so no later line comes
+        assert int(last) > int(before)
+        page.locator("#log").get_by_text(last, exact=True).wait_for(state="attached")
         return page.locator("#log").evaluate("(log) => log.scrollHeight - log.scrollTop - log.clientHeight")
 
-    script = "; ".join(f"echo {number}; sleep 1" for number in range(100))
+    path = "/objects/pods/shop/talker?tab=logs"
+    script = "; ".join(f"echo {number}; sleep 1" for number in range(199))
     container = {"name": "c", "image": "a", "command": ["sh", "-c", script]}
     site.api(f"{SHOP}/pods", "POST", {"metadata": {"name": "talker"}, "spec": {"containers": [container]}})
     site.settle()
-    page.goto(f"{site.link}&to=/objects/pods/shop/talker%3Ftab=logs")
+    page.goto(f"{site.link}&to={path.replace('?', '%3F')}")
     assert write() < 2 < page.locator("#log").evaluate("(log) => log.scrollTop")
     page.locator("#log").evaluate("(log) => log.scrollTo(0, 100)")
     assert write() > 100 == page.locator("#log").evaluate("(log) => log.scrollTop")

@@ -134,6 +134,7 @@ def test_a_drain_waits_for_a_budget_and_an_uncordon_ends_it(site):
     assert (
         "asks again" not in site.admin.press("/cordon", page.url.path, to="uncordon", table="nodes", key="node-2").text
     )
+    assert "3 of 3 nodes ready" in site.admin.read("/overview")
     site.api(f"{BUDGETS}/web", "DELETE")
     eventually(lambda: site.settle() or not on("node-1"))
     assert spared in [one["metadata"]["name"] for one in on("node-2")]
