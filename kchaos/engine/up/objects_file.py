@@ -48,7 +48,10 @@ def moment_beside(case: Path) -> Path:
 def boot_objects(file: Path, port: int, speed: float, stack: ExitStack, revision: int) -> Booted:
     """Return the cluster of a moment, or of the case beside one, after a ``revision``. Raises InvalidScenario."""
     if file.name.endswith(CASE) and file.exists():
-        file = moment_beside(file)
+        case, file = file, moment_beside(file)
+        if not file.exists():  # an older kchaos wrote none
+            hint = f"`kchaos replay {case}` runs it; {_AGAIN}, with that file"
+            raise InvalidScenario(f"this case has no {file.name} beside it", location=Location(str(case)), hint=hint)
     where = Location(str(file))
     try:
         found = msgspec.json.decode(file.read_bytes(), type=Objects)
@@ -62,7 +65,7 @@ def boot_objects(file: Path, port: int, speed: float, stack: ExitStack, revision
         image = state.image_of(saved, application)
     except OSError as error:
         why = f"can't read the objects of this case's moment: {error.strerror}"
-        raise InvalidScenario(why, location=where, hint=f"keep it beside the case; {_AGAIN}") from error
+        raise InvalidScenario(why, location=where, hint=_AGAIN) from error
     except (ValueError, OverflowError, RecursionError, msgspec.DecodeError) as error:
         why = wrong(error) if isinstance(error, msgspec.ValidationError) else str(error)
         raise InvalidScenario(f"the moment is damaged: {why}", location=where, hint=_AGAIN) from error

@@ -97,13 +97,13 @@ def test_a_finding_opens_with_the_objects_of_its_moment(site, monkeypatch):
 
 @pytest.mark.parametrize(
     ("content", "why"),
-    [(None, "can't read the objects of this case's moment"), ("{", "damaged"), ('{"words": 1}', "damaged: words")],
+    [(None, " beside it"), ("{", ": .*damaged"), ('{"words": 1}', ": .*damaged: words")],
 )
 def test_a_case_without_its_moment_is_refused(content, why):
     Path("a.case.json").touch()
     if content is not None:
         Path("a.moment.json").write_text(content, encoding="utf-8")
-    with ExitStack() as stack, pytest.raises(InvalidScenario, match=f"a.moment.json: .*{why}"):
+    with ExitStack() as stack, pytest.raises(InvalidScenario, match=f"a.moment.json{why}"):
         boot_replay(Path("a.case.json"), 0, 1, stack)
 
 
