@@ -15,12 +15,13 @@ from uvicorn.config import Config
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.server import ServerState
 
-from kchaos.dashboard import runs
+from kchaos.dashboard.runs import PATH as RUNS
 from kchaos.dashboard.story.narrator import Story
 
 if TYPE_CHECKING:
     from kchaos.dashboard.app import App
     from kchaos.engine.up.stage import Stage
+    from kchaos.server.caller import Caller
 
 HOST = "127.0.0.1"
 """Whatever --address says: the pages are plain HTTP, so cookies and tokens must not leave the machine."""
@@ -49,6 +50,12 @@ class Dashboard:
         """Answer a request, as an ASGI application."""
         await self._app(scope, receive, send)
 
+    async def take_news(self, caller: Caller) -> None:
+        """Take what a run sends. Nothing is imported for it until then."""
+        from kchaos.dashboard.runs.route import take
+
+        await take(self, self.stage, caller)
+
 
 def _listen(port: int, warn: Callable[[str], None]) -> socket.socket:
     if port:
@@ -67,7 +74,7 @@ async def attached(port: int, stage: Stage) -> AsyncIterator[Mapping[str, str]]:
     """Serve a dashboard, and yield its link. If ``port`` is 0 or can't be had, it takes a free one."""
     with _listen(port, stage.warn) as sock:
         dashboard = Dashboard(stage, sock.getsockname()[1])
-        runs.attach(dashboard, stage)
+        stage.add_route(RUNS, dashboard.take_news)
         dashboard.kept[Story] = Story(stage)
         config = Config(
             dashboard.answer, ws="none", interface="asgi3", log_config=None, proxy_headers=False, access_log=False
