@@ -125,10 +125,11 @@ MARKS: tuple[MarkFormat, ...] = (
     ),
     MarkFormat(
         "fault",
-        ("step", "name", "action", "args", "planned", "asked", "words", "why"),
+        ("step", "name", "action", "args", "planned", "asked", "words", "why", "restored"),
         "As in every run. `action` is `injected` (with `args` and `planned`), `healed`, "
         "`unresolved` (there was no target; with `args` and `why`) or `disarmed` (it never fired). "
-        "For a symbolic target such as `leader()`, `asked` is that target and `words` describes it.",
+        "For a symbolic target such as `leader()`, `asked` is that target and `words` describes it. "
+        "Only `kchaos up` sets `restored`, after a return to a moment.",
     ),
     MarkFormat(
         "evidence",
