@@ -144,13 +144,13 @@ def _start(folder, *options):
     (folder / "tmp").mkdir()
     wrapped = ["sh", "-c", 'setsid sleep 600 & sleep 600 & touch "$TMPDIR/litter" started; "$@"', "sh", *ELECTED]
     return subprocess.Popen(
-        [sys.executable, "-m", "kchaos", "operator", *INPUTS, *options, "--", *wrapped],
+        # A shell's & ignores SIGINT. preexec_fn would fork this process, which may have threads of gRPC.
+        ["env", "--default-signal=INT", sys.executable, "-m", "kchaos", "operator", *INPUTS, *options, "--", *wrapped],
         cwd=folder,
         env={**os.environ, "MARK": str(folder), "TMPDIR": str(folder / "tmp")},
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         encoding="utf-8",
-        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),  # noqa: PLW1509  # a shell's & ignores it
     )
 
 
