@@ -29,8 +29,8 @@ from tests.up.staged import THREE_NODES, staged
 from tests.up.test_faults import ARGUMENTS, TARGETS, UNFIT
 
 ALL_TARGETS = {**TARGETS, "certificate": "all"}
-DIFFERENT = {"stale-apiserver", "corrupt-uid", "corrupt-endpoints", "cert-renewal-misordered"}
-"""New controllers read the objects anew, and a renewal that is under way is not saved."""
+DIFFERENT = {"stale-apiserver", "corrupt-uid", "corrupt-endpoints", "cert-renewal-misordered", "cert-rotation"}
+"""New controllers read the objects anew, a renewal under way is not saved, and a rotation draws new times."""
 REMEMBERING = [
     "drain",
     "out-of-service",
