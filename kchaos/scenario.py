@@ -20,6 +20,8 @@ CLUSTERS = "clusters"
 """The ``system`` of a scenario of several clusters."""
 RAFT = "raft"
 """The ``system`` of a scenario of a simulated etcd alone."""
+THAT = "that()"
+"""As a target, where the system knows it: that at which the step's event has just happened."""
 
 
 Seconds = Annotated[float, msgspec.Meta(ge=0)]

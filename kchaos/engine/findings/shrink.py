@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
-from kchaos.scenario import At, Nth, Scenario, Step
+from kchaos.scenario import THAT, At, Nth, Scenario, Step
 from kchaos.sim.noise import Deviations, Noise, Quiet, Seeded
 
 TRIES = 200
@@ -171,7 +171,8 @@ def _simpler(step: Step) -> Iterator[Step]:
         yield msgspec.structs.replace(step, for_s=None)
     when = step.when
     if isinstance(when, Nth):
-        yield msgspec.structs.replace(step, when=At(0.0))
+        if step.args.get("target") != THAT:  # without its event, it would have no target
+            yield msgspec.structs.replace(step, when=At(0.0))
         for n in _smaller(when.n, 1):
             yield msgspec.structs.replace(step, when=Nth(when.event, n))
     else:

@@ -5,8 +5,6 @@ from __future__ import annotations
 from kchaos.history.record import Mark
 from kchaos.models.etcd import marks
 
-THAT = "that()"
-"""As a target: the member at which the step's event has just happened."""
 EVENTS = {
     "vote": "a member sends its vote",
     "candidate": "a member stands for election",

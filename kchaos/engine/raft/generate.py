@@ -17,10 +17,10 @@ from kchaos.engine.campaign.random_scenarios import values_of
 from kchaos.engine.etcd.auth_rights import ACCESS
 from kchaos.engine.raft import workload
 from kchaos.engine.raft.clients import GUEST
-from kchaos.engine.raft.events import EVENTS, THAT
+from kchaos.engine.raft.events import EVENTS
 from kchaos.nemesis.fault import Kind, Trait
 from kchaos.nemesis.strategies import draw
-from kchaos.scenario import At, Budget, Nth, Scenario, Step
+from kchaos.scenario import THAT, At, Budget, Nth, Scenario, Step
 
 CHAOS_S = 8.0
 SETTLE_S = 60.0

@@ -12,7 +12,6 @@ import msgspec
 from kchaos.check.property import Property, Violation
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.findings.shrink import STEPS, Shrunk, TrialResult, shrink
-from kchaos.engine.raft.events import THAT
 from kchaos.engine.raft.session import play
 from kchaos.history.etcd.operations import OP
 from kchaos.history.record import Run
@@ -20,7 +19,7 @@ from kchaos.models.etcd.server import Image
 from kchaos.properties.etcd import judge
 from kchaos.properties.raft.alone import ALONE
 from kchaos.properties.user.declared import undecided
-from kchaos.scenario import At, Scenario
+from kchaos.scenario import Scenario
 from kchaos.sim.noise import Deviations
 
 TRIES = 300
@@ -92,11 +91,7 @@ def shrunk(failed: Scenario, ident: str, root: str, image: Image | None = None, 
     """Return the smallest scenario that violates the same property for the same reason."""
 
     def attempts(candidates: Iterable[Scenario]) -> Iterator[TrialResult]:
-        for candidate in candidates:
-            if any(isinstance(step.when, At) and step.args.get("target") == THAT for step in candidate.steps):
-                yield TrialResult(False, Deviations())  # without its event, the step has no target
-                continue
-            one = example(candidate, image)
+        for one in (example(candidate, image) for candidate in candidates):
             yield TrialResult(any((prop.id, it.root) == (ident, root) for prop, it in one.broken), one.deviations)
 
     return shrink(failed, attempts, passes=(*STEPS, _usual_settings), tries=tries)

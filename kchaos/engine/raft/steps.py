@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from kchaos.engine.etcd.auth_rights import ACCESS
 from kchaos.engine.raft import workload
 from kchaos.engine.raft.clients import Clients
-from kchaos.engine.raft.events import EVENTS, THAT
+from kchaos.engine.raft.events import EVENTS
 from kchaos.errors import InvalidScenario
 from kchaos.models.etcd import faults
 from kchaos.models.etcd.cluster import EtcdCluster
@@ -20,7 +20,7 @@ from kchaos.models.etcd.spec import Spec, check
 from kchaos.nemesis.fault import Active, Catalog, Kind
 from kchaos.nemesis.targets import Resolved
 from kchaos.properties.released import include_loaded
-from kchaos.scenario import At, Scenario, Step, wrong
+from kchaos.scenario import THAT, At, Scenario, Step, wrong
 from kchaos.sim.noise import Noise
 
 include_loaded()  # so that a violation by a patched etcd does not say "please report"

@@ -16,7 +16,7 @@ from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import inputs_of
-from kchaos.scenario import At, Nth, Scenario, Step
+from kchaos.scenario import THAT, At, Nth, Scenario, Step
 from kchaos.sim.noise import Deviation, Deviations, Quiet, Seeded
 from tests.marks import soak
 from tests.support import SITUATIONS, loaded, system_of
@@ -56,6 +56,12 @@ def test_an_event_that_matters_keeps_its_number() -> None:
         return TrialResult(any(isinstance(step.when, Nth) and step.when.n >= 3 for step in one.steps))
 
     assert shrink(scenario, partial(map, attempt)).scenario.steps[0].when == Nth({"verb": "create"}, 3)
+
+
+@pytest.mark.parametrize(("target", "when"), [("x", At(0.0)), (THAT, Nth({"on": "write"}, 1))])
+def test_a_step_that_is_aimed_by_its_event_keeps_it(target: str, when: At | Nth) -> None:
+    scenario = Scenario(steps=(Step(do="a", args={"target": target}, when=Nth({"on": "write"}, 17)),))
+    assert shrink(scenario, partial(map, planted("a"))).scenario.steps[0].when == when
 
 
 def test_schedule_noise_becomes_the_few_deviations_that_matter() -> None:
