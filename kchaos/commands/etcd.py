@@ -13,7 +13,7 @@ from rich.console import Console
 from rich.status import Status
 
 from kchaos.check.verdict import Verdict
-from kchaos.commands.etcd_output import OUT, conclude, names_faults, page_of, saved_run
+from kchaos.commands.etcd_output import OUT, conclude, listed_faults, names_faults, page_of, require_members, saved_run
 from kchaos.commands.extras import require_extra
 from kchaos.commands.file_types import CLUSTER_RUN, ETCD_RUN, RUN_FILE, require_type
 from kchaos.commands.printing import warn
@@ -262,17 +262,10 @@ def _kinds(names: str | None, members: int, upgrading: bool) -> tuple[Any, ...]:
     if names is None or not names_faults(names):
         usual = [kind for kind in known if upgrading or kind.klass != "upgrade"]
         return applicable(usual, members) if names is None or names.strip() == "all" else ()
-    requested = tuple(known.get(name.strip()) for name in names.split(",") if name.strip())
-    if not requested:
-        raise InvalidScenario("--faults names no fault", hint="write for example kill,isolate; `all`, or `none`")
+    requested = tuple(map(known.get, listed_faults(names)))
     if not upgrading and (changing := [kind.name for kind in requested if kind.klass == "upgrade"]):
         raise InvalidScenario(f"{changing[0]} needs two versions", hint="add for example --upgrade 3.5.21..3.6.4")
-    left_out = [kind.name for kind in requested if kind not in applicable(requested, members)]
-    if left_out:
-        raise InvalidScenario(
-            f"{', '.join(left_out)} can't happen with {members} member{'s' * (members > 1)}",
-            hint=f"use --members {3 if applicable(requested, 3) == requested else 5}, or leave it out",
-        )
+    require_members(requested, members)
     return requested
 
 

@@ -63,14 +63,18 @@ def finish(
             raise HarnessError(
                 f"the run's temporary files can't be used ({error}): free some space, or set TMPDIR to another folder"
             ) from error
-        try:
-            result, file = keep(result, kept, out)
-        except OSError as error:  # the verdict still stands
-            warn(errors, f"nothing could be kept in {out}: {error.strerror}; choose another folder with --out")
-    if as_json:
-        click.echo(result.to_json().decode(), nl=False)
-    else:
-        click.echo(terminal_safe(verdict(result) if quiet else text(result, file)))
+        signals: list[KeyboardInterrupt] = []
+        with handling_signals(signals):  # they wait until the result is kept and printed
+            try:
+                result, file = keep(result, kept, out)
+            except OSError as error:  # the verdict still stands
+                warn(errors, f"nothing could be kept in {out}: {error.strerror}; choose another folder with --out")
+            if as_json:
+                click.echo(result.to_json().decode(), nl=False)
+            else:
+                click.echo(terminal_safe(verdict(result) if quiet else text(result, file)))
+    if signals:
+        raise signals[0]
     return result.exit_code
 
 

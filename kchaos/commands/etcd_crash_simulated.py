@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from pathlib import Path
 
 from kchaos.commands.etcd_crash import Keep, finish, workspace
@@ -37,21 +38,30 @@ def crash(
         program, version = binaries.etcd(binary)
         named_rules(version)
 
-    def run(progress: Callable[[str], None]) -> tuple[SimulatedResult, Keep]:
-        search, compared = Search(version, seed, progress), None
-        if cases:  # first, since it can fail for the machine's sake
-            from kchaos.engine.raft_crash.compare import compare
+    signals: list[KeyboardInterrupt] = []
 
-            with workspace(program, version) as space:
-                compared = compare(search, space, members, writes, cases)
-        for count in members:
-            list(search.run(count, writes, points))
+    def run(progress: Callable[[str], None]) -> tuple[SimulatedResult, Keep]:
+        search = Search(version, seed, progress)
+        try:
+            # Closing the workspace ignores signals, so nothing long may follow it.
+            with workspace(program, version) if cases else nullcontext() as space:
+                if space is not None:  # first, since it can fail for the machine's sake
+                    from kchaos.engine.raft_crash.compare import compare
+
+                    compare(search, space, members, writes, cases)
+                for count in members:
+                    list(search.run(count, writes, points))
+        except KeyboardInterrupt as stop:
+            signals.append(stop)
 
         def keep(finding: Finding, folder: Path) -> Finding:
             case = search.cases[finding.root]
             (folder / PAGE).write_text(page(finding, view(finding, case)), encoding="utf-8")
             return with_disks(finding, case, folder)
 
-        return search.result(compared), keep
+        return search.result(interrupted=bool(signals)), keep
 
-    return finish(run, verdict_line, report, out, as_json, quiet)
+    code = finish(run, verdict_line, report, out, as_json, quiet)
+    if signals:
+        raise signals[0]
+    return code

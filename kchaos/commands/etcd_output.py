@@ -1,11 +1,12 @@
-"""Saves and prints the result of `kchaos etcd`, for real and simulated members alike."""
+"""What `kchaos etcd` does for real and simulated members alike: it reads --faults, and saves and prints the result."""
 
 from __future__ import annotations
 
 import sys
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import TextIO, cast
+from typing import TYPE_CHECKING, Any, TextIO, cast
 
 import msgspec
 from rich.console import Console
@@ -14,7 +15,11 @@ from kchaos.commands.printing import warn
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.etcd.run_folder import REPORT, RESULT, save
 from kchaos.engine.support.output import discard_stdout, terminal_safe, write_all
+from kchaos.errors import InvalidScenario
 from kchaos.history.record import Run
+
+if TYPE_CHECKING:
+    from kchaos.nemesis.fault import Kind
 
 OUT = ".kchaos/etcd"
 
@@ -22,6 +27,24 @@ OUT = ".kchaos/etcd"
 def names_faults(names: str | None) -> bool:
     """Return whether the user named specific faults, and therefore expects a result for each."""
     return names is not None and names.strip() not in ("all", "none")
+
+
+def listed_faults(names: str) -> list[str]:
+    """Return the names in the value of --faults. Raises InvalidScenario if there is none."""
+    if not (listed := [name.strip() for name in names.split(",") if name.strip()]):
+        raise InvalidScenario("--faults names no fault", hint="write for example kill,isolate; `all`, or `none`")
+    return listed
+
+
+def require_members(kinds: Sequence[Kind[Any]], members: int) -> None:
+    """Raise InvalidScenario if one of these faults needs more members."""
+    from kchaos.engine.etcd.schedule import applicable
+
+    if left_out := [kind.name for kind in kinds if kind not in applicable(kinds, members)]:
+        raise InvalidScenario(
+            f"{', '.join(left_out)} can't happen with {members} member{'s' * (members > 1)}",
+            hint=f"use --members {3 if len(applicable(kinds, 3)) == len(kinds) else 5}, or leave it out",
+        )
 
 
 def page_of(result: EtcdResult, run: Run) -> str:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, nullcontext
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +12,17 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from kchaos.check.verdict import Verdict
-from kchaos.commands.etcd_output import OUT, conclude, names_faults, page_of, print_result, saved_run
+from kchaos.commands.etcd_crash import progress_line
+from kchaos.commands.etcd_output import (
+    OUT,
+    conclude,
+    listed_faults,
+    names_faults,
+    page_of,
+    print_result,
+    require_members,
+    saved_run,
+)
 from kchaos.commands.etcd_wal import contents
 from kchaos.commands.printing import warn
 from kchaos.engine.campaign.rounds import BudgetOption
@@ -25,6 +35,7 @@ from kchaos.engine.raft.search import Example, Search, example, shrunk
 from kchaos.engine.raft.steps import catalog, parts_of, told
 from kchaos.engine.support.folder_lock import claimed
 from kchaos.engine.support.output import command_line, terminal_safe, write_all, write_atomically
+from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.hints import did_you_mean
 from kchaos.models.etcd.faults import KINDS
@@ -51,35 +62,34 @@ def simulate(options: Mapping[str, Any]) -> int:
     check(Spec(version=version))
     out: Path = options["out"] or Path(OUT)
     errors = Console(stderr=True)
-    with claimed(out):
+    # A signal waits for the end of the example, so that the counts and the saved run belong together.
+    signals: list[KeyboardInterrupt] = []
+    with claimed(out), handling_signals(signals):
         refuse_foreign(out)
         search = Search(image)
-        with errors.status("starting") if errors.is_terminal and not options["quiet"] else nullcontext() as line:
-
-            def say(text: str) -> None:
-                if line is not None:
-                    line.update(text)
-
+        with progress_line(errors, options["quiet"]) as say:
             failed = search.run(
                 scenarios(base, kinds),
                 budget,
                 lambda: say(f"{search.examples:,} examples, {search.bit.total():,} faults had an effect"),
+                lambda: bool(signals),
             )
-            shown, stopped = search.shown, None
+            shown, smallest = search.shown, True
             assert shown is not None, "a budget is at least one example"
             if failed is not None:
                 prop, violation = failed.broken[0]
                 say(f"shrinking a violation of {prop.id} {prop.name}")
-                small = shrunk(failed.scenario, prop.id, violation.root, image)
-                shown, stopped = example(small.scenario, image), small.stopped
+                small = shrunk(failed.scenario, prop.id, violation.root, image, stop=lambda: bool(signals))
+                shown, smallest = example(small.scenario, image), small.finished
         saved = saved_run(shown.run, out, errors)
         path = _save_scenario(shown, saved.parent, errors) if failed else ""
         one = replace(results.of_run(shown.run, command_line(), str(saved)), seed=options["seed"])
-        names = [kind.name for kind in kinds]
-        result = results.of_search(search, one, shown.scenario, path, names, names_faults(options["faults"]))
+        names = [kind.name for kind in applicable(kinds, options["members"])]
+        ending = results.Ending(shown, path, smallest, bool(signals))
+        result = results.of_search(search, one, ending, names, names_faults(options["faults"]))
         conclude(result, page_of(result, shown.run), saved.parent, options["as_json"], options["quiet"])
-    if stopped is not None:
-        raise stopped
+    if signals:
+        raise signals[0]
     return result.exit_code
 
 
@@ -90,15 +100,15 @@ def _kinds(names: str | None, members: int) -> tuple[Kind[Any], ...]:
     if names is None or not names_faults(names):
         return possible if names is None or names.strip() == "all" else ()
     known = {kind.name: kind for kind in KINDS}
-    asked = [name.strip() for name in names.split(",") if name.strip()]
-    if not asked:
-        raise InvalidScenario("--faults names no fault", hint="write for example kill,isolate; `all`, or `none`")
+    asked = dict.fromkeys(listed_faults(names))
     for name in asked:
         if name not in known:
             raise InvalidScenario(f"a simulated etcd has no fault {name}", hint=did_you_mean(name, known))
-        if known[name] not in possible:
-            raise InvalidScenario(f"{name} can't happen with 1 member", hint="use --members 3, or leave it out")
-    return tuple(known[name] for name in dict.fromkeys(asked))
+    requested = tuple(known[name] for name in asked)
+    require_members(requested, members)
+    if alone := [kind.name for kind in requested if kind not in possible]:
+        raise InvalidScenario(f"{alone[0]} can't happen with 1 member", hint="use --members 3, or leave it out")
+    return requested
 
 
 def _save_scenario(one: Example, folder: Path, errors: Console) -> str:
@@ -128,7 +138,7 @@ def replay(file: Path, scenario: Scenario, as_json: bool = False, save: Path | N
         _write(save, one.run.save)
     result = results.of_run(one.run, command_line(), str(save or ""))
     if not as_json:
-        _tell(scenario)
+        _tell(results.steps_of(one))
     print_result(result, None, as_json, quiet=False)
     if not as_json:
         click.echo(f"digest {one.run.digest}")
@@ -146,8 +156,8 @@ def shrink(file: Path, scenario: Scenario, where: Path, tries: int, rule: str | 
         prop, violation = broken[0]
         small = shrunk(scenario, prop.id, violation.root, image, tries)
     _write(where, small.scenario.save)
-    _tell(small.scenario)
-    early = "" if small.finished else "; it may get smaller with more --tries"
+    _tell(map(told, small.scenario.steps))
+    early = "" if small.finished or small.stopped else "; it may get smaller with more --tries"
     counts = f"{len(scenario.steps)} steps to {len(small.scenario.steps)}"
     click.echo(terminal_safe(f"{prop.id} {prop.name}: {counts} in {small.tried} tries{early}\nwritten to {where}"))
     if small.stopped is not None:
@@ -155,9 +165,9 @@ def shrink(file: Path, scenario: Scenario, where: Path, tries: int, rule: str | 
     return int(Verdict.FAIL.exit_code)
 
 
-def _tell(scenario: Scenario) -> None:
-    for number, step in enumerate(scenario.steps, start=1):
-        click.echo(terminal_safe(f"{number}. {told(step)}"))
+def _tell(steps: Iterable[str]) -> None:
+    for number, step in enumerate(steps, start=1):
+        click.echo(terminal_safe(f"{number}. {step}"))
     click.echo("")
 
 

@@ -37,7 +37,7 @@ def show(result: EtcdResult, console: Console, report: str = "", quiet: bool = F
     if len(result.findings) > LISTED:
         console.print(f"  … {len(result.findings) - LISTED} more: see the report, or --json", style="dim")
     if result.searched and result.searched.steps:
-        console.print("\nThe smallest scenario (times count from the start of chaos):")
+        console.print("\nThe scenario:")
         for number, step in enumerate(result.searched.steps, start=1):
             console.print(Text(f"  {number}. {step}"), soft_wrap=True)
     _faults(result, console)
@@ -120,7 +120,7 @@ def _faults(result: EtcdResult, console: Console) -> None:
                 ),
                 soft_wrap=True,
             )
-    if result.coverage.faults_never:
+    if result.coverage.faults_never and not (result.searched and result.findings):  # a finding ends a search
         console.print(
             Text(
                 f"Never exercised: {_short_list(result.coverage.faults_never)} "

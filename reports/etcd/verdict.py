@@ -14,15 +14,20 @@ BEFORE_S = 2.0
 
 def headline(result: EtcdResult) -> str:
     """Return the verdict and how much was tested, in one line."""
+    early = " (interrupted)" if result.searched and result.searched.interrupted else ""
+    return f"{result.verdict.upper()}{early}: {_outcome(result)}"
+
+
+def _outcome(result: EtcdResult) -> str:
     if result.verdict == "fail":
         if not result.findings:
-            return f"FAIL: {'; '.join(result.reasons)}"
+            return "; ".join(result.reasons)
         first, more = result.findings[0], len(result.findings) - 1
         rest = f" (and {count(more, 'more finding')})" if more > 0 else ""
-        return f"FAIL: {first.property} does not hold: {first.summary}{rest}"
+        return f"{first.property} does not hold: {first.summary}{rest}"
     if result.verdict == "pass":
-        return f"PASS: {held(result)}, as far as tested: {amount_tested(result)}"
-    return f"UNKNOWN: {result.reasons[0] if result.reasons else 'too little was tested'}; {amount_tested(result)}"
+        return f"{held(result)}, as far as tested: {amount_tested(result)}"
+    return f"{result.reasons[0] if result.reasons else 'too little was tested'}; {amount_tested(result)}"
 
 
 def other_violations(result: EtcdResult) -> list[str]:
@@ -67,9 +72,10 @@ def figures(result: EtcdResult) -> list[tuple[str, str]]:
     bit = sum(1 for one in result.faults if one.bit)
     without = sum(1 for one in result.faults if one.why)
     missed = f", {without} found no target" if without else ""
+    rate = "" if result.searched else f", {result.operations_per_s:,.0f}/s"  # a scenario sets the pace
     return [
         *_searched(result),
-        ("operations", f"{result.operations:,} in {result.seconds:,.1f} s, {result.operations_per_s:,.0f}/s"),
+        ("operations", f"{result.operations:,} in {result.seconds:,.1f} s{rate}"),
         ("outcomes", f"{result.ok:,} ok, {result.failed:,} failed, {result.unknown:,} unknown"),
         (
             "faults",
@@ -84,7 +90,7 @@ def figures(result: EtcdResult) -> list[tuple[str, str]]:
 def _searched(result: EtcdResult) -> list[tuple[str, str]]:
     if not result.searched:
         return []
-    which = "the one that failed, after shrinking" if result.searched.scenario else "the one with the most faults"
+    which = "the one that failed, after shrinking" if result.findings else "the one with the most faults"
     return [
         ("searched", f"{amount_tested(result)}, {result.searched.simulated_s:,.0f} simulated s"),
         ("shown", f"{which}; the lines below are about it"),

@@ -28,11 +28,13 @@ def verdict_line(result: SimulatedResult) -> str:
     cuts = count(result.points, "power cut")
     if result.findings:
         text = f"failed for {count(len(result.findings), 'cause')} in {cuts}"
+    elif not result.points:
+        text = "has had no power cut yet"
     else:
         text = f"started with every confirmed write after {cuts}"
     if one := result.compared:
         text += f"; the binary ended the same in {one.started + one.refused:,} of {count(one.cases, 'case')}"
-    return f"{result.verdict.upper()}: simulated etcd {result.etcd} {text}"
+    return f"{result.verdict.upper()}{' (interrupted)' * result.interrupted}: simulated etcd {result.etcd} {text}"
 
 
 def report(result: SimulatedResult, file: Path | None) -> str:
@@ -55,13 +57,14 @@ def _counts(result: SimulatedResult) -> Iterator[str]:
 
     yield row("power cuts", "calls", "sampled", "states", "tried", "starts")
     for one in result.series:
-        kind = "" if one.members == 1 else ", all at once" if one.at_once else ", one at a time"
+        kind = "" if one.members == 1 else ", all disks" if one.at_once else ", one disk"
         yield row(count(one.members, "member") + kind, one.calls, one.sampled, one.states, one.points, one.starts)
     yield ""
-    yield row("flipped bits", "refused", "harmless", "unnoticed", "wrong")
-    for part, flips in result.flips.items():
-        yield row(part, flips.refused, flips.harmless, flips.unnoticed, flips.wrong)
-    yield ""
+    if result.flips:
+        yield row("flipped bits", "refused", "harmless", "unnoticed", "wrong")
+        for part, flips in result.flips.items():
+            yield row(part, flips.refused, flips.harmless, flips.unnoticed, flips.wrong)
+        yield ""
     if same := result.compared:
         yield (
             f"{same.binary} on {count(same.cases, 'state')}: {same.started:,} start with the same keys, "
@@ -73,5 +76,10 @@ def _counts(result: SimulatedResult) -> Iterator[str]:
 
 def page(finding: Finding, view: RaftView) -> str:
     """Return one finding with its Raft view."""
-    values = {"finding": finding, "rows": finding_rows(finding), "raft": section(view, "raft")}
+    values = {
+        "finding": finding,
+        "rows": finding_rows(finding),
+        "raft": section(view, "raft"),
+        "cluster": len(view.lanes) > 1,
+    }
     return render_page("crash-points.html.j2", {}, values, PACKAGES)

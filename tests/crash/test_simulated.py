@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
+from itertools import count
 from pathlib import Path
 
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.raft_crash import compare
+from kchaos.engine.raft_crash import compare, search
 from kchaos.engine.raft_crash.cuts import one_at_a_time
 from kchaos.engine.raft_crash.search import Search, hunt
 from kchaos.engine.raft_crash.trials import Trials, ignores_writes
@@ -85,6 +86,44 @@ def test_a_log_that_is_not_synced_is_shown_with_its_smallest_loss(capsys, monkey
     assert "at once" not in finding["lost"]
     assert "<svg" in Path(finding["folder"], "report.html").read_text(encoding="utf-8")
     assert Path(finding["folder"], "etcd-1/member").is_dir()
+
+
+def interrupt(monkeypatch, holder, name, number):
+    calls, whole = count(1), getattr(holder, name)
+
+    def broken_off(*given):
+        if next(calls) == number:
+            raise KeyboardInterrupt
+        return whole(*given)
+
+    monkeypatch.setattr(holder, name, broken_off)
+
+
+def interrupted(capsys, *words):
+    assert run_cli(["etcd", "crash", *SMALL, *words]) == 130
+    result = json.loads(Path(".kchaos/etcd-crash/run-1/result.json").read_bytes())
+    assert result["interrupted"] and f"{result['verdict'].upper()} (interrupted)" in capsys.readouterr().out
+    return result
+
+
+def test_ctrl_c_counts_only_what_was_tried(capsys, monkeypatch):
+    interrupt(monkeypatch, Trials, "run", 4)
+    result = interrupted(capsys)
+    assert (result["verdict"], result["starts"]) == ("unknown", 3)
+    assert 3 <= result["points"] == sum(result["by_loss"].values()) < result["states"]
+
+
+def test_ctrl_c_while_a_loss_is_shrunk_keeps_the_finding(capsys, monkeypatch):
+    monkeypatch.setattr(Files, "_sync_names", lambda *_: None)
+    interrupt(monkeypatch, search, "smaller", 1)
+    (finding,) = interrupted(capsys, "--points", "20")["findings"]
+    assert Path(finding["folder"], "report.html").is_file()
+
+
+@pytest.mark.needs("etcd")
+def test_ctrl_c_keeps_what_was_compared(capsys, monkeypatch):
+    interrupt(monkeypatch, compare, "_start", 2)
+    assert interrupted(capsys, "--compare", "4")["compared"]["cases"] == 1
 
 
 def test_the_hunt_finds_a_rename_without_a_sync_of_its_directory(monkeypatch):

@@ -96,7 +96,9 @@ class Searched(msgspec.Struct, frozen=True, kw_only=True):
     scenario: str = ""
     """The path of the shrunk scenario, if an example failed."""
     steps: tuple[str, ...] = ()
-    """The steps of that scenario, one sentence each."""
+    """The steps of that scenario, one sentence each. Their times are those of the saved run."""
+    interrupted: bool = False
+    """Whether Ctrl-C or SIGTERM ended the search or the shrinking early."""
     please_report: bool = False
     """Whether the models are the released ones, so that a finding is a bug in kchaos."""
 

@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from kchaos.check.verdict import Verdict
 from kchaos.engine.etcd.judge import result_of
 from kchaos.engine.etcd.result import EtcdResult, Searched
-from kchaos.engine.raft.search import Search
+from kchaos.engine.raft.search import Example, Search
 from kchaos.engine.raft.steps import told
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.history.record import Run
 from kchaos.models.etcd import marks
 from kchaos.properties.raft.alone import ALONE
 from kchaos.properties.released import unaltered
-from kchaos.scenario import Scenario
 
 BACKEND = "simulated"
 NOT_MODELLED = (
@@ -48,14 +49,31 @@ def of_run(run: Run, command: str, saved: str) -> EtcdResult:
     )
 
 
-def of_search(
-    search: Search, one: EtcdResult, scenario: Scenario, path: str, kinds: Sequence[str], named: bool
-) -> EtcdResult:
+def steps_of(one: Example) -> tuple[str, ...]:
+    """Return an example's steps on the clock of its run, which its witnesses and faults have too."""
+    chaos_s = next((mark.t for mark in one.run.marks("phase") if mark.data["name"] == "chaos"), None)
+    return () if chaos_s is None else tuple(told(step, chaos_s) for step in one.scenario.steps)
+
+
+class Ending(NamedTuple):
+    """How a search ended. ``path`` is that of the saved scenario, if ``shown`` has failed."""
+
+    shown: Example
+    path: str
+    smallest: bool
+    interrupted: bool
+
+
+def of_search(search: Search, one: EtcdResult, ending: Ending, kinds: Sequence[str], named: bool) -> EtcdResult:
     """Widen the result of the saved example. A fault that was ``named`` must have had an effect for a pass."""
-    failed = one.verdict is Verdict.FAIL
+    failed, path = one.verdict is Verdict.FAIL, ending.path
     never = tuple(name for name in kinds if not search.bit[name])
     reasons = list(one.reasons)
-    if not failed and named and never:
+    if not failed and ending.shown.broken:
+        reasons.insert(0, f"the search ended early, at a warning: {ending.shown.broken[0][1].summary}")
+    elif not failed and ending.interrupted:
+        reasons.insert(0, "the search ended before its budget was spent, and had found nothing")
+    elif not failed and named and never:
         reasons.append(f"{', '.join(never)} never had an effect, although --faults names it; give a larger --budget")
     verdict = one.verdict if failed or not reasons else Verdict.UNKNOWN
     outcomes = {
@@ -65,12 +83,14 @@ def of_search(
     remarks = one.coverage.remarks
     if search.undecided:
         remarks += (f"in {search.undecided} of {search.examples} examples, a property could not be decided",)
+    if path and not ending.smallest:
+        remarks += (f"the scenario may get smaller: `{shlex.join(['kchaos', 'shrink', path])}` goes on",)
     return replace(
         one,
         verdict=verdict,
         exit_code=int(verdict.exit_code),
         reasons=tuple(reasons),
-        findings=tuple(replace(it, replay=replay_command(path)) for it in one.findings),
+        findings=tuple(replace(it, replay=replay_command(path) if path else "") for it in one.findings),
         coverage=replace(
             one.coverage,
             properties=outcomes,
@@ -84,7 +104,8 @@ def of_search(
             simulated_s=round(search.simulated_s, 1),
             faults=dict(sorted(search.bit.items())),
             scenario=path,
-            steps=tuple(map(told, scenario.steps)) if failed else (),
+            steps=steps_of(ending.shown) if ending.shown.broken else (),
+            interrupted=ending.interrupted,
             please_report=PLEASE_REPORT in remarks,
         ),
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from typing import NamedTuple
 
 import msgspec
@@ -13,6 +14,8 @@ from kchaos.check.property import Property, Violation
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.findings.shrink import STEPS, Shrunk, TrialResult, shrink
 from kchaos.engine.raft.session import play
+from kchaos.engine.raft.steps import parts_of
+from kchaos.errors import InvalidScenario
 from kchaos.history.etcd.operations import OP
 from kchaos.history.record import Run
 from kchaos.models.etcd.server import Image
@@ -23,10 +26,12 @@ from kchaos.scenario import Scenario
 from kchaos.sim.noise import Deviations
 
 TRIES = 300
+Stop = Callable[[], bool]
+"""Asked between two runs, and ends the work by returning true."""
 
 
 class Example(NamedTuple):
-    """One scenario, run and judged. ``broken`` is in order of time."""
+    """One scenario, run and judged. ``broken`` has errors before warnings, each in order of time."""
 
     scenario: Scenario
     run: Run
@@ -45,7 +50,7 @@ def example(scenario: Scenario, image: Image | None = None) -> Example:
     """Run a scenario and check it. Raises InvalidScenario."""
     run, deviations = play(scenario, image)
     found, exercised = judge(run, ALONE.values())
-    broken = sorted((one for one in found if not undecided(one[1])), key=lambda one: one[1].t)
+    broken = sorted((one for one in found if not undecided(one[1])), key=lambda one: (one[1].severity.rank, one[1].t))
     return Example(scenario, run, broken, len(broken) < len(found), exercised, deviations)
 
 
@@ -61,9 +66,9 @@ class Search:
         self.shown: Example | None = None
 
     def run(
-        self, scenarios: Iterable[Scenario], budget: BudgetOption, progress: Callable[[], None] = lambda: None
+        self, scenarios: Iterable[Scenario], budget: BudgetOption, progress: Callable[[], None], stop: Stop
     ) -> Example | None:
-        """Return the first example that fails within the budget, if any."""
+        """Return the first example that fails within the budget, if any. At least one is run."""
         began_s = time.monotonic()
         for scenario in scenarios:
             one = example(scenario, self._image)
@@ -78,7 +83,7 @@ class Search:
             if one.broken:
                 return one
             progress()
-            if budget.spent(self.examples, time.monotonic() - began_s):
+            if stop() or budget.spent(self.examples, time.monotonic() - began_s):
                 break
         return None
 
@@ -87,21 +92,25 @@ def _richness(one: Example) -> tuple[bool, int, int]:
     return not one.undecided, len(set(one.bit)), len(one.exercised)
 
 
-def shrunk(failed: Scenario, ident: str, root: str, image: Image | None = None, tries: int = TRIES) -> Shrunk:
+def shrunk(
+    failed: Scenario, ident: str, root: str, image: Image | None = None, tries: int = TRIES, stop: Stop = lambda: False
+) -> Shrunk:
     """Return the smallest scenario that violates the same property for the same reason."""
 
     def attempts(candidates: Iterable[Scenario]) -> Iterator[TrialResult]:
         for one in (example(candidate, image) for candidate in candidates):
             yield TrialResult(any((prop.id, it.root) == (ident, root) for prop, it in one.broken), one.deviations)
 
-    return shrink(failed, attempts, passes=(*STEPS, _usual_settings), tries=tries)
+    return shrink(failed, attempts, passes=(*STEPS, _usual_settings), tries=tries, stop=stop)
 
 
 def _usual_settings(scenario: Scenario) -> Iterator[Scenario]:
     for name in scenario.topology:
         if name not in ("members", "version"):
             kept = {key: value for key, value in scenario.topology.items() if key != name}
-            yield msgspec.structs.replace(scenario, topology=kept)
+            with suppress(InvalidScenario):  # one setting may need another, as election_s needs heartbeat_s
+                parts_of(simpler := msgspec.structs.replace(scenario, topology=kept))
+                yield simpler
     if "grants" in scenario.inputs:
         kept = {key: value for key, value in scenario.inputs.items() if key != "grants"}
         yield msgspec.structs.replace(scenario, inputs=kept)

@@ -107,10 +107,10 @@ def _typed(data: dict[str, Any], kind: Any, where: str) -> Any:
         raise InvalidScenario(f"not a valid scenario: {wrong(error, where)}", hint="see docs/raft-alone.md") from error
 
 
-def told(step: Step) -> str:
-    """Return a step as a sentence."""
+def told(step: Step, chaos_s: float = 0.0) -> str:
+    """Return a step as a sentence, on a clock on which chaos begins at ``chaos_s``."""
     if isinstance(step.when, At):
-        when = f"at {step.when.s:g} s"
+        when = f"at {chaos_s + step.when.s:g} s"
     else:
         when = f"when {EVENTS[step.when.event['on']]}" + f" (time {step.when.n})" * (step.when.n > 1)
     target = str(step.args.get("target", "cluster")).replace(THAT, "that member")

@@ -39,8 +39,8 @@ KNOWN = {
 _PATIENT = ("--heartbeat-interval=50", "--election-timeout=500")
 
 
-def compare(search: Search, space: Workspace, members: Sequence[int], writes: int, cases: int) -> Comparison:
-    """Try so many states on both. Differences are added to the search."""
+def compare(search: Search, space: Workspace, members: Sequence[int], writes: int, cases: int) -> None:
+    """Try so many states on both. The counts and the differences go to the search."""
     counts: Counter[str] = Counter()
     for size in members:
         share = cases if len(members) == 1 else cases // SHARE if size > 1 else cases - cases // SHARE
@@ -55,12 +55,16 @@ def compare(search: Search, space: Workspace, members: Sequence[int], writes: in
             model, real = trials.run(cut), _start(space, addresses, trials, cut, within_s)
             if difference := _difference(model, real):
                 root = known or f"differs: {difference.rule}"
-                counts[root if root in KNOWN else "different"] += 1
+                counts[known or "different"] += 1
                 list(search.add(Case(root, trials, cut, model._replace(failure=difference), KNOWN.get(root, ""))))
             else:
                 counts["started" if model.held else "refused"] += 1
+            search.compared = _comparison(space.program, counts)
+
+
+def _comparison(binary: str, counts: Counter[str]) -> Comparison:
     return Comparison(
-        binary=space.program,
+        binary=binary,
         cases=counts.total(),
         started=counts["started"],
         refused=counts["refused"],

@@ -1,4 +1,4 @@
-"""Lists the power cuts of a recording: of one member at a time, and of all at once."""
+"""Lists the power cuts of a recording: those in which one disk loses something, and those in which all may."""
 
 from __future__ import annotations
 
@@ -50,7 +50,8 @@ class Cut(NamedTuple):
 
     def __str__(self) -> str:
         if self.flip:
-            return f"bit {self.flip.bit % 8} of byte {self.flip.bit // 8} of {self.flip.path} is flipped"
+            where = f"on {self.after.member}, " if len(self.states) > 1 else ""
+            return f"{where}bit {self.flip.bit % 8} of byte {self.flip.bit // 8} of {self.flip.path} is flipped"
         if len(self.states) == 1 or not self.losses:
             return str(self.states[self.after.member])
         return "; ".join(f"on {name}, {state}" for name, state in self.losses.items())

@@ -7,7 +7,7 @@ import msgspec
 from kchaos.engine.crash.result import CrashResult
 
 
-class Series(msgspec.Struct, frozen=True, kw_only=True):
+class Series(msgspec.Struct, kw_only=True):
     """The power cuts of one cluster, of one kind."""
 
     members: int
@@ -16,8 +16,8 @@ class Series(msgspec.Struct, frozen=True, kw_only=True):
     sampled: int
     """After how many calls there are more legal states than were listed."""
     states: int
-    points: int
-    starts: int
+    points: int = 0
+    starts: int = 0
 
 
 class Flips(msgspec.Struct, kw_only=True):
@@ -51,3 +51,4 @@ class SimulatedResult(CrashResult, frozen=True, kw_only=True):
     """What the workloads went through."""
     flips: dict[str, Flips]
     compared: Comparison | None = None
+    interrupted: bool = False

@@ -38,11 +38,12 @@ class Case(NamedTuple):
 
 
 class Search:
-    """Counts what is tried, and keeps the first case of each cause."""
+    """Counts what is tried, and keeps the first case of each cause. It has a result also after Ctrl-C."""
 
     def __init__(self, version: str, seed: int, progress: Callable[[str], None] = lambda _: None) -> None:
         self.version, self.seed, self.progress = version, seed, progress
         self.cases: dict[str, Case] = {}
+        self.compared: Comparison | None = None
         self._failed: Counter[str] = Counter()
         self._by_loss: Counter[str] = Counter()
         self._by_step: Counter[str] = Counter()
@@ -77,33 +78,34 @@ class Search:
         cuts = [cut for some, _ in listed for cut in some]
         chosen = [cuts[at] for at in sorted(rng.sample(range(len(cuts)), min(points or len(cuts), len(cuts))))]
         members = len(trials.recording.spec.members)
+        sampled = sum(not complete for _, complete in listed)
+        series = Series(members=members, at_once=at_once, calls=len(listed), sampled=sampled, states=len(cuts))
+        self._series.append(series)
         # Members that have read the same do the same. So that is tried once, as late as it can happen.
-        starts: dict[object, Cut] = {}
+        alike: dict[object, list[Cut]] = defaultdict(list)
         for done, cut in enumerate(chosen):
             self.progress(f"read {done:,} of {len(chosen):,} states")
-            self._by_loss[cut.loss] += 1
-            self._by_step[trials.step(cut)] += 1
             key = tuple(
                 one.layout if members == 1 else trials.recovers_as(name, one) for name, one in cut.states.items()
             )
-            if key not in starts or starts[key].before < cut.before:
-                starts[key] = cut
-        for done, cut in enumerate(sorted(starts.values(), key=lambda one: one.before)):
-            self.progress(f"started {done:,} of {len(starts):,} clusters")
-            if (outcome := trials.run(cut)).failure:
-                case = Case(_root(outcome), trials, cut, outcome)
-                yield from self.add(case if case.root in self.cases else _smallest(case))
-        self._series.append(
-            Series(
-                members=members,
-                at_once=at_once,
-                calls=len(listed),
-                sampled=sum(not complete for _, complete in listed),
-                states=len(cuts),
-                points=len(chosen),
-                starts=len(starts),
-            )
-        )
+            alike[key].append(cut)
+        starts = [(max(same, key=lambda one: one.before), same) for same in alike.values()]
+        for cut, same in sorted(starts, key=lambda one: one[0].before):
+            self.progress(f"started {series.starts:,} of {len(starts):,} clusters")
+            outcome = trials.run(cut)
+            series.starts, series.points = series.starts + 1, series.points + len(same)
+            self._by_loss.update(one.loss for one in same)
+            self._by_step.update(map(trials.step, same))
+            if outcome.failure:
+                yield from map(self._shrunk, self.add(Case(_root(outcome), trials, cut, outcome)))
+
+    def _shrunk(self, case: Case) -> Case:
+        """Let the disks lose less for as long as the power cut still fails in the same way."""
+        for cut in smaller(case.trials.recording, case.cut):
+            if (outcome := case.trials.run(cut)).failure and _root(outcome) == case.root:
+                self.cases[case.root] = Case(case.root, case.trials, cut, outcome)
+                return self._shrunk(self.cases[case.root])
+        return case
 
     def _try_flip(self, trials: Trials, cut: Cut) -> Iterator[Case]:
         assert cut.flip
@@ -132,11 +134,12 @@ class Search:
             self.cases[case.root] = case
             yield case
 
-    def result(self, compared: Comparison | None = None) -> SimulatedResult:
+    def result(self, interrupted: bool = False) -> SimulatedResult:
         """Return what has been tried and found so far."""
         found = [finding(case, self._failed[root]) for root, case in self.cases.items()]
         findings = tuple(one for one in found if not one.assumption)
         incomplete = tuple(f"the load ended early: {one.stuck}" for one in self._recordings if one.stuck)
+        incomplete += ("interrupted before all power cuts and flipped bits were tried",) * interrupted
         verdict = Verdict.FAIL if findings else Verdict.UNKNOWN if incomplete else Verdict.PASS
         return SimulatedResult(
             verdict=verdict,
@@ -156,7 +159,8 @@ class Search:
             series=tuple(self._series),
             events=dict(Counter(event for one in self._recordings for event in _events(one))),
             flips=dict(sorted(self._flips.items())),
-            compared=compared,
+            compared=self.compared,
+            interrupted=interrupted,
         )
 
 
@@ -199,14 +203,6 @@ def _root(outcome: Outcome) -> str:
     assert outcome.failure
     rule, _, said = outcome.failure
     return f"{rule}: {general(said)}" if said else rule
-
-
-def _smallest(case: Case) -> Case:
-    """Let the disks lose less for as long as the power cut still fails in the same way."""
-    for cut in smaller(case.trials.recording, case.cut):
-        if (outcome := case.trials.run(cut)).failure and _root(outcome) == case.root:
-            return _smallest(Case(case.root, case.trials, cut, outcome))
-    return case
 
 
 def _events(recording: Recording) -> Iterator[str]:

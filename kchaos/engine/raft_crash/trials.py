@@ -85,7 +85,7 @@ class Trials:
         clock, count, t = until(self.recording, cut.before)
         ledger, after = self._ledger_at(count), self._stops(cut, count, t)
         held: list[Held] = []
-        failure = None
+        failure = ended_s = None
         session = Session(self._spec, self.drives(cut), after, self.recording.seed + cut.before, t + 1.0)
         try:
             session.settle()
@@ -94,13 +94,13 @@ class Trials:
             failure = next(filter(None, (judge(one, promise, requests) for one in held)), None)
             failure = failure or _cut_again(session, held[0])
         except Stuck as error:
-            failure = _why(after) or Failure("hangs", str(error))
+            failure, ended_s = _why(after) or (Failure("hangs", str(error)), None)
         finally:
             session.world.close()
         for mark in after:
             _take(ledger, mark)
         again_s = next((one.t for one in after if one.t > t and one.data.get("how") == "power"), inf)
-        found_s = after[-1].t if after else t
+        found_s = ended_s or (after[-1].t if after else t)
         witnesses: tuple[str, ...] = ()
         for rule, found in ledger.found.items():
             anomaly = next(iter(found.values()))
@@ -158,12 +158,13 @@ def _take(ledger: Ledger, mark: Mark) -> None:
 _FOLLOWED = frozenset(Ledger().handlers())
 
 
-def _why(after: Sequence[Mark]) -> Failure | None:
-    for _, what, data in after:
+def _why(after: Sequence[Mark]) -> tuple[Failure, float] | None:
+    """Return why and when a member gave up, if one did."""
+    for t, what, data in after:
         if what == marks.REFUSED:
-            return Failure("refuses", f"{data['member']} refuses to start", data["reason"])
+            return Failure("refuses", f"{data['member']} refuses to start", data["reason"]), t
         if what == marks.STOP and data["how"] == "fatal":
-            return Failure("exits", f"{data['member']} exits after it has started", data["reason"])
+            return Failure("exits", f"{data['member']} exits after it has started", data["reason"]), t
     return None
 
 

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import json
+import signal
+from itertools import count
 from pathlib import Path
 
 import pytest
 
-from kchaos.engine.raft import result
+from kchaos.engine.raft import result, search, session
 from kchaos.engine.raft.search import example
 from kchaos.models.etcd import api
 from kchaos.models.etcd.cluster import EtcdCluster
 from kchaos.models.etcd.spec import Spec
 from kchaos.properties import released
+from kchaos.properties.etcd import monitor
 from kchaos.real import file_tree
 from kchaos.scenario import RAFT, At, Budget, Nth, Scenario, Step
 from kchaos.sim.world import World
@@ -62,6 +65,63 @@ def test_a_failure_is_shrunk_saved_and_replayed(cli, monkeypatch):
     assert cli("shrink", path)[0] == 2
 
 
+def signal_in_example(monkeypatch, number, which):
+    runs = count(1)
+
+    def play(*given):
+        if next(runs) == number:
+            signal.getsignal(which)(which, None)
+        return session.play(*given)
+
+    monkeypatch.setattr(search, "play", play)
+
+
+@pytest.fixture
+def ctrl_c():
+    """Tests that run in the background ignore SIGINT."""
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield signal.SIGINT
+    signal.signal(signal.SIGINT, before)
+
+
+def test_ctrl_c_keeps_the_examples_so_far(cli, monkeypatch, ctrl_c):
+    signal_in_example(monkeypatch, 2, ctrl_c)
+    code, out, _ = cli(*SIMULATED, "--members", 1)
+    found = json.loads((OUT / "result.json").read_bytes())
+    assert (code, found["verdict"], found["searched"]["examples"]) == (130, "unknown", 2)
+    assert found["searched"]["interrupted"] and out.startswith("UNKNOWN (interrupted)")
+
+
+def test_a_signal_while_shrinking_keeps_the_failure(cli, monkeypatch):
+    signal_in_example(monkeypatch, 2, signal.SIGTERM)
+    with planted(MUTANTS["vote-twice-after-restart"]):
+        code, out, _ = cli(*SIMULATED, "--json")
+        found = json.loads(out)
+        assert (code, found["verdict"], found["searched"]["interrupted"]) == (143, "fail", True)
+        assert "may get smaller" in found["coverage"]["remarks"][-1]
+        assert cli("replay", found["searched"]["scenario"])[0] == 1
+
+
+def test_a_warning_that_ends_the_search_is_no_pass(cli, monkeypatch):
+    with planted(MUTANTS["no-pre-vote"]):
+        monkeypatch.setattr(monitor, "LATE", example(Scenario(system=RAFT)).broken[0][1].root)
+        code, out, _ = cli(*SIMULATED, "-q")
+    assert code == 3 and "the search ended early, at a warning" in out
+
+
+def test_steps_are_told_on_the_clock_of_their_run():
+    step = Step(do="kill", args={"target": "etcd-1"}, when=At(0.5))
+    one = example(Scenario(system=RAFT, steps=(step,), budget=Budget(chaos_s=1)))
+    assert result.steps_of(one) == (f"at {next(one.run.marks('fault')).t:g} s: kill of etcd-1",)
+
+
+def test_shrinking_keeps_a_setting_that_another_needs():
+    scenario = Scenario(system=RAFT, topology={"heartbeat_s": 0.01, "election_s": 0.1})
+    with planted(MUTANTS["no-pre-vote"]):
+        prop, violation = example(scenario).broken[0]
+        assert search.shrunk(scenario, prop.id, violation.root).scenario.topology == {}
+
+
 def test_a_fault_fires_between_a_write_and_its_sync(cli):
     cut = Step(do="power-cut", args={"target": "that()"}, when=Nth({"on": "write"}, 2), for_s=1)
     Scenario(system=RAFT, steps=(Step(do="put", args={"target": "etcd-1"}), cut)).save(Path("s.json"))
@@ -92,6 +152,7 @@ def test_a_named_fault_without_effect_proves_nothing(cli):
         ((*SIMULATED, "--members", -1, "--faults", "isolate"), "cannot start with -1 members"),
         ((*SIMULATED, "--faults", "power-cat"), "did you mean power-cut?"),
         ((*SIMULATED, "--members", 1, "--faults", "isolate"), "isolate can't happen with 1 member"),
+        ((*SIMULATED, "--faults", "partition-ring"), "use --members 5"),
         ((*SIMULATED, "--rate", 5), "--rate is for a real etcd"),
         ((*SIMULATED, "--etcd-version", "2.3"), "2.3"),
         (("etcd", "--data-dir", "."), "add --backend simulated"),
