@@ -136,7 +136,8 @@ class Diagram {
     const step = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600]
       .find((one) => one * this.perSecond * this.zoom >= 70) ?? 1800;
     this.ticks = [];
-    const first = Math.max(0, Math.ceil((this.left - 0.5 - zero) / (step * this.perSecond)));
+    const least = parseFloat(this.axis[0].textContent) < 0 ? -Infinity : 0;
+    const first = Math.max(least, Math.ceil((this.left - 0.5 - zero) / (step * this.perSecond)));
     for (let n = first; this.zoom > 1 && zero + n * step * this.perSecond <= this.right; n += 1) {
       const tick = this.axis[0].cloneNode();
       tick.textContent = `${Number((n * step).toFixed(3))} s`;

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
-from math import ceil
+from math import ceil, floor
 from typing import NamedTuple
 
 from kchaos.engine.etcd.result import FaultLine
@@ -310,7 +310,7 @@ class Canvas:
     def _axis(self, top: float) -> None:
         self._rule()
         gap = tick_interval(self._end - self._start)
-        for number in range(ceil(self._start / gap), int(self._end / gap) + 1):
+        for number in range(ceil(self._start / gap), floor(self._end / gap) + 1):
             t = number * gap
             self._lines.append(Line(self.x(t), top, self.x(t), self._y + 4, "grid"))
             self._labels.append(Label(self.x(t), self._y + 17, f"{round(t, 3):.10g} s", "note", "middle"))

@@ -103,16 +103,22 @@ class _Drawing(Canvas):
 
 
 def draw_close_up(view: RaftView) -> Timeline:
-    """Return the shapes of the moment of the finding."""
+    """Return the shapes of the close-up."""
     start, end = view.close_up_s
+
+    def inside(t: float | None) -> bool:
+        return t is not None and start <= t <= end
+
     near = replace(
         view,
         start_s=start,
         end_s=end,
         lanes=view.close_up,
         faults=tuple(one for one in view.faults if one.at_s <= end and (one.until_s or one.at_s) >= start),
-        elections=tuple(one for one in view.elections if start <= one.at_s <= end),
-        crashes=tuple(one for one in view.crashes if start <= one.at_s <= end),
+        elections=tuple(one for one in view.elections if inside(one.at_s)),
+        crashes=tuple(one for one in view.crashes if inside(one.at_s)),
+        rule=view.rule if inside(view.found_s) else "",
+        witnesses=tuple(one if inside(one.at_s) else replace(one, at_s=None) for one in view.witnesses),
     )
     return draw(near)
 

@@ -31,8 +31,11 @@ def labels_of(one: RaftStretch, crash: RaftCrash | None) -> tuple[str, ...]:
         how = ENDED.get(one.note, one.note)
         if crash is None or crash.outcome != "back" or not (crash.lost or crash.unsynced):
             return how, "down"
-        fate = f"{crash.lost} lost" if crash.lost else f"{crash.unsynced} kept"
-        return f"{how}: {fate}", fate, "down"
+        number, kind = crash.lost or crash.unsynced, "unsynced"
+        if crash.lost > crash.unsynced:
+            number, kind = crash.lost - crash.unsynced, "synced"
+        fate = f"{'lost' if crash.lost else 'kept'} {number} {kind}"
+        return f"{how}: {fate} {'entry' if number == 1 else 'entries'}", f"{how}: {fate}", fate, "down"
     role = _ROLES.get(one.role, one.role)
     whole = f"{'learns from' if one.role == 'learner' else 'follows'} {one.note}" if one.note else role
     return f"{whole}, term {one.term}", f"{role}, t{one.term}", f"t{one.term}"
@@ -65,10 +68,11 @@ def describe_election(one: RaftElection) -> str:
 def describe_outcome(one: RaftCrash) -> str:
     """Say what became of a member's log."""
     reason = f" {one.reason.rstrip('.')}." if one.reason else ""
+    unsynced = f"{entries(one.unsynced)} had not been synced. " if one.unsynced else ""
     if one.outcome == "refused":
-        return f"It refused to start:{reason}"
+        return f"{unsynced}It refused to start:{reason}"
     if one.outcome == "down":
-        return f"It did not start again in this run.{reason}"
+        return f"{unsynced}It did not start again in this run.{reason}"
     if one.outcome == "fresh":
         return f"It started at {one.back_s:.3f} s on an empty or restored disk.{reason}"
     if one.lost > one.unsynced:

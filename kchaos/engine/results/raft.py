@@ -71,9 +71,11 @@ class RaftLog(Struct, frozen=True):
     member: str
     """The member."""
     entries: tuple[tuple[int, int, str], ...]
-    """Index, term and state: `committed`, `synced`, `unsynced`, or after a crash `kept` or `lost`."""
+    """Index, term and state: `committed`, `synced`, `unsynced`, or after a crash `kept`, `lost` or `synced-lost`."""
     last: int
     """The index of the last entry in the whole log."""
+    down: bool = False
+    """Whether the member does not run. The entries are then those that it had when it ended."""
 
 
 class RaftCrash(Struct, frozen=True):
@@ -109,12 +111,14 @@ class RaftWitness(Struct, frozen=True):
 
 
 class RaftView(Struct, frozen=True, kw_only=True):
-    """What the members did between two times, in seconds on the simulation's clock."""
+    """What the members did between two times, in seconds on the clock of the report that it is in."""
 
     start_s: float
     """Where the view begins."""
     end_s: float
     """Where it ends."""
+    from_chaos: bool = False
+    """Whether all times count from the start of chaos, as in a story, and not from the start of the run."""
     lanes: tuple[RaftLane, ...]
     """The members."""
     faults: tuple[FaultLine, ...]
@@ -132,7 +136,7 @@ class RaftView(Struct, frozen=True, kw_only=True):
     logs: tuple[RaftLog, ...] = ()
     """The members' logs at that time, if it has witnesses."""
     close_up: tuple[RaftLane, ...] = ()
-    """The members around the witnesses, if these are too close together to tell apart in `lanes`."""
+    """The members around the witnesses or the last crash, if that is too short to see in `lanes`."""
     close_up_s: tuple[float, float] = (0.0, 0.0)
     """Where that begins and ends."""
     left_out: dict[str, int] = {}

@@ -20,6 +20,7 @@ from kchaos.engine.results.raft import (
     RaftView,
     RaftWitness,
 )
+from kchaos.history.etcd.anomaly import seconds
 from kchaos.history.record import Mark, Run
 from kchaos.models.etcd import marks as of
 
@@ -32,14 +33,23 @@ CHANGES = 80
 ENTRIES = 12
 AFTERMATH_S = 3.0
 """Shown after a finding."""
-_TIME, _ENTRY = re.compile(r"\b(?:at|by) (\d+\.\d+) s\b"), re.compile(r"\b(?:entry|index) (\d+)")
+_TIME, _ENTRY = re.compile(r"\b(at|by|since) (-?\d+\.\d+) s\b"), re.compile(r"\b(?:entry|index) (\d+)")
+_FATES = {(True, False): "synced", (True, True): "synced-lost", (False, False): "kept", (False, True): "lost"}
+"""By whether an entry was synced, and whether it was lost."""
 
 
-def raft_view(run: Run, rule: str = "", at_s: float = 0.0, proof: Sequence[Mapping[str, Any]] = ()) -> RaftView:
-    """Return the view of a whole run, or of what led to a finding of ``rule`` with these witnesses."""
-    marks = [one for one in run.entries if isinstance(one, Mark)]
+def raft_view(
+    run: Run, rule: str = "", at_s: float = 0.0, proof: Sequence[Mapping[str, Any]] = (), from_chaos: bool = False
+) -> RaftView:
+    """Return the view of a whole run, or of what led to a finding of ``rule`` with these witnesses.
+
+    The arguments are on the run's clock. So is the view, unless it is to count ``from_chaos``.
+    """
+    zero_s = next((one.t for one in run.marks("phase") if from_chaos and one.data["name"] == "chaos"), 0.0)
+    marks = [one._replace(t=round(one.t - zero_s, 6)) for one in run.entries if isinstance(one, Mark)]
+    at_s = round(at_s - zero_s, 6) if rule or proof else 0.0
     names = list(dict.fromkeys(one.data["member"] for one in marks if one.what in _Reader.TAKES))
-    witnesses = _witnesses(proof[: MOST["witness"]], names)
+    witnesses = _witnesses(proof[: MOST["witness"]], names, zero_s)
     start, end = _window(marks, at_s if rule else None, witnesses)
     reader, logs = _Reader(names), None
     for mark in marks:
@@ -56,16 +66,20 @@ def raft_view(run: Run, rule: str = "", at_s: float = 0.0, proof: Sequence[Mappi
     lanes = [
         replace(lane, events=nearest("event", lane.events, lambda one: one[0])) for lane in reader.lanes(start, end)
     ]
-    near = _close_up(at_s, witnesses, end - start)
+    crashes = nearest("crash", reader.crashes, lambda one: one.at_s)
+    moment = [at_s, *(one.at_s for one in witnesses if one.at_s is not None)] if witnesses else []
+    risky = [one.at_s for one in crashes if rule and one.at_s <= at_s and (one.lost or one.unsynced)]
+    near = _close_up(moment, end - start) or _close_up(risky[-1:], end - start)
     left_out["member"] = len(lanes[MOST["member"] :])
     faults = [one for one in fault_lines(marks) if not one.why and (one.until_s or one.at_s) >= start]
     return RaftView(
         start_s=start,
         end_s=end,
+        from_chaos=from_chaos,
         lanes=tuple(lanes[-MOST["member"] :]),
         faults=nearest("fault", faults, lambda one: max(one.at_s, start)),
         elections=nearest("election", reader.elections, lambda one: one.at_s),
-        crashes=nearest("crash", reader.crashes, lambda one: one.at_s),
+        crashes=crashes,
         rule=rule,
         found_s=at_s,
         witnesses=witnesses,
@@ -78,17 +92,17 @@ def raft_view(run: Run, rule: str = "", at_s: float = 0.0, proof: Sequence[Mappi
     )
 
 
-def _witnesses(proof: Sequence[Mapping[str, Any]], names: Sequence[str]) -> tuple[RaftWitness, ...]:
+def _witnesses(proof: Sequence[Mapping[str, Any]], names: Sequence[str], zero_s: float) -> tuple[RaftWitness, ...]:
     """Place each witness. One that is no operation has its time and its member only in its words."""
     out: list[RaftWitness] = []
     for one in proof:
-        words = one["words"][:400]
+        words = _TIME.sub(lambda time: f"{time[1]} {seconds(float(time[2]) - zero_s)}", one["words"][:400])
         if operation := one.get("operation"):
-            out.append(RaftWitness(words, operation["return_s"], operation["member"]))
+            out.append(RaftWitness(words, operation["return_s"] - zero_s, operation["member"]))
         else:
             time = _TIME.search(words)
             member = next((word for word in re.findall(r"[\w-]+", words) if word in names), "")
-            out.append(RaftWitness(words, float(time[1]) if time else None, member))
+            out.append(RaftWitness(words, float(time[2]) if time else None, member))
     # "It" is the member of the last witness, which is the one at fault.
     return tuple(replace(one, member=out[-1].member) if ", it " in one.words else one for one in out)
 
@@ -109,12 +123,13 @@ def _window(marks: Sequence[Mark], found_s: float | None, witnesses: Sequence[Ra
     return round(start, 3), round(max(min(max(times) + margin, over), max(times) + margin / 4, start + 1.2), 3)
 
 
-def _close_up(found_s: float, witnesses: Sequence[RaftWitness], whole_s: float) -> tuple[float, float] | None:
-    """Return the moment of a finding, if it is a small part of the view: an fsync takes milliseconds."""
-    times = [found_s, *(one.at_s for one in witnesses if one.at_s is not None)]
+def _close_up(times: Sequence[float], whole_s: float) -> tuple[float, float] | None:
+    """Return the moment around these times, if it is a small part of the view: an fsync takes milliseconds."""
+    if not times:
+        return None
     margin = max((max(times) - min(times)) / 4, 0.01)
-    start, end = round(max(min(times) - margin, 0.0), 4), round(max(times) + margin, 4)
-    return (start, end) if witnesses and end - start < whole_s / 8 else None
+    start, end = round(min(times) - margin, 4), round(max(times) + margin, 4)
+    return (start, end) if end - start < whole_s / 8 else None
 
 
 def _stretches(changes: Sequence[RaftStretch], start: float, end: float, grain: float) -> tuple[RaftStretch, ...]:
@@ -174,7 +189,8 @@ class _Member:
 
     def log(self, up_to: int, state: Callable[[int], str]) -> RaftLog:
         shown = range(up_to - ENTRIES + 1, min(up_to, self.last) + 1)
-        return RaftLog(self.name, tuple((at, self.terms[at], state(at)) for at in shown if at in self.terms), self.last)
+        entries = tuple((at, self.terms[at], state(at)) for at in shown if at in self.terms)
+        return RaftLog(self.name, entries, self.last, self.changes[-1].role == "down")
 
     def state(self, index: int) -> str:
         return "unsynced" if index > self.synced else "committed" if index <= self.commit else "synced"
@@ -231,7 +247,7 @@ class _Reader:
             member.synced, member.writing_s, took = data["last"], None, round(data["took_s"], 5)
             member.syncs.append(RaftSyncs(round(t - took, 4), round(t, 4), 1, took, data["last"]))
         elif what == of.APPEND:
-            member.writing_s = member.writing_s or t
+            member.writing_s = t if member.writing_s is None else member.writing_s
             if data["first"]:
                 member.write(data["first"], data["entries"])
             if data["dropped"]:
@@ -291,19 +307,22 @@ class _Reader:
             began = round(member.writing_s, 4)
             member.syncs.append(RaftSyncs(began, round(t, 4), 0, round(t - began, 5), member.synced))
         member.writing_s = None
-        log, unsynced = member.log(member.last, member.state), max(member.last - member.synced, 0)
+        log = member.log(member.last, lambda at: "unsynced" if at > member.synced else "synced")
+        unsynced = max(member.last - member.synced, 0)
         self.crashes.append(RaftCrash(round(t, 4), data["how"], log, unsynced, "down", reason=data["reason"][:400]))
 
     def _start(self, t: float, member: _Member, data: Mapping[str, Any]) -> None:
         terms = {index: entry[0] for index, entry in enumerate(data["entries"], data["snapshot"] + 1)}
         if member.crash is not None:
-            crash = replace(self.crashes[member.crash], back_s=round(t, 4), outcome="fresh")
+            crash = self.crashes[member.crash]
+            reason = "An earlier start was refused: " * (crash.outcome == "refused") + crash.reason
+            crash = replace(crash, back_s=round(t, 4), outcome="fresh", reason=reason)
             if not data["fresh"]:
                 held = range(data["snapshot"] + 1, member.last + 1)
                 lost = {at for at in held if at not in terms or terms[at] != member.terms.get(at, terms[at])}
                 log = member.log(
                     min(min(lost, default=member.last) + ENTRIES - 4, member.last),
-                    lambda at: "lost" if at in lost else "kept" if at > member.synced else "synced",
+                    lambda at: _FATES[at <= member.synced, at in lost],
                 )
                 crash = replace(crash, outcome="back", lost=len(lost), log=log)
             self.crashes[member.crash] = crash

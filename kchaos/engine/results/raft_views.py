@@ -26,12 +26,17 @@ def raft_views(stories: Stories, examples: Sequence[Example], variants: Variants
             continue
         if finding.id in WITH_CATALOG and finding.id not in CATALOG:
             witnesses = finding.figures.get("witnesses", ())
-            views[finding.fingerprint] = raft_view(replay.run, finding.id, finding.t, witnesses)
+            # The finding's time is rounded, and an fsync may return within that millisecond.
+            exact = [one.t for prop, one in (replay.known.violations if replay.known else ()) if prop.id == finding.id]
+            at_s = min(exact, key=lambda t: abs(t - finding.t), default=finding.t)
+            views[finding.fingerprint] = raft_view(replay.run, finding.id, at_s, witnesses, from_chaos=True)
         elif _hits_etcd(replay.scenario.steps):
-            views[finding.fingerprint] = raft_view(replay.run)
+            views[finding.fingerprint] = raft_view(replay.run, from_chaos=True)
     hit = [one for one in examples if len(one.steps) == 1 and _hits_etcd(one.steps)]
     if hit and not views:
-        views[""] = raft_view(variants.run(min(hit, key=lambda one: one.steps[0].do != CLEAREST).case).run)
+        views[""] = raft_view(
+            variants.run(min(hit, key=lambda one: one.steps[0].do != CLEAREST).case).run, from_chaos=True
+        )
     return views
 
 

@@ -31,7 +31,7 @@ def test_lanes_and_elections_around_the_fault():
         [("follower", 2), ("follower", 3)],
     ]
     assert [[one.count for one in lane.syncs] for lane in view.lanes] == [[1, 0], [1, 1], [1, 1]]
-    for said in ("leader, term 3", "follows etcd-2, term 3", "power cut: 2 lost", "etcd-2 won with the vote of etcd-3"):
+    for said in ("leader, term 3", "follows etcd-2, term 3", "lost 2 unsynced", "etcd-2 won with the vote of etcd-3"):
         assert said in text(view)
     assert msgspec.json.decode(msgspec.json.encode(view), type=RaftView) == view
 
@@ -41,7 +41,7 @@ def test_lanes_and_elections_around_the_fault():
     [
         ([2] * 4, "synced synced synced kept lost lost", "3 entries had not been synced, and it kept 1 and lost 2"),
         ([2] * 6, "synced synced synced kept kept kept", "and it kept all"),
-        ([2] * 2, "synced synced lost lost lost lost", "lost 4 entries, of which 1 had been synced"),
+        ([2] * 2, "synced synced synced-lost lost lost lost", "lost 4 entries, of which 1 had been synced"),
         (None, "synced synced synced unsynced unsynced unsynced", "did not start again"),
     ],
 )
@@ -57,6 +57,8 @@ def test_an_empty_disk_and_a_refusal_are_no_lost_entries():
     marked = power_cut(None)
     marked.add(103, of.REFUSED, "etcd-1", reason="crc mismatch")
     assert "It refused to start: crc mismatch." in text(raft_view(marked.run()))
+    marked.start(104, "etcd-1", [2] * 6)
+    assert "kept all. An earlier start was refused: crc mismatch." in text(raft_view(marked.run()))
 
 
 def test_witnesses_are_placed_escaped_and_shown_with_the_logs():
@@ -74,7 +76,28 @@ def test_witnesses_within_milliseconds_get_a_close_up():
     assert view.close_up_s == (101.19, 101.23) and [one.member for one in view.witnesses] == ["etcd-2"] * 2
     assert [one.role for one in view.close_up[1].stretches] == ["follower", "candidate", "leader"]
     assert "101.205 s" in text(view)
-    assert not raft_view(power_cut().run(), "KC428", 103, PROOF).close_up
+
+
+def test_a_crash_that_lost_entries_gets_a_close_up_without_what_lies_outside():
+    view = raft_view(power_cut([2, 2]).run(), "KC428", 103, PROOF)
+    assert view.close_up_s == (99.99, 100.01) and "the moment of the crash" in text(view)
+    assert text(view).count("power cut: lost 1 synced entry") == 2 and text(view).count("✗ KC428") == 1
+
+
+def test_beside_a_story_all_times_count_from_chaos():
+    marked = power_cut([2, 2])
+    marked.marks.append(Mark(100, "phase", {"name": "chaos"}))
+    view = raft_view(marked.run(), "KC428", 103, PROOF, from_chaos=True)
+    assert [view.faults[0].at_s, view.crashes[0].at_s, view.elections[-1].at_s, view.found_s] == [0, 0, 1.2, 3]
+    assert [one.at_s for one in view.witnesses] == [-0.296, 3]
+    assert "at -0.296 s, etcd-1 had synced" in text(view) and not re.search(r"\b(99|10\d)\.\d+ s", text(view))
+
+
+def test_the_logs_tell_a_member_that_is_down_and_entries_in_a_snapshot():
+    marked = power_cut(None)
+    marked.add(102, of.SNAPSHOT, "etcd-3", event="installed", index=4)
+    said = text(raft_view(marked.run(), "KC428", 103, PROOF))
+    assert "etcd-1 down; it had up to 6" in said and "etcd-3 has up to 4 1 in snapshot" in said
 
 
 def test_a_learner_until_its_promotion():
