@@ -104,7 +104,13 @@ def _witnesses(proof: Sequence[Mapping[str, Any]], names: Sequence[str], zero_s:
             member = next((word for word in re.findall(r"[\w-]+", words) if word in names), "")
             out.append(RaftWitness(words, float(time[2]) if time else None, member))
     # "It" is the member of the last witness, which is the one at fault.
-    return tuple(replace(one, member=out[-1].member) if ", it " in one.words else one for one in out)
+    who = out[-1].member if out else ""
+    return tuple(
+        replace(one, member=who, words=one.words.replace(", it ", f", {who} ", 1))
+        if who and ", it " in one.words
+        else one
+        for one in out
+    )
 
 
 def _window(marks: Sequence[Mark], found_s: float | None, witnesses: Sequence[RaftWitness]) -> tuple[float, float]:

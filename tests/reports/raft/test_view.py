@@ -75,7 +75,7 @@ def test_witnesses_within_milliseconds_get_a_close_up():
     view = raft_view(power_cut().run(), "KC060", 101.22, proof)
     assert view.close_up_s == (101.19, 101.23) and [one.member for one in view.witnesses] == ["etcd-2"] * 2
     assert [one.role for one in view.close_up[1].stretches] == ["follower", "candidate", "leader"]
-    assert "101.205 s" in text(view)
+    assert "101.205 s" in text(view) and "by 101.200 s, etcd-2 had stood" in text(view)
 
 
 def test_a_crash_that_lost_entries_gets_a_close_up_without_what_lies_outside():
