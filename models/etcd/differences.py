@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
 
 
@@ -17,12 +18,13 @@ class Difference(NamedTuple):
 
     def holds(self, version: str) -> bool:
         """Whether this version has the behaviour. A line, such as ``3.5``, stands for its last release."""
-        numbers = _numbers(version)
-        line, firsts = numbers[:2], [_numbers(first) for first in self.since]
+        numbers = numbers_of(version)
+        line, firsts = numbers[:2], [numbers_of(first) for first in self.since]
         return line > firsts[-1][:2] or any(
             line == first[:2] and (numbers == line or numbers >= first) for first in firsts
         )
 
 
-def _numbers(version: str) -> tuple[int, ...]:
-    return tuple(map(int, version.partition("-")[0].split(".")))
+def numbers_of(version: str) -> tuple[int, ...]:
+    """Return the numbers of a version such as ``3.5`` or ``v3.6.0-rc.1``."""
+    return tuple(map(int, re.findall(r"\d+", version)[:3]))

@@ -75,7 +75,8 @@ MEMBER_NOT_FOUND = _error(Code.NOT_FOUND, "member not found")
 LEASE_EXISTS = _error(Code.FAILED_PRECONDITION, "lease already exists")
 MEMBER_EXISTS = _error(Code.FAILED_PRECONDITION, "member ID already exist")
 PEER_URL_EXISTS = _error(Code.FAILED_PRECONDITION, "Peer URLs already exists")
-NOT_ENOUGH_STARTED = _error(Code.FAILED_PRECONDITION, "re-configuration failed due to not enough started members")
+NOT_ENOUGH_STARTED = _error(Code.UNKNOWN, "re-configuration failed due to not enough started members")
+"""etcd declares it as FAILED_PRECONDITION, but sends it without that code."""
 MEMBER_NOT_LEARNER = _error(Code.FAILED_PRECONDITION, "can only promote a learner member")
 LEARNER_NOT_READY = _error(Code.FAILED_PRECONDITION, "can only promote a learner member which is in sync with leader")
 TOO_MANY_LEARNERS = _error(Code.FAILED_PRECONDITION, "too many learner members in cluster")
@@ -99,4 +100,6 @@ TIMEOUT_LEADER_FAILED = _error(Code.UNAVAILABLE, "request timed out, possibly du
 TIMEOUT_CONNECTION_LOST = _error(Code.UNAVAILABLE, "request timed out, possibly due to connection lost")
 UNHEALTHY = _error(Code.UNAVAILABLE, "unhealthy cluster")
 NOT_FOR_LEARNER = _error(Code.UNAVAILABLE, "rpc not supported for learner")
+LEARNER_REFUSALS = NOT_FOR_LEARNER, NOT_FOR_LEARNER._replace(code=Code.FAILED_PRECONDITION)
+"""Before 3.6, and since. A client turns to another member after either."""
 CORRUPT = _error(Code.DATA_LOSS, "corrupt cluster")

@@ -13,6 +13,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.wal.versions import named_rules
 
 SIZES = (1, 3, 5)
+MAX_ELECTION_S = 50
 PROCESS = "etcd"
 CLIENT_PORT, PEER_PORT = 2379, 2380
 
@@ -122,6 +123,11 @@ def check(spec: Spec) -> None:
     for name in ("fsync_s", "catch_up_entries", "lease_checkpoint_s"):
         if getattr(spec, name) < 0:
             raise InvalidScenario(f"etcd's {name} must be 0 or more", hint=f"write {getattr(Spec(), name)}")
+    if spec.election_s > MAX_ELECTION_S:
+        raise InvalidScenario(
+            f"etcd refuses an election timeout of {spec.election_s:g} s",
+            hint=f"write at most {MAX_ELECTION_S} for election_s",
+        )
     if spec.election_s < 5 * spec.heartbeat_s:
         raise InvalidScenario(
             f"etcd refuses an election timeout of {spec.election_s:g} s, which is less than five heartbeats",

@@ -14,10 +14,10 @@ from kchaos.engine.differential.side import Side
 from kchaos.engine.differential.steps import labels, of, sequences
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.server import cluster_id, new_member
-from kchaos.models.etcd.server.members import NOT_ENOUGH_STARTED
 
 FOUNDER, ADDED, GONE, UNKNOWN = "the founder", "the added member", "a removed member", "an unknown member"
 NEW, TAKEN = "a new URL", "the founder's URL"
+_TRIES = 20
 _BAD_URLS = "", "etcd-2:2380", "http://etcd-2", "ftp://etcd-2:2380", "http://etcd-2:2380/raft"
 
 
@@ -33,6 +33,12 @@ class Step(NamedTuple):
         return f"{self.kind.__name__}({', '.join(filter(None, (self.who, self.url, 'a voter' * (not self.learner))))})"
 
 
+def unused_url(side: Side) -> str:
+    """Return a new peer URL. A real member calls its peers, so these name its own client port, with another query."""
+    host = side.member.endpoint if isinstance(side, RealSide) else "etcd-2:2380"
+    return f"http://{host}?{side.call(api.StatusRequest()).raft_index}"
+
+
 class _Script:
     def __init__(self, side: Side) -> None:
         self.side = side
@@ -46,11 +52,9 @@ class _Script:
         )
 
     def url(self, name: str) -> str:
-        """A real member calls its peers, so new URLs name its own client port, and differ only in their query."""
         if name != NEW:
             return self.founder.peer_urls[0] if name == TAKEN else name
-        host = self.side.member.endpoint if isinstance(self.side, RealSide) else "etcd-2:2380"
-        url = f"http://{host}?{self.side.call(api.StatusRequest()).raft_index}"
+        url = unused_url(self.side)
         self.urls[url] = f"new URL {len(self.urls)}"
         return url
 
@@ -76,6 +80,20 @@ class _Script:
         side.note(str(step), self.named(answer))
         if isinstance(answer, api.MemberRemoveResponse):
             self.ids[GONE], self.ids[ADDED] = request.id, 5
+
+    def add_again(self) -> None:
+        """An id is made of the URLs and the second, so the same request within one second meets the same id."""
+        side = self.side
+        for _ in range(_TRIES):
+            request = api.MemberAddRequest((self.url(NEW),), True)
+            added, present = side.call(request), side.call(request)
+            side.call(api.MemberRemoveRequest(added.member.id))
+            removed = side.call(request)
+            if not isinstance(removed, api.MemberAddResponse):
+                break
+            side.call(api.MemberRemoveRequest(removed.member.id))  # the next second had begun
+        side.count(present)
+        side.note("add a learner again within a second, before and after its removal", (present, removed))
 
     def named(self, answer: Any) -> Any:
         names = {number: name for name, number in self.ids.items()}
@@ -105,6 +123,7 @@ def play(side: Side, steps: list[Step]) -> None:
     for member in side.call(api.MemberListRequest()).members:
         if member.id != script.founder.id:
             side.call(api.MemberRemoveRequest(member.id))
+    script.add_again()
 
 
 _step = partial(Step)  # or Hypothesis would draw the other fields too
@@ -125,6 +144,6 @@ KIND = Kind(
         *(api.MemberAddResponse, api.MemberUpdateResponse, api.MemberRemoveResponse, api.MemberListResponse),
         *(api.MemberPromoteRequest, api.MoveLeaderRequest, errors.MEMBER_BAD_URLS, errors.MEMBER_NOT_FOUND),
         *(errors.PEER_URL_EXISTS, errors.TOO_MANY_LEARNERS, errors.MEMBER_NOT_LEARNER, errors.LEARNER_NOT_READY),
-        *(NOT_ENOUGH_STARTED, errors.BAD_LEADER_TRANSFEREE),
+        *(errors.NOT_ENOUGH_STARTED, errors.BAD_LEADER_TRANSFEREE, errors.MEMBER_EXISTS),
     ),
 )

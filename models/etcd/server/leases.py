@@ -113,7 +113,7 @@ class Leases:
         """Return the next sweep that may find something."""
         if not self._revokes:
             return math.inf
-        first = min(self._revokes[0][0], next(iter(self._checkpoints), math.inf))
+        first = min(self._revokes[0][0], next(iter(self._checkpoints.values()), math.inf))
         return max(math.ceil(first / SWEEP_S) * SWEEP_S, self._swept + SWEEP_S)
 
     def due(self, now: float) -> list[api.Message]:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kchaos.models.etcd import api, errors
-from kchaos.models.etcd.errors import Error, EtcdError
+from kchaos.models.etcd.errors import EtcdError
 from kchaos.models.etcd.server import versions
 from kchaos.models.etcd.server.entries import MemberChange
 from kchaos.wal.messages import ADD, ADD_LEARNER, REMOVE, UPDATE
@@ -24,8 +24,6 @@ STEADY_S = 5.0
 MAX_LEARNERS = 1
 CAUGHT_UP = 0.9
 """The share of the leader's log that a learner needs for a promotion."""
-NOT_ENOUGH_STARTED = Error(errors.Code.UNKNOWN, errors.NOT_ENOUGH_STARTED.text)
-"""etcd sends this one without its code."""
 _URL = re.compile(r"https?://(\[[^\]/]*\]|[^:/\s]*):\d*(\?\S*)?|unixs?://\S*")
 Members = Mapping[int, api.Member]
 
@@ -59,8 +57,7 @@ def change_for(request: api.Message, now: float) -> MemberChange:
     """Return the change that a request asks for. A new member's id comes from its URLs and the second."""
     match request:
         case api.MemberAddRequest(urls, is_learner):
-            if not urls or not all(_URL.fullmatch(one.strip()) for one in urls):
-                raise EtcdError(errors.MEMBER_BAD_URLS)
+            _check_urls(urls)
             member = new_member("", (one.strip() for one in urls), str(int(now)))
             return MemberChange(ADD_LEARNER if is_learner else ADD, replace(member, is_learner=is_learner))
         case api.MemberRemoveRequest(member_id):
@@ -70,6 +67,11 @@ def change_for(request: api.Message, now: float) -> MemberChange:
         case api.MemberPromoteRequest(member_id):
             return MemberChange(ADD, api.Member(member_id), promote=True)
     raise TypeError(f"{type(request).__name__} changes no member")
+
+
+def _check_urls(urls: Collection[str]) -> None:
+    if not urls or not all(_URL.fullmatch(one.strip()) for one in urls):
+        raise EtcdError(errors.MEMBER_BAD_URLS)
 
 
 def _is_quorum(some: int, of: int) -> bool:
@@ -106,7 +108,7 @@ def check_quorum_stays(change: MemberChange, members: Members, me: int, peers: P
     else:
         return
     if not enough:
-        raise EtcdError(NOT_ENOUGH_STARTED)
+        raise EtcdError(errors.NOT_ENOUGH_STARTED)
     if not healthy:
         raise EtcdError(errors.UNHEALTHY)
 
@@ -121,6 +123,8 @@ def check_fits(change: MemberChange, members: Members, removed: Collection[int])
         raise EtcdError(errors.MEMBER_EXISTS)
     if change.promote and not members[member.id].is_learner:
         raise EtcdError(errors.MEMBER_NOT_LEARNER)
+    if change.kind == UPDATE:  # etcd does not look, and its members end on such an entry
+        _check_urls(member.peer_urls)
     taken = {url for one in members.values() if one.id != member.id for url in one.peer_urls}
     if not taken.isdisjoint(member.peer_urls):
         raise EtcdError(errors.PEER_URL_EXISTS)

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kchaos.models.etcd import api, errors
+from kchaos.models.etcd.differences import numbers_of
 from kchaos.models.etcd.errors import Code, Error, EtcdError
 from kchaos.models.etcd.mvcc import Store, validate
 from kchaos.models.etcd.server import members as membership
@@ -38,7 +39,6 @@ class Settings(NamedTuple):
     """`--strict-reconfig-check`."""
     lease_checkpoint_s: float = 0.0
     """How often the leader logs what long leases have left; 0 is never, as without etcd's feature gate."""
-    token_ttl_s: float = 300.0
 
 
 class State:
@@ -50,13 +50,14 @@ class State:
         self.cluster_id, self.member_id = cluster_id, member_id
         self.settings = settings = settings or Settings()
         self.has = frozenset(one for one in versions.DIFFERENCES if one.holds(settings.version))
+        self.not_for_learner = errors.LEARNER_REFUSALS[0]
         self.term = self.leader = self.committed = 0
         """Raft's, as the member last told."""
         self.applied = self.applied_term = 0
         self.leases = Leases(settings.election_s, settings.lease_checkpoint_s)
         self.store = Store(settings.version, self.header, self.leases.all)
         self.auth = users.Auth()
-        self.tokens = users.Tokens(settings.token_ttl_s)
+        self.tokens = users.Tokens()
         self.members = {one.id: one for one in sorted(members, key=lambda one: one.id)}
         self.removed: tuple[int, ...] = ()
         self.alarms: tuple[api.AlarmMember, ...] = ()
@@ -160,7 +161,7 @@ class State:
 
     def refusal(self, error: Error) -> str:
         """Return the `cancel_reason` of a watch that `may_watch` refused."""
-        if error != errors.NOT_FOR_LEARNER and versions.WATCH_TELLS_WHY not in self.has:
+        if versions.WATCH_TELLS_WHY not in self.has:
             error = errors.PERMISSION_DENIED
         return f"rpc error: code = {error.code.name.title().replace('_', '')} desc = {error.text}"
 
@@ -175,7 +176,7 @@ class State:
         if me is not None and me.is_learner:
             serializable = type(request) is api.RangeRequest and request.serializable
             if not serializable and type(request) is not api.StatusRequest:
-                raise EtcdError(errors.NOT_FOR_LEARNER)
+                raise EtcdError(self.not_for_learner)
 
     def _received(self, request: api.Message, token: str, now: float) -> Rights | None:
         """Look the caller up, if that matters, and check what only this member checks."""
@@ -224,6 +225,9 @@ class State:
             return store.txn(request)
         if type(request) is api.PutRequest:
             return store.put(request)
+        if type(request) is api.PassOver:
+            store.pass_over(request.count)
+            return store.txn(request.then)
         header = self.header(store.revision)
         match request:
             case api.DeleteRangeRequest():
@@ -249,8 +253,6 @@ class State:
             case api.LeaseCheckpointRequest(points):
                 for point in points:
                     self.leases.checkpoint(point, now)
-            case api.PassOver(count):
-                store.pass_over(count)
             case Publish(member_id, name, urls):
                 if member_id in self.members:
                     self.members[member_id] = replace(self.members[member_id], name=name, client_urls=urls)
@@ -385,7 +387,7 @@ class State:
         raise TypeError(f"{type(request).__name__} goes through the log")
 
     def _status(self, header: api.Header) -> api.StatusResponse:
-        version = versions.NEWEST.get(self.settings.version, self.settings.version)
+        named = self.settings.version.removeprefix("v")
         troubles = [] if self.leader else [errors.NO_LEADER.text]
         troubles += (
             f"memberID:{one.member_id} " * bool(one.member_id) + f"alarm:{one.alarm.name} " * bool(one.alarm)
@@ -394,7 +396,7 @@ class State:
         tells_storage = versions.STATUS_HAS_STORAGE in self.has
         return api.StatusResponse(
             header,
-            version=version,
+            version=versions.NEWEST.get(named, named),
             db_size=self.db_size,
             leader=self.leader,
             raft_index=self.committed,
@@ -403,6 +405,6 @@ class State:
             errors=tuple(troubles),
             db_size_in_use=space.in_use(self.store),
             is_learner=self.member_id in self.members and self.members[self.member_id].is_learner,
-            storage_version=version.rpartition(".")[0] + ".0" if tells_storage else "",
+            storage_version="{}.{}.0".format(*numbers_of(named)) if tells_storage else "",
             db_size_quota=self.settings.quota_bytes if tells_storage else 0,
         )

@@ -19,6 +19,8 @@ from kchaos.models.etcd.server import versions
 
 ROOT = "root"
 """The name of a user and of a role."""
+TOKEN_TTL_S = 300.0
+"""The default of ``--auth-token-ttl``."""
 T = TypeVar("T")
 
 
@@ -172,10 +174,9 @@ def _granted(held: tuple[api.Permission, ...], new: api.Permission) -> tuple[api
 class Tokens:
     """Simple tokens. They are in memory only, and each member lets them run out by its own clock."""
 
-    __slots__ = ("_known", "_ttl_s")
+    __slots__ = ("_known",)
 
-    def __init__(self, ttl_s: float) -> None:
-        self._ttl_s = ttl_s
+    def __init__(self) -> None:
         self._known: dict[str, tuple[str, float]] = {}
         """The user and the end of each, the least recently used first."""
 
@@ -183,14 +184,14 @@ class Tokens:
         """Make a token valid."""
         while self._known and self._known[oldest := next(iter(self._known))][1] <= now:
             del self._known[oldest]
-        self._known[token] = user, now + self._ttl_s
+        self._known[token] = user, now + TOKEN_TTL_S
 
     def use(self, token: str, now: float) -> str | None:
         """Return a token's user, and prolong it; None if it is not valid."""
         user, end = self._known.pop(token, ("", now))
         if end <= now:
             return None
-        self._known[token] = user, now + self._ttl_s
+        self._known[token] = user, now + TOKEN_TTL_S
         return user
 
     def forget(self, user: str | None = None) -> None:

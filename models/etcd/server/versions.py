@@ -56,6 +56,12 @@ STATUS_FOR_USERS = Difference(
 EMPTY_PERMISSION_REFUSED = Difference(
     "empty-permission-refused", "A permission for an empty range is refused.", ("3.4.25", "3.5.8"), _PULL + "15619"
 )
+MISSING_PERMISSION_REFUSED = Difference(
+    "missing-permission-refused",
+    "A grant without a permission is refused, and does not end the member.",
+    ("3.5.0",),
+    _PULL + "13086",
+)
 ROOT_ROLE_SHOWS_ALL = Difference(
     "root-role-shows-all", "The role root is shown with all rights.", ("3.6.0",), _CODE + "auth/store.go"
 )

@@ -34,6 +34,7 @@ STALE_GET = api.RangeRequest(b"k", serializable=True)
         ({"version": "2.3"}, "not a version of etcd", "3.5.16"),
         ({"snapshot_entries": 0}, "must be more than 0", "write 10000"),
         ({"election_s": 0.3}, "less than five heartbeats", "write 1 for election_s"),
+        ({"election_s": 60}, "refuses an election timeout of 60 s", "at most 50"),
     ],
 )
 def test_an_impossible_cluster_is_reported(settings, message, hint):

@@ -125,6 +125,14 @@ def test_a_checkpoint_keeps_a_new_leader_from_starting_a_lease_anew(version, aft
     assert state.read(ask).ttl == 101
 
 
+@pytest.mark.parametrize("lease_id", [1, 2**40])
+def test_a_checkpoint_is_due_after_its_interval_whatever_the_id(lease_id):
+    state = member(lease_checkpoint_s=30)
+    state.lead(0.0)
+    do(state, api.LeaseGrantRequest(100, lease_id))
+    assert state.next_due == 30.0
+
+
 def test_leases_that_are_revoked_early_leave_nothing_behind():
     state = leased()
     for number in range(100, 600):
@@ -220,6 +228,15 @@ def test_a_lost_member_is_removed_before_another_is_added(request_, peers, error
     if error:
         assert refusal(member().check_change, *arguments) == error
     assert member(strict=not error).check_change(*arguments)
+
+
+@pytest.mark.parametrize("urls", [(), ("b:2380",)])
+def test_an_update_to_bad_urls_is_refused_where_etcd_would_end(urls):
+    state = member()
+    assert commit(state, state.check_change(api.MemberUpdateRequest(B, urls), 1, "", 0.0, Peers())) == (
+        errors.MEMBER_BAD_URLS
+    )
+    assert state.members[B] == MEMBERS[1]
 
 
 def test_a_learner_serves_only_stale_reads_and_is_promoted_once_it_has_caught_up():
