@@ -125,8 +125,7 @@ class _FallBehind:
         self._etcd, self._seat = etcd, etcd.seats[args["target"]]
         self._before, self._cuts = self._seat.snapshots_received, isolate(self._seat.name, etcd.names)
         self._links, self._undone = CutLinks(etcd.world, self._cuts), False
-        if self._cuts:
-            Operator(etcd, self._write)
+        self._writer = Operator(etcd, self._write) if self._cuts else Once({})
 
     async def _write(self, operator: Operator) -> None:
         """Make an entry that the member misses, also in an idle cluster. Even a list of alarms goes through the log."""
@@ -145,7 +144,7 @@ class _FallBehind:
         self._links.undo()
 
     def evidence(self) -> Evidence:
-        return {"snapshots_received": self._seat.snapshots_received - self._before}
+        return {"snapshots_received": self._seat.snapshots_received - self._before, **self._writer.evidence()}
 
 
 class _Restore:

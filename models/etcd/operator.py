@@ -14,6 +14,7 @@ from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.calls import Swap
 from kchaos.models.etcd.cluster import EtcdCluster
 from kchaos.models.etcd.errors import EtcdError
+from kchaos.models.etcd.server.rights import without_code
 from kchaos.models.etcd.spec import PEER_PORT, url
 from kchaos.nemesis.fault import Evidence
 
@@ -22,7 +23,8 @@ RETRY_S = 0.5
 ASK_S = 2.0
 """How long one member is given to answer."""
 SERVES_WITHIN_S = 15.0
-_NO_LOGIN = (errors.USER_EMPTY, errors.INVALID_AUTH_TOKEN, errors.AUTH_OLD_REVISION, errors.PERMISSION_DENIED)
+_REFUSALS = (errors.USER_EMPTY, errors.INVALID_AUTH_TOKEN, errors.AUTH_OLD_REVISION, errors.PERMISSION_DENIED)
+_NO_LOGIN = (*_REFUSALS, *(without_code(one).error for one in _REFUSALS))
 Work = Callable[["Operator"], Coroutine[Any, Any, None]]
 
 

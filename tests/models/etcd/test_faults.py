@@ -123,8 +123,8 @@ def test_a_power_cut_before_the_fsync_loses_or_keeps_the_record():
     assert found == {"nothing": (1, 0, 1), "everything": (0, 1, 0)}
 
 
-def test_an_operator_logs_in_as_root_or_says_that_it_cannot():
-    lab = Lab()
+def secured(**settings):
+    lab = Lab(**settings)
     for request in (
         api.AuthUserAddRequest("root", "secret"),
         api.AuthRoleAddRequest("root"),
@@ -132,6 +132,21 @@ def test_an_operator_logs_in_as_root_or_says_that_it_cannot():
         api.AuthEnableRequest(),
     ):
         lab.ask(request)
+    return lab
+
+
+@pytest.mark.parametrize("version", ["3.4", "3.5", "3.6"])
+@pytest.mark.parametrize("name", ["defragment", "move-leader", "compact"])
+def test_maintenance_logs_in_however_a_version_words_its_refusal(version, name):
+    lab = secured(version=version)
+    lab.etcd.root_password = "secret"
+    (fault,) = lab.inject(name)
+    lab.run(5)
+    assert list(fault.evidence().values()) == [1]
+
+
+def test_an_operator_logs_in_as_root_or_says_that_it_cannot():
+    lab = secured()
     (refused,) = lab.inject("rejoin")
     lab.run(30)
     assert "set root_password" in refused.evidence()["given_up"]
@@ -139,3 +154,12 @@ def test_an_operator_logs_in_as_root_or_says_that_it_cannot():
     lab.inject("replace")
     lab.assert_whole(3)
     assert "etcd-4" in lab.etcd.names
+
+
+def test_falling_behind_says_that_it_cannot_log_in():
+    lab = secured()
+    (fault,) = lab.inject("fall-behind", "follower()")
+    lab.run(5)
+    fault.undo()
+    lab.run(5)
+    assert "set root_password" in fault.evidence()["given_up"]
