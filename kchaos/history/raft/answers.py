@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+import math
+from collections.abc import Container, Iterable, Iterator, Sequence
 
 from kchaos.history.etcd.anomaly import Anomaly, fact, seconds
 from kchaos.history.etcd.events import Event, Log, events_of
@@ -13,6 +14,13 @@ from kchaos.history.record import Mark
 def contradiction(root: str, mark: Mark, message: str, *witnesses: str) -> Anomaly:
     """Return an anomaly whose last witness is what happened at a mark."""
     return Anomaly(root, message, mark.t, tuple(map(fact, (*witnesses, f"at {seconds(mark.t)}, {message}"))))
+
+
+def faults(marks: Sequence[Mark], names: Container[str]) -> list[tuple[Mark, float]]:
+    """Return each injection of these faults in order, and when it was healed."""
+    some = [one for one in marks if one.what == "fault" and one.data["name"] in names]
+    healed = {one.data["step"]: one.t for one in some if one.data["action"] == "healed"}
+    return [(one, healed.get(one.data["step"], math.inf)) for one in some if one.data["action"] == "injected"]
 
 
 def _state(history: KeyHistory, key: str, revision: int) -> Event | None:
@@ -85,7 +93,7 @@ def leases(marks: Sequence[Mark], log: Log) -> Iterator[Anomaly]:
     """Yield the keys that went before their lease had run out, or stayed after it.
 
     A renewal counts from its call. One by a leader that has a successor does not count, since that one cannot know of
-    it. A clock that runs fast may end any lease early.
+    it. A clock that runs fast meanwhile may end a lease so much earlier.
     """
     gone = {one.key: at for at, events in log.revisions.items() for one in events if one.value is None}
     applied: dict[int, Mark] = {}
@@ -93,7 +101,7 @@ def leases(marks: Sequence[Mark], log: Log) -> Iterator[Anomaly]:
     revoked: set[str] = set()
     stale: dict[int, float] = {}
     term = 0
-    drifted = False
+    drifts = faults(marks, ("clock-drift",))
     for mark in marks:
         what, data = mark.what, mark.data
         if what == "raft-apply":
@@ -102,8 +110,6 @@ def leases(marks: Sequence[Mark], log: Log) -> Iterator[Anomaly]:
             term = max(term, data["term"])
         elif what == "raft-lease" and data["event"] == "renewed" and data["term"] < term:
             stale[data["lease"]] = mark.t
-        elif what == "fault":
-            drifted |= data["name"] == "clock-drift" and data["action"] == "injected"
         elif what == "lease" and data["event"] == "revoking":
             revoked.add(data["key"])
         elif what == "lease" and data["event"] == "overdue":
@@ -112,10 +118,13 @@ def leases(marks: Sequence[Mark], log: Log) -> Iterator[Anomaly]:
         elif what == "lease" and (data["event"] == "granted" or stale.get(data["lease"], -1.0) < data["call_s"]):
             renewed.setdefault(data["key"], []).append(mark)
     for key, renewals in renewed.items():
-        if drifted or key in revoked or (end := applied.get(gone.get(key, 0))) is None:
+        if key in revoked or (end := applied.get(gone.get(key, 0))) is None:
             continue
         last = max(renewals, key=lambda one: one.data["call_s"])
-        if end.t < last.data["call_s"] + last.data["ttl"]:
+        began_s = last.data["call_s"]
+        meanwhile = (one.data["args"] for one, healed_s in drifts if one.t <= end.t and healed_s >= began_s)
+        fastest = math.prod(max(1.0, args.get("rate", math.inf)) for args in meanwhile)  # a mark has no defaults
+        if end.t < began_s + last.data["ttl"] / fastest:
             message = f"{end.data['member']} deleted {key} at revision {gone[key]}"
             yield contradiction("too-early", end, message, _renewal(last))
 

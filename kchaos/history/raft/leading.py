@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from kchaos.history.etcd.anomaly import Anomaly, seconds
-from kchaos.history.raft.answers import contradiction
+from kchaos.history.raft.answers import contradiction, faults
 from kchaos.history.record import Mark
 
 TIMEOUTS = 3
@@ -36,11 +36,13 @@ def deposed(marks: Sequence[Mark]) -> Iterator[tuple[Mark, Mark, Mark]]:
 
 def steps_down(marks: Sequence[Mark], election_s: float) -> Iterator[Anomaly]:
     """Yield the leaders that went on for too long after a majority had elected another."""
-    stalls = [one for one in marks if one.what == "fault" and one.data["name"] in STALLS]
-    healed = {one.data["step"]: one.t for one in stalls if one.data["action"] == "healed"}
+    stalls, allowed_s = faults(marks, STALLS), TIMEOUTS * election_s
     for elected, successor, end in deposed(marks):
-        late = [healed.get(one.data["step"], end.t) for one in stalls if one.data["action"] == "injected"]
-        if end.t - max([successor.t, *late]) > TIMEOUTS * election_s:
+        since_s = successor.t
+        for stall, healed_s in stalls:
+            if stall.t <= since_s + allowed_s:
+                since_s = max(since_s, healed_s)
+        if end.t - since_s > allowed_s:
             other = f"at {seconds(successor.t)}, {successor.data['member']} became leader of term"
             message = f"{elected.data['member']} still led term {elected.data['term']}"
             yield contradiction("stayed", end, message, f"{other} {successor.data['term']}")
