@@ -1,4 +1,4 @@
-"""The partitions of a cluster that has a leader. Real and simulated etcd share them."""
+"""The partitions and the latency of a cluster that has a leader. Real and simulated etcd share them."""
 
 from __future__ import annotations
 
@@ -10,6 +10,10 @@ from kchaos.nemesis.shapes import Cuts, between, bridge, halves, isolate, one_wa
 
 Members = tuple[str, ...]
 LEADER_IN = Argument("leader_in", "minority", choices=("minority", "majority"))
+LATENCY = (
+    Argument("latency_ms", 100, 1, 10_000, whole=True, usual=(20, 400)),
+    Argument("jitter_ms", 50, 0, 10_000, whole=True, usual=(0, 200)),
+)
 
 
 class Partition(NamedTuple):

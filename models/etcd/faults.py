@@ -11,7 +11,7 @@ from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.clocks import Drift, Skew
 from kchaos.nemesis.fault import Active, Catalog, Evidence, Kind, Together
 from kchaos.nemesis.links import CutLinks, PoorLinks
-from kchaos.nemesis.partitions import LEADER_IN, PARTITIONS, Partition, others, sides
+from kchaos.nemesis.partitions import LATENCY, LEADER_IN, PARTITIONS, Partition, others, sides
 from kchaos.nemesis.shapes import isolate
 from kchaos.nemesis.targets import Call, Resolved
 
@@ -205,10 +205,7 @@ KINDS: tuple[Kind[EtcdCluster], ...] = (
         "network",
         lambda etcd, args: _poor(etcd, args, delay_s=args["latency_ms"] / 1000, jitter_s=args["jitter_ms"] / 1000),
         "messages sent meanwhile",
-        arguments=(
-            Argument("latency_ms", 100, 1, 10_000, whole=True, usual=(20, 400)),
-            Argument("jitter_ms", 50, 0, 10_000, whole=True, usual=(0, 200)),
-        ),
+        arguments=LATENCY,
     ),
     _lasting(
         "packet-loss",

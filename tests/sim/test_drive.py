@@ -8,7 +8,7 @@ import random
 import pytest
 
 from kchaos.content import Content
-from kchaos.sim.power.disk import SECTOR
+from kchaos.sim.power.disk import AT_END, SECTOR
 from kchaos.sim.power.drive import MOST_UNSAFE_NAMES, Drive
 from kchaos.sim.power.legal import Outcomes
 
@@ -57,7 +57,7 @@ def test_each_sector_of_an_unsynced_write_is_kept_or_lost():
 
 def test_a_growing_file_may_end_early_or_in_zeros():
     drive, file = holding()
-    drive.append(file, b"a" * SECTOR + b"b" * SECTOR)
+    drive.write(file, AT_END, b"a" * SECTOR + b"b" * SECTOR)
     assert sorted(sectors(one["a"]) for one in trees(drive)) == ["", ".", "..", ".b", "a", "a.", "ab"]
     assert sectors(drive.tree(drive.draw(random.Random(0), "zeroed").layout)["a"]) == ".."
 
@@ -65,17 +65,8 @@ def test_a_growing_file_may_end_early_or_in_zeros():
 def test_a_sector_never_has_a_later_write_without_the_earlier():
     drive, file = holding(size=SECTOR)
     drive.write(file, 0, b"a")
-    drive.append(file, b"b")
+    drive.write(file, AT_END, b"b")
     assert [one["a"].data for one in trees(drive)] == [b"ab", b"a", b""]
-
-
-def test_a_sync_saves_only_what_was_written_before_it_began():
-    drive, file = holding(size=SECTOR)
-    drive.write(file, 0, b"a")
-    began = drive.clock
-    drive.append(file, b"b")
-    drive.sync(file, began=began)
-    assert [one["a"].data for one in trees(drive)] == [b"ab", b"a"]
 
 
 def test_a_rename_is_safe_only_after_its_directory_is_synced():
@@ -101,7 +92,7 @@ def test_a_replaced_content_is_all_or_nothing_and_stays_lazy():
 def test_a_sample_has_different_legal_states_of_every_kind():
     drive, file = holding()
     for letter in b"abc":
-        drive.append(file, bytes([letter]) * 900)
+        drive.write(file, AT_END, bytes([letter]) * 900)
     drive.rename("a", "b")
     legal, complete = Outcomes(drive).listed(10_000, random.Random(0))
     sample, all_sampled = Outcomes(drive).listed(50, random.Random(0))
@@ -113,31 +104,30 @@ def test_a_sample_has_different_legal_states_of_every_kind():
 
 def test_bytes_are_made_only_when_a_write_is_damaged_or_read():
     drive, file = holding()
-    drive.append(file, first := Counted(b"abc"))
+    drive.write(file, AT_END, first := Counted(b"abc"))
     drive.sync(file)
-    drive.append(file, Counted(b"def"))
+    drive.write(file, AT_END, Counted(b"def"))
     drive.cut_power(drive.draw(random.Random(0), "data"))
     assert not first.made
-    drive.append(drive.open("a"), b"ghi")
+    drive.write(drive.open("a"), AT_END, b"ghi")
     drive.truncate(drive.open("a"))
     assert drive.read("a") == Content(6, b"abcghi")
 
 
 def test_a_flipped_bit_outlasts_a_power_cut_and_moves_no_write():
     drive, file = holding(b"abc", 9)
-    drive.append(file, b"d")
+    drive.write(file, AT_END, b"d")
     drive.flip("a", 8)
-    drive.append(file, b"e")
+    drive.write(file, AT_END, b"e")
     assert [one["a"] for one in trees(drive)] == [Content(9, b"accde"), Content(9, b"accd")]
 
 
-@pytest.mark.parametrize("fault", ["ENOSPC", None])
-def test_a_full_disk_takes_only_writes_to_allocated_room(fault):
+def test_a_full_disk_takes_only_writes_to_allocated_room():
     drive, file = holding(size=10)
-    drive.failing, drive.capacity_bytes = fault, None if fault else 10
-    drive.append(file, b"x" * 10)
+    drive.failing = "ENOSPC"
+    drive.write(file, AT_END, b"x" * 10)
     drive.sync(file)
-    for call in (lambda: drive.append(file, b"x"), lambda: drive.allocate(file, 11), lambda: drive.create("b")):
+    for call in (lambda: drive.write(file, AT_END, b"x"), lambda: drive.allocate(file, 11), lambda: drive.create("b")):
         with pytest.raises(OSError, match="No space left"):
             call()
     assert trees(drive) == [{"a": Content(10, b"x" * 10)}]
@@ -145,9 +135,9 @@ def test_a_full_disk_takes_only_writes_to_allocated_room(fault):
 
 def test_a_sync_that_fails_saves_nothing():
     drive, file = holding(size=1)
-    drive.append(file, b"x")
+    drive.write(file, AT_END, b"x")
     drive.failing = "EIO"
-    for call in (lambda: drive.sync(file), lambda: drive.read("a"), lambda: drive.append(file, b"y")):
+    for call in (lambda: drive.sync(file), lambda: drive.read("a"), lambda: drive.write(file, AT_END, b"y")):
         with pytest.raises(OSError, match="'a'") as raised:
             call()
         assert raised.value.errno == errno.EIO
@@ -160,7 +150,7 @@ def test_memory_is_bounded_without_a_sync_of_the_directory():
     for number in range(3000):
         drive.write(pages, number % 3, b"%d" % (number % 10))
         drive.replace(database, b"%d" % number)
-        drive.append(drive.create(f"{number}.snap"), b"x")
+        drive.write(drive.create(f"{number}.snap"), AT_END, b"x")
         for file in (pages, database, drive.open(f"{number}.snap")):
             drive.sync(file)
         if number:
@@ -168,3 +158,16 @@ def test_memory_is_bounded_without_a_sync_of_the_directory():
     assert len(drive.inodes) < MOST_UNSAFE_NAMES
     assert sum(len(one.changes) for one in drive.inodes.values()) < 50
     assert (drive.read("a").data, drive.read("db").data) == (b"789", b"2999")
+
+
+def test_a_disk_made_from_a_state_syncs_a_renamed_file():
+    first = Drive()
+    file = first.create("a")
+    for _ in range(3):
+        first.write(file, AT_END, b"x")
+    first.sync(file), first.sync_dir(".")
+    drive = first.after(first.draw(random.Random(0), "nothing"))
+    drive.rename("a", "b")
+    drive.write(drive.open("b"), AT_END, b"y")
+    drive.sync(drive.open("b"))
+    assert drive.after(drive.draw(random.Random(0), "data")).read("b").data == b"xxxy"

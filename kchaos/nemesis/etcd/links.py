@@ -11,7 +11,7 @@ from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.etcd.evidence import EvidenceCollector
 from kchaos.nemesis.etcd.target import Target
 from kchaos.nemesis.fault import Active, Evidence, Kind
-from kchaos.nemesis.partitions import PARTITIONS, Members, Partition, others
+from kchaos.nemesis.partitions import LATENCY, PARTITIONS, Members, Partition, others
 from kchaos.nemesis.shapes import Cuts, isolate, one_way
 from kchaos.real.cluster import Undo
 
@@ -145,8 +145,7 @@ KINDS: tuple[Kind[Target], ...] = (
         "all traffic between a member and its peers is delayed",
         "latency",
         "bytes held, terms, leaders",
-        Argument("latency_ms", 100, 1, 10_000, whole=True, usual=(20, 400)),
-        Argument("jitter_ms", 50, 0, 10_000, whole=True, usual=(0, 200)),
+        *LATENCY,
     ),
     _toxic_kind(
         "bandwidth",

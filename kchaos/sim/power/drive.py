@@ -23,9 +23,9 @@ class Drive(Disk):
     Calls raise OSError as the system's do. They take no time: whoever syncs waits ``sync_s``, and calls ``sync`` then.
     """
 
-    def __init__(self, capacity_bytes: int | None = None, sync_s: float = 0.0) -> None:
+    def __init__(self) -> None:
         super().__init__()
-        self.capacity_bytes, self.sync_s = capacity_bytes, sync_s
+        self.sync_s = 0.0
         self.failing: str | None = None
         """EIO fails whatever reads or changes a file; ENOSPC whatever needs room that is not allocated yet."""
         self.clock = 0
@@ -118,10 +118,10 @@ class Drive(Disk):
     # Data
 
     def write(self, file: int, offset: int, data: Lazy) -> None:
-        """Write at an offset, or at ``AT_END``."""
+        """Write at an offset, or at ``AT_END``, whose place need not be known until the bytes are needed."""
         inode = self.inodes[file]
         end = (inode.position if offset == AT_END else offset) + len(data)
-        if self.failing or self.capacity_bytes is not None:
+        if self.failing:
             self._room(end - inode.size, file)
         if data:
             self.clock += 1
@@ -130,11 +130,7 @@ class Drive(Disk):
             if end > inode.size:
                 inode.size = end
             if self.listener:
-                self._tell("write", file, self.clock)
-
-    def append(self, file: int, data: Lazy) -> None:
-        """Write where the last write ended, which need not be known until the bytes are needed."""
-        self.write(file, AT_END, data)
+                self._tell("write", file)
 
     def replace(self, file: int, data: Lazy) -> None:
         """Give a file a new content, all or nothing: the commit of a database that guards itself against tearing."""
@@ -144,7 +140,7 @@ class Drive(Disk):
         inode.changes.append(Change(self.clock, 0, data, replaces=True))
         inode.size = inode.position = len(data)
         self._folds_at[file] = 0
-        self._tell("write", file, self.clock)
+        self._tell("write", file)
 
     def truncate(self, file: int, size: int = AT_END) -> None:
         """Set the size, by default to where the last write ended."""
@@ -161,21 +157,20 @@ class Drive(Disk):
         self.clock += 1
         inode.changes.append(Change(self.clock, offset, aside=name == "allocate"))
         inode.size, inode.position = size, min(inode.position, size)
-        self._tell(name, file, self.clock)
+        self._tell(name, file)
 
-    def sync(self, file: int, name: Name = "fsync", began: int | None = None) -> None:
-        """End an fsync or fdatasync. It saves what was done until ``clock`` was ``began``, by default everything."""
+    def sync(self, file: int, name: Name = "fsync") -> None:
+        """End an fsync or fdatasync. It saves all that was done, since a member writes nothing meanwhile."""
         if self.failing == "EIO":
             raise _error("EIO", self.path(file))
         inode = self.inodes[file]
         self.clock += 1
-        began = self.clock if began is None else began + 1
-        if began == self.clock and not (inode.directory or inode.unsafe_names):
-            inode.synced, inode.synced_size = len(inode.changes), inode.size
+        if inode.directory or inode.unsafe_names:
+            self._sync(file, Call(name, self.clock, self.clock, ""))
         else:
-            self._sync(file, Call(name, began, self.clock, ""))
+            inode.synced, inode.synced_size = len(inode.changes), inode.size
         if self.listener:
-            self._tell(name, file, began)
+            self._tell(name, file)
         elif len(inode.changes) == inode.synced >= self._folds_at.get(file, _FOLDS_FROM):
             self._fold(file)
 
@@ -217,21 +212,13 @@ class Drive(Disk):
         """Return the name that an open file has now."""
         return next((path for path, inode in self.paths().items() if inode == file), "." if file == ROOT else "")
 
-    def used_bytes(self) -> int:
-        """Return the size of all files."""
-        return sum(self.inodes[inode].size for inode in self._names.values())
-
     def _room(self, more: int, file: int | str) -> None:
-        full = self.failing == "ENOSPC" or (
-            more > 0 and self.capacity_bytes is not None and self.used_bytes() + more > self.capacity_bytes
-        )
-        if self.failing == "EIO" or (full and more > 0):
-            path = file if isinstance(file, str) else self.path(file)
-            raise _error("EIO" if self.failing == "EIO" else "ENOSPC", path)
+        if self.failing == "EIO" or (self.failing and more > 0):
+            raise _error(self.failing, file if isinstance(file, str) else self.path(file))
 
-    def _tell(self, name: Name, file: int, began: int) -> None:
+    def _tell(self, name: Name, file: int) -> None:
         if self.listener:
-            self.listener(Call(name, began, self.clock, self.path(file), file))
+            self.listener(Call(name, self.clock, self.clock, self.path(file), file))
 
     # Faults
 
@@ -249,7 +236,8 @@ class Drive(Disk):
 
     def after(self, state: State) -> Drive:
         """Return another disk in one of this one's states."""
-        drive = Drive(self.capacity_bytes, self.sync_s)
+        drive = Drive()
+        drive.sync_s, drive.clock = self.sync_s, self.clock  # its changes keep their numbers
         drive._mount(self._left_of(state))
         return drive
 

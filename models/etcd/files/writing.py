@@ -10,6 +10,7 @@ from kchaos.models.etcd.files import requests
 from kchaos.models.etcd.files.pieces import DATABASE, RECORD_BYTES, SNAP, WAL, Backend, Item, Owner, Records, SnapFile
 from kchaos.models.etcd.files.reading import Reading, Recovered, Tail, segment_names
 from kchaos.models.etcd.raft import messages as raft
+from kchaos.models.etcd.raft.rules import must_sync
 from kchaos.models.etcd.server import Image
 from kchaos.sim.power.disk import AT_END
 from kchaos.sim.power.drive import Drive
@@ -33,11 +34,6 @@ class Fatal(Exception):
 
 class BrokenRule(AssertionError):
     """The caller has asked for files that etcd could not start on."""
-
-
-def must_sync(before: HardState, state: HardState, entries: Sequence[Entry]) -> bool:
-    """Return whether Raft needs this on disk before it answers (Figure 2). A commit index can be learnt again."""
-    return bool(entries) or state.term != before.term or state.vote != before.vote
 
 
 def check_rule(snapshot: int, applied: int, commit: int, last: int) -> None:
@@ -176,7 +172,7 @@ class Files:
         if state is not None and state != before:
             self._buffer.append(state)
             self._state = state
-        if must_sync(before, self._state, entries):
+        if must_sync(before, self._state, bool(entries)):
             self._flush(_SAVING, size)
             if self._used >= self._segment_bytes:
                 self._cut()

@@ -10,10 +10,10 @@ MAX_OPS = 128
 """The default of ``--max-txn-ops``."""
 
 
-def validate(request: object, max_ops: int = MAX_OPS) -> None:
+def validate(request: object) -> None:
     """Raise EtcdError for a range, put, delete or transaction that etcd refuses unseen. Other requests pass."""
     if isinstance(request, Op):
-        _check_form(request, max_ops)
+        _check_form(request, MAX_OPS)
     if type(request) is TxnRequest:
         check_duplicates(request.success)
         check_duplicates(request.failure)

@@ -65,9 +65,9 @@ class Watchers:
         self._of_key: dict[bytes, dict[Watcher, None]] = {}
         self._of_ranges: dict[Watcher, None] = {}
 
-    def open(self, wake: Callable[[], object], fragment_bytes: int = FRAGMENT_BYTES) -> Stream:
+    def open(self, wake: Callable[[], object]) -> Stream:
         """Open a stream. `wake` is called when it was empty and now has something to `take`."""
-        return Stream(self, wake, fragment_bytes)
+        return Stream(self, wake)
 
     def notify(self, changes: list[Record]) -> None:
         """Give the changes of the newest revision to those in step."""
@@ -152,10 +152,10 @@ def first_batch(records: list[Record]) -> list[Record]:
 class Stream:
     """The watches of one client, and the responses that it has not yet taken."""
 
-    __slots__ = ("_all", "_fragment_bytes", "_next_id", "_queue", "_store", "_wake", "_watchers")
+    __slots__ = ("_all", "_next_id", "_queue", "_store", "_wake", "_watchers")
 
-    def __init__(self, watchers: Watchers, wake: Callable[[], object], fragment_bytes: int) -> None:
-        self._all, self._store, self._wake, self._fragment_bytes = watchers, watchers.store, wake, fragment_bytes
+    def __init__(self, watchers: Watchers, wake: Callable[[], object]) -> None:
+        self._all, self._store, self._wake = watchers, watchers.store, wake
         self._watchers: dict[int, Watcher] = {}
         self._queue: list[WatchResponse] = []
         self._next_id = 0
@@ -227,7 +227,7 @@ class Stream:
         if events:
             watcher.quiet = False
             response = WatchResponse(store.header(store.revision), watcher.id, events=tuple(events))
-            for part in _fragments(response, self._fragment_bytes) if request.fragment else (response,):
+            for part in _fragments(response) if request.fragment else (response,):
                 self.put(part)
 
     def previous(self, kv: api.KeyValue) -> api.KeyValue | None:
@@ -270,18 +270,18 @@ class Stream:
         return self._next_id - 1
 
 
-def _fragments(response: WatchResponse, limit_bytes: int) -> list[WatchResponse]:
-    """Split a response into parts below the limit, of at least one event. All but the last are marked."""
+def _fragments(response: WatchResponse) -> list[WatchResponse]:
+    """Split a response into parts below FRAGMENT_BYTES, of at least one event. All but the last are marked."""
     header = response.header
     numbers = header.cluster_id, header.member_id, header.revision, header.raft_term
     empty = len(wire.message(wire.message(*[one or None for one in numbers]), response.watch_id % 2**64 or None))
     sizes = list(map(_size_bytes, response.events))
-    if empty + sum(sizes) < limit_bytes:
+    if empty + sum(sizes) < FRAGMENT_BYTES:
         return [response]
     empty += len(wire.message(True))  # the mark
     parts, first, size = [], 0, empty
     for at, more in enumerate(sizes):
-        if at > first and size + more >= limit_bytes:
+        if at > first and size + more >= FRAGMENT_BYTES:
             parts.append(replace(response, fragment=True, events=response.events[first:at]))
             first, size = at, empty
         size += more
