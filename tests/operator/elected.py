@@ -1,6 +1,7 @@
 """A right controller of Caches for tests: it lists from the cache, holds a Lease, and names resourceVersions.
 
-`--port N` makes it listen there.
+`--port N` makes it listen there. With `--fence POD`, that replica exits when it cannot renew the Lease in time.
+No other does: a busy machine would look like a lost Lease, and end runs that are about something else.
 """
 
 import argparse
@@ -20,7 +21,7 @@ DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 LEASE_S = 6
 
 
-def hold_lease(renewed):
+def hold_lease(renewed, every_s):
     seen, seen_s = None, 0.0
     while True:
         with suppress(OSError, HTTPException):
@@ -35,7 +36,7 @@ def hold_lease(renewed):
             elif seen["holderIdentity"] == spec["holderIdentity"] or asked_s - seen_s > LEASE_S:
                 kube.request("PUT", f"{LEASES}/leader", {**leases[0], "spec": spec})
                 renewed.append(asked_s)
-        time.sleep(0.5)
+        time.sleep(every_s)
 
 
 def fence(renewed):
@@ -59,12 +60,15 @@ def reconcile():
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--port", type=int)
+    parser.add_argument("--fence")
     options, renewed = parser.parse_args(), []
+    every_s = 0.5 if options.fence else LEASE_S / 3
     with socket.create_server(("127.0.0.1", options.port or 0)):
-        threading.Thread(target=hold_lease, args=(renewed,), daemon=True).start()
+        threading.Thread(target=hold_lease, args=(renewed, every_s), daemon=True).start()
         while not renewed:
             time.sleep(0.02)
-        threading.Thread(target=fence, args=(renewed,), daemon=True).start()
+        if options.fence == os.environ["POD_NAME"]:
+            threading.Thread(target=fence, args=(renewed,), daemon=True).start()
         kube.run(reconcile, CACHES, DEPLOYMENTS)
 
 

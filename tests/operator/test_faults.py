@@ -14,7 +14,7 @@ from kchaos.engine.operator.lab import Known, together
 from kchaos.engine.operator.process import Command
 from kchaos.engine.operator.runners import Here
 from kchaos.fixtures import operators
-from kchaos.history.operator.steps import CRASHES, KINDS
+from kchaos.history.operator.steps import CRASHES, KINDS, Fault
 from kchaos.history.operator.trace import ACTOR, STRANGER, WRITES
 
 pytestmark = pytest.mark.slow
@@ -25,13 +25,24 @@ async def _wait(_):
     return True
 
 
-@pytest.fixture(scope="module")
+def _runner(program, *arguments):
+    """Return the operations on a sample, and what runs a controller of this folder."""
+    command = [sys.executable, "-P", str(Path(__file__).with_name(program)), *arguments]
+    setup = read_setup(command, crds=[MANIFESTS / "crd.yaml"], samples=[MANIFESTS / "sample.yaml"], warn=print)
+    return setup.operations, Here(setup, Command(setup.command, setup.folder))
+
+
+@pytest.fixture(autouse=True)
+def _learns_fast(monkeypatch):
+    for name in ("LEARNING_S", "FIRST_LEARNING_S", "UNANSWERED_S"):
+        monkeypatch.setattr(waits, name, 0.5)
+
+
+@pytest.fixture
 def swept():
     """Return what is known without faults, the candidates, and a run of the first fault of each kind."""
-    command = [sys.executable, "-P", str(Path(__file__).with_name("elected.py"))]
-    setup = read_setup(command, crds=[MANIFESTS / "crd.yaml"], samples=[MANIFESTS / "sample.yaml"], warn=print)
-    operations = (*setup.operations[:3], next(one for one in setup.operations if one.verb == "delete"))
-    here, slots = Here(setup, Command(setup.command, setup.folder)), asyncio.Semaphore(5)
+    (every, here), (_, fenced) = _runner("elected.py"), _runner("elected.py", "--fence", "controller-1")
+    operations, slots = (*every[:3], next(one for one in every if one.verb == "delete")), asyncio.Semaphore(5)
 
     async def sweep():
         known = Known(await together(here.run(Job(operations), _wait) for _ in range(2)))
@@ -40,15 +51,15 @@ def swept():
         async def run(faults):
             async with slots:
                 job = Job(operations[: faults[0].operation + 2], faults, known.reference, known.pace, 20.0)
-                return faults[0].kind, await here.run(job, _wait)
+                return faults[0].kind, await (fenced if faults[0].kind == "lost-leadership" else here).run(job, _wait)
 
+        first = {kind: faults[0] for kind, faults in possible.items()}
+        # Not at the deletion: a controller that misses it fights the garbage collector for half a minute.
+        first["missed-events"] = min(possible["missed-events"], key=lambda faults: faults[0].operation)
         slow_first = sorted(possible, key=lambda kind: kind not in ("lost-leadership", "node-loss"))
-        return known, possible, dict(await together(run(possible[kind][0]) for kind in slow_first))
+        return known, possible, dict(await together(run(first[kind]) for kind in slow_first))
 
-    with pytest.MonkeyPatch.context() as patch:
-        for name in ("LEARNING_S", "FIRST_LEARNING_S", "UNANSWERED_S"):
-            patch.setattr(waits, name, 0.5)
-        return asyncio.run(sweep())
+    return asyncio.run(sweep())
 
 
 def _struck(trace):
@@ -83,6 +94,18 @@ def test_every_kind_strikes_and_is_survived(swept):
     _check_errors(runs)
     _check_views(runs)
     _check_others(runs)
+
+
+def test_a_fault_that_waits_for_quiet_strikes_after_a_late_end_state(monkeypatch):
+    monkeypatch.setattr(waits, "DOUBT_S", 0.1)
+    (operations, prompt), (_, late) = _runner("paced.py", "1", "0", "0"), _runner("paced.py", "1", "0", "1.5")
+    fault = Fault(kind="resync", operation=1)
+
+    async def run():
+        known = Known([await prompt.run(Job(operations[:2]), _wait)])
+        return await late.run(Job(operations[:2], (fault,), known.reference, known.pace), _wait)
+
+    assert asyncio.run(run()).struck
 
 
 def _check_candidates(baseline, possible):

@@ -38,7 +38,7 @@ class _Known:
         return [] if self.reference.matches(1, trace.stages[1].state) else [WRONG]
 
 
-def swept(count, after_waiting, control="right", strikes=True, jobs=3):
+def swept(count, after_waiting, control="right", strikes=True, jobs=3, late_before=False):
     """Sweep a controller whose end state is wrong after each fault, and ``after_waiting(nth)`` in the end."""
     known, seen = _Known(), SimpleNamespace(sightings=[], runs=0, waited=0)
 
@@ -46,7 +46,7 @@ def swept(count, after_waiting, control="right", strikes=True, jobs=3):
         if not job.faults:
             return _trace(control, pause_s=30.0)
         seen.runs += 1
-        so_far = _trace("wrong" if strikes else "right", job.faults, strikes)
+        so_far = _trace("wrong" if strikes else "right", job.faults, strikes and not late_before)
         if not known.problems(so_far) or not await linger(so_far):
             return so_far
         await asyncio.sleep(0.02 * job.faults[0].at.nth)
@@ -73,6 +73,11 @@ def test_a_back_off_is_waited_for_in_every_run():
     seen = swept(2 * WAITERS + 1, lambda _: "right")
     assert (set(seen.ended), seen.sightings, seen.waited) == ({"healed late"}, [], 2 * WAITERS + 1)
     assert seen.sweep.healed_after_s == {"crash-answered": 60.0}
+
+
+def test_a_delay_before_the_fault_is_not_the_faults():
+    seen = swept(1, lambda _: "right", late_before=True)
+    assert (seen.ended, seen.waited, seen.sweep.healed_after_s) == (["held"], 1, {})
 
 
 def test_a_problem_that_stands_is_waited_for_once():

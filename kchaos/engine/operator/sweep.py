@@ -120,7 +120,8 @@ class Sweep:
     def _tried(self, faults: Faults, trace: Trace, problems: list[Problem], attempt: _Attempt) -> Tried:
         if problems and problems[0].severity != "info":
             return Tried(faults, "problem", struck_text(trace), *root_of(problems[0]))
-        if not (attempt.waits and attempt.so_far is not None and self._problems(attempt.so_far)):
+        so_far = attempt.so_far  # what was late before the fault is not the fault's doing
+        if not (attempt.waits and so_far is not None and so_far.struck and self._problems(so_far)):
             return Tried(faults, "held", struck_text(trace))
         pause_s, kind = max(stage.longest_pause_s for stage in trace.stages[1:]), faults[0].kind
         self.healed_after_s[kind] = max(self.healed_after_s.get(kind, 0.0), pause_s)

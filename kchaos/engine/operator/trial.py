@@ -127,10 +127,12 @@ class _Trial:
             self._trace.stages.append(msgspec.structs.replace(self._ended(began_s), ended="refused", why=error.message))
             self._void = strikes.active and "webhook" in error.message
             return not (self._job.probe or self._void)
-        while (ending := await self._settle(index)) != "wrong" and not self._gave_up and await strikes.at_rest():
-            pass
-        if ending == "wrong" and self._job.reference is not None and await self._linger(self._so_far(began_s)):
-            ending = await self._quiet.wait(self._job.pace.alert_s(index), self._is_right, self._job.patience_s)
+        while True:
+            ending = await self._settle(index)
+            if ending == "wrong" and self._job.reference is not None and await self._linger(self._so_far(began_s)):
+                ending = await self._quiet.wait(self._job.pace.alert_s(index), self._is_right, self._job.patience_s)
+            if ending == "wrong" or self._gave_up or not await strikes.at_rest():
+                break
         if self._job.wait_out and index == len(self._job.operations) - 1:
             await self._quiet.wait(0.0, lambda: False, self._job.patience_s)
         if not strikes.active:
