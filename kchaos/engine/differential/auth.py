@@ -13,7 +13,7 @@ from kchaos.engine.differential.side import Side
 from kchaos.engine.differential.steps import ask, clear, labels, of, sequences
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.server.users import NO_PASSWORD_USER, ROOT
-from kchaos.models.etcd.server.versions import WATCH_TELLS_WHY
+from kchaos.models.etcd.server.versions import MISSING_PERMISSION_REFUSED, WATCH_TELLS_WHY
 
 _READ, _WRITE, _BOTH = api.PermissionType
 _PASSWORDS = "old", "new"
@@ -38,7 +38,8 @@ _PERMISSION = st.builds(
 _USES = (
     *(_GET, _PUT, _PUT, _DELETE, _TXN, _TXN, _txn(_TXN)),
     _SPAN.map(lambda span: api.WatchCreateRequest(*span)),
-    st.builds(api.LeaseGrantRequest, of(1000), _LEASE) | st.builds(api.LeaseRevokeRequest, _LEASE),
+    st.builds(api.LeaseGrantRequest, of(1000), _LEASE),
+    st.builds(api.LeaseRevokeRequest, of(1, 2, 3)),
     st.builds(api.LeaseKeepAliveRequest, _LEASE) | st.builds(api.LeaseTimeToLiveRequest, _LEASE, st.booleans()),
     of(api.LeaseLeasesRequest(), api.MemberListRequest(), api.StatusRequest(), api.AlarmRequest(), api.HashRequest()),
     of(api.CompactionRequest(10**9), api.MoveLeaderRequest(7), api.MemberRemoveRequest(7), api.HashKVRequest(10**9)),
@@ -53,7 +54,9 @@ _MANAGES = (
     st.builds(api.AuthUserChangePasswordRequest, _USER, of(*_PASSWORDS))
     | of(api.AuthUserChangePasswordRequest("bob", ""), api.AuthenticateRequest("bob", "")),
     st.builds(api.AuthUserGrantRoleRequest, _USER, _ROLE) | st.builds(api.AuthUserRevokeRoleRequest, _USER, _ROLE),
-    st.builds(api.AuthRoleGrantPermissionRequest, _ROLE, _PERMISSION),
+    st.builds(
+        api.AuthRoleGrantPermissionRequest, _ROLE, of(_PERMISSION, _PERMISSION, st.none()).flatmap(lambda one: one)
+    ),
     st.builds(lambda role, span: api.AuthRoleRevokePermissionRequest(role, *span), _ROLE, _SPAN),
     *[st.builds(api.AuthenticateRequest, of("ann", "bob", "eve", ROOT), of(*_PASSWORDS))] * 2,
     of(api.AuthDisableRequest(), api.AuthEnableRequest())
@@ -71,6 +74,7 @@ _SETUP = (
     *(api.AuthRoleAddRequest(name) for name in ("one", "two")),
     *(api.AuthUserGrantRoleRequest(*two) for two in ((ROOT, ROOT), ("ann", "one"), ("bob", "one"), ("bob", "two"))),
     *(api.LeaseGrantRequest(1000, 1), api.PutRequest(b"c", lease=1), api.AuthenticateRequest(ROOT, "old")),
+    *(api.LeaseGrantRequest(1000, 3), api.PutRequest(b"0", lease=3)),  # no role is ever granted this key
 )
 _GRANTS = st.lists(st.builds(api.AuthRoleGrantPermissionRequest, of("one", "two"), _PERMISSION), min_size=4, max_size=4)
 _LOGINS = api.AuthEnableRequest(), *(api.AuthenticateRequest(name, "old") for name in (ROOT, "ann", "bob"))
@@ -85,6 +89,8 @@ def play(side: Side, sequence: tuple[list[Any], list[tuple[str, Any]]]) -> None:
         if isinstance(request, api.WatchCreateRequest):
             _watch(side, request, token, who)
             continue
+        if _ends_member(request, side.version):
+            continue
         answer = ask(side, request, token, who)
         if isinstance(answer, api.AuthenticateResponse):
             tokens[request.name] = answer.token
@@ -98,6 +104,11 @@ def play(side: Side, sequence: tuple[list[Any], list[tuple[str, Any]]]) -> None:
     for name in side.call(api.AuthRoleListRequest()).roles:
         side.call(api.AuthRoleDeleteRequest(name))
     clear(side)
+
+
+def _ends_member(request: api.Message, version: str) -> bool:
+    missing = isinstance(request, api.AuthRoleGrantPermissionRequest) and request.perm is None
+    return missing and not MISSING_PERMISSION_REFUSED.holds(version)
 
 
 def _root(side: Side) -> str:
@@ -131,6 +142,8 @@ KIND = Kind(
         *(errors.USER_EXISTS, errors.USER_NOT_FOUND, errors.USER_EMPTY, NO_PASSWORD_USER, errors.INVALID_AUTH_TOKEN),
         *(errors.ROLE_EXISTS, errors.ROLE_NOT_FOUND, errors.ROLE_EMPTY, errors.ROLE_NOT_GRANTED),
         *(errors.PERMISSION_NOT_GRANTED, errors.PERMISSION_DENIED, errors.INVALID_AUTH_MANAGEMENT),
+        errors.PERMISSION_NOT_GIVEN,
     ),
+    only_with={errors.PERMISSION_NOT_GIVEN.text: MISSING_PERMISSION_REFUSED},
     flags=("--bcrypt-cost=4",),
 )

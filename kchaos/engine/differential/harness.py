@@ -19,6 +19,7 @@ from kchaos.engine.differential.real import RealSide
 from kchaos.engine.differential.side import Side, differing, shown
 from kchaos.errors import HarnessError
 from kchaos.models.etcd import api
+from kchaos.models.etcd.differences import Difference
 from kchaos.models.etcd.errors import Error
 from kchaos.models.etcd.mvcc import History
 from kchaos.nemesis.strategies import seeded
@@ -36,6 +37,8 @@ class Kind:
     """The one script for both sides. What it notes is compared."""
     wanted: Sequence[str] = ()
     """What must be counted on each real member, or the run has shown too little."""
+    only_with: Mapping[str, Difference] = field(default_factory=dict)
+    """Those of ``wanted`` that older versions cannot answer with."""
     flags: Sequence[str] = ()
     """For the real member."""
     spec: Mapping[str, Any] = field(default_factory=dict)
@@ -76,14 +79,17 @@ class Outcome:
     @property
     def missing(self) -> list[str]:
         """What was wanted and never came about."""
-        return [
-            f"{one} ({version})" for version, got in self.counts.items() for one in self.kind.wanted if not got[one]
-        ]
+        wanted = self.kind.wanted
+        return [f"{one} ({version})" for version in self.counts for one in wanted if self._cell(one, version) == "0"]
+
+    def _cell(self, label: str, version: str) -> str:
+        difference = self.kind.only_with.get(label)
+        return "-" if difference and not difference.holds(version) else f"{self.counts[version][label]:,}"
 
     def table(self) -> str:
         """Return how often each wanted operation and error came about."""
         rows = [("", *self.counts)]
-        rows += [(one, *[f"{counts[one]:,}" for counts in self.counts.values()]) for one in self.kind.wanted]
+        rows += [(one, *[self._cell(one, version) for version in self.counts]) for one in self.kind.wanted]
         width = max(len(row[0]) for row in rows)
         lines = [row[0].ljust(width) + "".join(cell.rjust(9) for cell in row[1:]) for row in rows]
         return "\n".join([f"{self.sequences:,} sequences of {self.kind.name}", *lines])

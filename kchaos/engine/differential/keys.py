@@ -20,6 +20,7 @@ from kchaos.engine.differential.watching import BELL, Watching
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.api import FROM_KEY, Compare, CompareTarget, DeleteRangeRequest, PutRequest, TxnRequest
 from kchaos.models.etcd.mvcc import MAX_OPS, watch
+from kchaos.models.etcd.server.space import MAX_REQUEST_BYTES
 
 LEASE, NO_LEASE = 7, 8
 KEYS = b"a", b"a/1", b"a/2", b"b", b"c\xff"
@@ -112,8 +113,9 @@ _WIDE = [
     TxnRequest(success=(_READ,) * (MAX_OPS + 1)),
     TxnRequest((Compare(b"a"),) * MAX_OPS),
     *(TxnRequest((Compare(b"a"),) * (MAX_OPS - 1), failure=(TxnRequest(success=(_READ,) * n),)) for n in (1, 2)),
+    PutRequest(b"a", bytes(MAX_REQUEST_BYTES)),
 ]
-"""At the limit of operations, and beyond it."""
+"""At the limit of operations, and beyond it or that of bytes."""
 _watch = _request(
     api.WatchCreateRequest,
     _SPANS,
@@ -218,14 +220,9 @@ def play(side: Side, steps: Sequence[api.Message]) -> None:
     side.ask(api.HashKVRequest())
 
 
-def _operations(request: TxnRequest) -> Iterator[api.Message]:
-    for op in (*request.success, *request.failure):
-        yield from _operations(op) if isinstance(op, TxnRequest) else (op,)
-
-
 def _deletes_and_puts(request: TxnRequest) -> bool:
     """Whether one key may be deleted and put. etcd refuses that, unless the deleted range has no end."""
-    ops = list(_operations(request))
+    ops = list(_ops(request))
     endless = any(isinstance(op, DeleteRangeRequest) and op.range_end == FROM_KEY for op in ops)
     return endless and any(isinstance(op, PutRequest) for op in ops)
 
@@ -251,7 +248,7 @@ def _fields(*kinds: type[api.Message]) -> list[str]:
 
 _ERRORS = (
     *(errors.EMPTY_KEY, errors.KEY_NOT_FOUND, errors.VALUE_PROVIDED, errors.LEASE_PROVIDED, errors.LEASE_NOT_FOUND),
-    *(errors.TOO_MANY_OPS, errors.DUPLICATE_KEY, errors.COMPACTED, errors.FUTURE_REVISION),
+    *(errors.TOO_MANY_OPS, errors.DUPLICATE_KEY, errors.COMPACTED, errors.FUTURE_REVISION, errors.REQUEST_TOO_LARGE),
 )
 KIND = Kind(
     "keys, transactions, watches and compactions",

@@ -89,7 +89,7 @@ class _Script:
             added, present = side.call(request), side.call(request)
             side.call(api.MemberRemoveRequest(added.member.id))
             removed = side.call(request)
-            if not isinstance(removed, api.MemberAddResponse):
+            if isinstance(removed, errors.Error):
                 break
             side.call(api.MemberRemoveRequest(removed.member.id))  # the next second had begun
         side.count(present)

@@ -11,7 +11,8 @@ from kchaos.models.etcd import api
 from kchaos.models.etcd.calls import DEADLINE, Call, Hangup, Reply
 from kchaos.models.etcd.cluster import EtcdCluster
 from kchaos.models.etcd.errors import Error, EtcdError
-from kchaos.models.etcd.mvcc import History
+from kchaos.models.etcd.mvcc import History, Store
+from kchaos.models.etcd.mvcc.watch import Watchers
 from kchaos.models.etcd.spec import Spec, address, named
 from kchaos.sim.world import World
 
@@ -34,17 +35,27 @@ class ModelSide(Side):
         self._last_id = 0
         self.wait(3.0)
 
-    def call(self, request: api.Message, token: str = "") -> Any:
+    def call(self, request: api.Message, token: str = "", needs_leader: bool = False, at: str = "") -> Any:
         """Return the response or the Error."""
         answers: deque[Any] = deque()
         self._client.token = token
-        self._client.call(request, answers.append, member=self.etcd.names[0])
+        self._client.call(request, answers.append, member=at or self.etcd.names[0], needs_leader=needs_leader)
         return self.first(answers)
 
     def stream(self, token: str = "") -> _Stream:
         """Open a stream of watches. The client has one watch on each stream, so this one does without it."""
         self._last_id -= 1
         return _Stream(self, self._last_id, token)
+
+    def slow_stream(self) -> _SlowStream:
+        """Open a stream at the member's store, since simulated links never fill."""
+        return _SlowStream(self._store.watchers)
+
+    @property
+    def _store(self) -> Store:
+        member = self.etcd.running(self.etcd.names[0])
+        assert member is not None
+        return member.state.store
 
     def send(self, call: Call) -> None:
         """Send the member a request."""
@@ -67,9 +78,7 @@ class ModelSide(Side):
 
     def load(self, history: History) -> None:
         """Give the member these keys."""
-        member = self.etcd.running(self.etcd.names[0])
-        assert member is not None
-        member.state.store.load(history)
+        self._store.load(history)
 
     def now(self) -> float:
         """Return the time in seconds."""
@@ -99,3 +108,21 @@ class _Stream:
     def close(self) -> None:
         self.send(Hangup())
         del self._side.replies[self._id]
+
+
+class _SlowStream:
+    def __init__(self, watchers: Watchers) -> None:
+        self._watchers, self._stream = watchers, watchers.open(lambda: None)
+        self._taken: deque[api.WatchResponse] = deque()
+
+    def send(self, request: api.WatchRequest) -> None:
+        self._stream.handle(request)
+
+    def receive(self) -> api.WatchResponse | Error:
+        if not self._taken:
+            self._watchers.catch_up()
+            self._taken += self._stream.take()
+        return self._taken.popleft() if self._taken else DEADLINE
+
+    def close(self) -> None:
+        self._stream.close()

@@ -22,7 +22,7 @@ from kchaos.real.client import OPTIONS
 from kchaos.real.leases import remove
 from kchaos.real.single import Member, Workspace
 
-TIMEOUT_S = 30.0
+TIMEOUT_S, SLOW_TIMEOUT_S = 30.0, 600.0
 _FLAGS = "--unsafe-no-fsync", "--log-level=error", "--snapshot-count=5000"
 
 
@@ -35,17 +35,19 @@ class RealSide(Side):
         self.member = member = Member(space, space.address("etcd-1"))
         member.start(*_FLAGS, *flags, under=("env", "GOMAXPROCS=1"))  # idle threads would spin
         member.wait(partial(maintenance.revision, member.endpoint))
-        self._channel = grpc.insecure_channel(member.endpoint, OPTIONS)
-        self._methods: dict[type, Any] = {}
+        self._channels = {"": grpc.insecure_channel(member.endpoint, OPTIONS)}
+        self._methods: dict[tuple[str, type], Any] = {}
 
-    def call(self, request: api.Message, token: str = "") -> Any:
+    def call(self, request: api.Message, token: str = "", needs_leader: bool = False, at: str = "") -> Any:
         """Return the response or the Error. A keep-alive, whose call is a stream, is answered once too."""
-        send = self._methods.get(type(request))
+        send = self._methods.get((at, type(request)))
         if send is None:
+            if at not in self._channels:
+                self._channels[at] = grpc.insecure_channel(at, OPTIONS)
             path, response = wire.method(request)
-            send = self._methods[type(request)] = self._channel.unary_unary(path, None, response.FromString)
+            send = self._methods[at, type(request)] = self._channels[at].unary_unary(path, None, response.FromString)
         try:
-            return wire.decode(send(wire.encode(request), TIMEOUT_S, _metadata(token)))
+            return wire.decode(send(wire.encode(request), TIMEOUT_S, _metadata(token, needs_leader)))
         except grpc.RpcError as error:
             if error.code() is grpc.StatusCode.UNAVAILABLE and self.member.exited():
                 raise HarnessError(f"etcd {self.version} has ended: {self.member.reason()}") from error
@@ -53,8 +55,13 @@ class RealSide(Side):
 
     def stream(self, token: str = "") -> _Stream:
         """Open a stream of watches."""
-        method = self._channel.stream_stream("/etcdserverpb.Watch/Watch", None, pb.WatchResponse.FromString)
-        return _Stream(partial(method, timeout=TIMEOUT_S, metadata=_metadata(token)))
+        return _Stream(self._channels[""], token, TIMEOUT_S)
+
+    def slow_stream(self) -> _Stream:
+        """Open a stream on a connection of its own. Its window must not grow, or the member could go on sending."""
+        channel = grpc.insecure_channel(self.member.endpoint, (*OPTIONS, ("grpc.http2.bdp_probe", 0)))
+        self._channels[f"slow {len(self._channels)}"] = channel
+        return _Stream(channel, "", SLOW_TIMEOUT_S)
 
     def now(self) -> float:
         """Return the time in seconds."""
@@ -66,15 +73,17 @@ class RealSide(Side):
 
     def close(self) -> None:
         """End the member and remove its files."""
-        self._channel.close()
+        for channel in self._channels.values():
+            channel.close()
         self.member.stop(signal.SIGKILL)
         remove(self.member.data)
 
 
 class _Stream:
-    def __init__(self, begin: Any) -> None:
+    def __init__(self, channel: grpc.Channel, token: str, timeout_s: float) -> None:
+        begin = channel.stream_stream("/etcdserverpb.Watch/Watch", None, pb.WatchResponse.FromString)
         self._requests: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
-        self._call = begin(iter(self._requests.get, None))
+        self._call = begin(iter(self._requests.get, None), timeout_s, _metadata(token))
 
     def send(self, request: api.WatchRequest) -> None:
         self._requests.put(wire.encode(request))
@@ -91,8 +100,8 @@ class _Stream:
         self._requests.put(None)
 
 
-def _metadata(token: str) -> tuple[tuple[str, str], ...]:
-    return (("token", token),) if token else ()
+def _metadata(token: str, needs_leader: bool = False) -> tuple[tuple[str, str], ...]:
+    return (("token", token),) * bool(token) + (("hasleader", "true"),) * needs_leader
 
 
 def _error(error: Any) -> Error:

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from kchaos.engine.differential.harness import Kind
 from kchaos.engine.differential.model import ModelSide
 from kchaos.engine.differential.real import RealSide
-from kchaos.engine.differential.side import Side
+from kchaos.engine.differential.side import Side, shown
 from kchaos.engine.differential.steps import labels, of, polls
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.server import STEADY_S
@@ -73,10 +73,19 @@ class _Script:
         for _ in polls(side):
             if all(one.name for one in side.call(api.MemberListRequest()).members):
                 break
+        self._ask_learner(real.endpoint if real else name)
         self.note(
             f"promote {name}", self.once_ready(api.MemberPromoteRequest(added.member.id), errors.LEARNER_NOT_READY)
         )
         return name
+
+    def _ask_learner(self, at: str) -> None:
+        side = self.side
+        for _ in polls(side):  # the founder may know its name before it serves
+            if getattr(side.call(api.StatusRequest(), at=at), "is_learner", False):
+                break
+        for request in (api.RangeRequest(b"k", serializable=True), api.RangeRequest(b"k"), api.PutRequest(b"k")):
+            self.note(f"{shown(request)} at a learner", side.call(request, at=at))
 
     def await_health(self, healthy: bool) -> None:
         """Only a change tells whether the founder holds all its peers to be healthy; this one is taken back."""
@@ -131,7 +140,7 @@ KIND = Kind(
     play,
     wanted=labels(
         *(api.MemberAddResponse, api.MemberPromoteResponse, api.MemberRemoveResponse, api.MoveLeaderResponse),
-        *(errors.UNHEALTHY, errors.NOT_LEADER),
+        *(errors.UNHEALTHY, errors.NOT_LEADER, errors.NOT_FOR_LEARNER),
     ),
     flags=("--unsafe-no-fsync", "--heartbeat-interval=100", f"--election-timeout={ELECTION_S * 1000}"),
     spec={"election_s": ELECTION_S},

@@ -40,12 +40,16 @@ class Side(ABC):
         self.counts: Counter[str] = Counter()
 
     @abstractmethod
-    def call(self, request: api.Message, token: str = "") -> Any:
-        """Return the response or the Error, and keep no note of it."""
+    def call(self, request: api.Message, token: str = "", needs_leader: bool = False, at: str = "") -> Any:
+        """Return the response or the Error, and keep no note of it. ``at`` is the endpoint of a member that joined."""
 
     @abstractmethod
     def stream(self, token: str = "") -> Stream:
         """Open a stream of watches."""
+
+    @abstractmethod
+    def slow_stream(self) -> Stream:
+        """Open a stream whose responses pile up in the member until they are received."""
 
     @abstractmethod
     def now(self) -> float:

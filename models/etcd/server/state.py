@@ -50,7 +50,7 @@ class State:
         self.cluster_id, self.member_id = cluster_id, member_id
         self.settings = settings = settings or Settings()
         self.has = frozenset(one for one in versions.DIFFERENCES if one.holds(settings.version))
-        self.not_for_learner = errors.LEARNER_REFUSALS[0]
+        self.not_for_learner = errors.LEARNER_REFUSALS[versions.LEARNER_REFUSES_FOR_GOOD in self.has]
         self.term = self.leader = self.committed = 0
         """Raft's, as the member last told."""
         self.applied = self.applied_term = 0

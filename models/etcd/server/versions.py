@@ -120,6 +120,12 @@ CHECKPOINTS_KEPT = Difference(
 UPDATE_KEEPS_LEARNER = Difference(
     "update-keeps-learner", "A learner whose address changes stays a learner.", ("3.5.31", "3.6.12"), _PULL + "21736"
 )
+LEARNER_REFUSES_FOR_GOOD = Difference(
+    "learner-refuses-for-good",
+    "A learner refuses a call with FAILED_PRECONDITION, not UNAVAILABLE.",
+    ("3.6.0",),
+    _PULL + "12985",
+)
 ADD_NEEDS_ONLY_QUORUM = Difference(
     "add-needs-only-quorum", "A member can be added while another is down.", ("3.5.30", "3.6.11"), _PULL + "21667"
 )

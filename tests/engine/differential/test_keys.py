@@ -4,7 +4,7 @@ from dataclasses import replace
 import pytest
 from hypothesis import strategies as st
 
-from kchaos.engine.differential import harness, keys
+from kchaos.engine.differential import harness, keys, slow_watchers
 from kchaos.engine.differential.side import differing
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.api import FROM_KEY, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest
@@ -49,6 +49,12 @@ def test_a_thousand_sequences(agree):
 @pytest.mark.soak
 def test_ten_thousand_sequences(agree):
     agree(replace(keys.KIND, sequences=keys.sequences(longest=50)), 10_000)
+
+
+@real
+@pytest.mark.soak
+def test_slow_watchers(agree):
+    agree(slow_watchers.KIND, 1)
 
 
 @real

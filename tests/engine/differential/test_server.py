@@ -1,15 +1,16 @@
+import re
 from contextlib import closing
 
 import grpc
 import pytest
 from msgspec.structs import replace
 
-from kchaos.engine.differential import auth, harness, leases, members, quota, replacement
+from kchaos.engine.differential import auth, harness, keys, leases, members, quorum, quota, replacement
 from kchaos.engine.differential.model import ModelSide
 from kchaos.engine.differential.real import RealSide
 from kchaos.engine.differential.side import differing
 from kchaos.engine.differential.steps import comparable
-from kchaos.models.etcd import api
+from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.server import DIFFERENCES, new_member, restore
 from kchaos.models.etcd.server.rights import Rights
 from kchaos.real import binaries, restore_tool
@@ -20,9 +21,8 @@ from tests.conftest import ROOT, tool
 from tests.engine.differential.conftest import PROGRAMS
 
 real = pytest.mark.needs(*PROGRAMS)
-each_kind = pytest.mark.parametrize(
-    "kind", [leases.KIND, auth.KIND, members.KIND, quota.KIND, quota.FULL], ids=lambda kind: kind.name
-)
+KINDS = leases.KIND, auth.KIND, members.KIND, quota.KIND, quota.FULL
+each_kind = pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.name)
 
 
 @real
@@ -34,6 +34,21 @@ def test_twenty_sequences(agree, kind):
 @real
 def test_a_lost_member_is_replaced(agree):
     agree(replacement.KIND, 1)
+
+
+@real
+def test_a_member_without_a_quorum(agree):
+    agree(quorum.KIND, 1)
+
+
+def test_each_operation_and_error_is_counted_in_ci_or_the_manual_says_why_not():
+    wanted = {one for kind in (*KINDS, keys.KIND, replacement.KIND, quorum.KIND) for one in kind.wanted}
+    operations = [name.removesuffix("Request") for name in vars(api) if name.endswith("Request")]
+    left = {name for name in operations if wanted.isdisjoint((f"{name}Request", f"{name}Response"))} - {"Watch"}
+    texts = {one.text for one in vars(errors).values() if isinstance(one, errors.Error)}
+    left |= {one.removeprefix("etcdserver: ") for one in texts - wanted}
+    page = (ROOT / "docs" / "raft-differential.md").read_text(encoding="utf-8")
+    assert left == set(re.findall(r"^\| `(.+?)` \|", page, re.MULTILINE))
 
 
 @real

@@ -3,6 +3,7 @@
 import pytest
 
 from kchaos.models.etcd import api
+from kchaos.models.etcd.errors import Code
 from kchaos.models.etcd.mvcc.watch import FRAGMENT_BYTES
 from tests.models.etcd.members import Lab, revisions
 
@@ -53,3 +54,18 @@ def test_a_member_whose_url_leads_elsewhere_falls_behind_until_it_is_updated_aga
     assert lab.ask(api.RangeRequest(b"k", serializable=True), member="etcd-3").count == 0
     lab.ask(api.MemberUpdateRequest(seat.id, seat.urls))
     lab.assert_whole(3)
+
+
+@pytest.mark.parametrize(("version", "code"), [("3.5", Code.UNAVAILABLE), ("3.6", Code.FAILED_PRECONDITION)])
+def test_the_client_turns_from_a_learner_whatever_the_code_of_its_refusal(version, code):
+    lab = Lab(1, version=version)
+    learner = lab.etcd.join(lab.ask(api.MemberAddRequest(("http://etcd-2:2380",), is_learner=True)).member)
+    lab.run(5)
+    for request in (api.PutRequest(b"k"), api.LeaseKeepAliveRequest(7)):
+        assert lab.ask(request, member=learner).code == code
+        lab.client.member = learner
+        assert isinstance(lab.ask(request), api.Response)
+    lab.client.member = learner
+    seen = lab.watch()
+    lab.run(1)
+    assert revisions(seen) == [2]

@@ -245,7 +245,7 @@ def test_a_learner_serves_only_stale_reads_and_is_promoted_once_it_has_caught_up
     new = commit(state, add).member.id
     learner = member(new)
     learner.load(state.dump())
-    assert refusal(learner.read, ALL) == refusal(learner.check, api.PutRequest(b"k"), 1) == errors.NOT_FOR_LEARNER
+    assert refusal(learner.read, ALL) == refusal(learner.check, api.PutRequest(b"k"), 1) in errors.LEARNER_REFUSALS
     assert learner.read(api.RangeRequest(b"k", serializable=True)).count == 0
     promote = api.MemberPromoteRequest(new), 2, "", 0.0
     assert refusal(state.check_change, *promote, Peers(match={A: 100, new: 89})) == errors.LEARNER_NOT_READY
