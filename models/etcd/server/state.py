@@ -41,6 +41,11 @@ class Settings(NamedTuple):
     """How often the leader logs what long leases have left; 0 is never, as without etcd's feature gate."""
 
 
+def _in_order(alarms: Iterable[api.AlarmMember]) -> tuple[api.AlarmMember, ...]:
+    """Sort alarms, so that the hash does not tell whether they were read from a file."""
+    return tuple(sorted(alarms, key=lambda one: (one.member_id, one.alarm)))
+
+
 class State:
     """Members that have applied the same entries have the same image, but for the size of the file."""
 
@@ -94,7 +99,7 @@ class State:
         self.applied, self.applied_term = image.applied, image.term
         self.store.load(image.history)
         self.leases.load(image.leases)
-        self.auth, self.removed, self.alarms = image.auth, image.removed, image.alarms
+        self.auth, self.removed, self.alarms = image.auth, image.removed, _in_order(image.alarms)
         self.members = {one.id: one for one in sorted(image.members, key=lambda one: one.id)}
         self.cluster_version, self._file_bytes = image.cluster_version, image.file_bytes
         self._holding, self._alarm_hides_auth = frozenset(one.alarm for one in image.alarms), False
@@ -246,7 +251,7 @@ class State:
             case MemberChange(kind, member):
                 membership.check_fits(request, self.members, self.removed)
                 self.members, response = membership.changed(request, self.members, self.header(0), self.has)
-                self.removed += (member.id,) * (kind == REMOVE)
+                self.removed = tuple(sorted(self.removed + (member.id,) * (kind == REMOVE)))
                 return response
             case Login(name, prefix):
                 return api.AuthenticateResponse(header, self._login(name, f"{prefix}.{self.applied}", now))
@@ -289,10 +294,11 @@ class State:
         if request.action == api.AlarmAction.GET:
             return tuple(one for one in self.alarms if kind in (one.alarm, api.AlarmType.NONE))
         raises = request.action == api.AlarmAction.ACTIVATE
-        if (not kind and versions.ALARM_NEEDS_KIND in self.has) or not (raises or alarm in self.alarms):
+        void = not kind and (versions.ALARM_NEEDS_KIND in self.has or not alarm.member_id)  # the latter ends etcd 3.4
+        if void or not (raises or alarm in self.alarms):
             return ()
         before = {one.alarm for one in self.alarms}
-        self.alarms = (*(one for one in self.alarms if one != alarm), *(alarm,) * raises)
+        self.alarms = _in_order((*(one for one in self.alarms if one != alarm), *(alarm,) * raises))
         after = frozenset(one.alarm for one in self.alarms)
         if kind and before != after:
             self._holding = after if versions.ALARMS_ADD_UP in self.has else after & {kind}

@@ -9,8 +9,10 @@ from hypothesis import strategies as st
 from kchaos.engine.etcd import auth_rights, known_faults
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.errors import EtcdError
+from kchaos.models.etcd.files import backend
 from kchaos.models.etcd.server import Lease, Peers, Proposal, Settings, State, new_member, restore, rights, versions
 from kchaos.real.auth_requests import Span
+from kchaos.wal.bolt import read_buckets, write_buckets
 
 MEMBERS = [new_member(name, [f"http://{name}:2380"]) for name in "abc"]
 A, B, C = (one.id for one in MEMBERS)
@@ -237,6 +239,16 @@ def test_an_update_to_bad_urls_is_refused_where_etcd_would_end(urls):
         errors.MEMBER_BAD_URLS
     )
     assert state.members[B] == MEMBERS[1]
+
+
+def test_the_hash_is_the_same_after_a_start_from_bytes():
+    state, restarted = member(version="3.4", strict=False), member(version="3.4")
+    for gone in sorted((B, C), reverse=True):
+        commit(state, state.check_change(api.MemberRemoveRequest(gone), 1, "", 0.0, Peers()))
+    for member_id, kind in ((300, api.AlarmType.NOSPACE), (200, api.AlarmType.NOSPACE), (0, api.AlarmType.NONE)):
+        do(state, api.AlarmRequest(api.AlarmAction.ACTIVATE, member_id, kind))
+    restarted.load(backend.decode(read_buckets(write_buckets(backend.encode(state.dump(), 4)))))
+    assert restarted.read(api.HashRequest()).hash == state.read(api.HashRequest()).hash
 
 
 def test_a_learner_serves_only_stale_reads_and_is_promoted_once_it_has_caught_up():
