@@ -10,10 +10,12 @@ from kchaos.engine.simulation.session import Session
 from kchaos.models.exporters import nodes, state
 from kchaos.models.exporters.families import everything
 from kchaos.scenario import Scenario, Step
-from tests.models.exporters.causes import CAUSES, MESH, WEB, load
+from tests.models.exporters import node_causes, object_causes
+from tests.models.exporters.causes import MESH, WEB, load
 from tests.models.exporters.scraping import attach, series, total
 from tests.support import step, system_of
 
+CAUSES = {**object_causes.CAUSES, **node_causes.CAUSES}
 CLOCKS = r"container_cpu_usage_seconds_total |prober_probe_total .*result=successful|rest_client_.*kubelet@"
 """What grows in a cluster that is left alone: it idles, probes and sends heartbeats."""
 
