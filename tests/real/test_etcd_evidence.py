@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Callable, Iterator, Sequence
+from functools import partialmethod
 from typing import Any
 
 import pytest
@@ -12,19 +14,18 @@ from kchaos.engine.etcd.driver import Load, drive
 from kchaos.nemesis.etcd.catalog import catalog
 from kchaos.nemesis.etcd.evidence import EvidenceCollector
 from kchaos.nemesis.etcd.target import Target
-from kchaos.nemesis.fault import Active, Catalog, Evidence, Kind
+from kchaos.nemesis.fault import Active, Catalog, Evidence, Kind, had_effect
+from kchaos.nemesis.schedule import Nemesis
 from kchaos.nemesis.shapes import isolate
 from kchaos.real.cluster import Cluster
 from kchaos.real.processes import ProcessCluster
 from kchaos.scenario import At, Budget, Scenario, Step
 from tests.conftest import tool
-from tests.marks import soak
+from tests.real.gateway import until
 
 pytestmark = pytest.mark.needs("etcd", "toxiproxy")
 MEMBERS = ("m1", "m2", "m3")
 GAP_S = 0.5
-ENOUGH = 3
-"""The minimum number of no-op faults for a meaningful test. On a slow machine, waiting for calm uses up the time."""
 
 
 class NoOpFault:
@@ -59,13 +60,26 @@ def cluster(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> 
         yield made
 
 
-def step(name: str, who: str, at_s: float, for_s: float, **args: Any) -> Step:
-    return Step(do=name, args={"target": who, **args}, when=At(round(at_s, 2)), for_s=for_s)
+def step(name: str, who: str) -> Step:
+    return Step(do=name, args={"target": who}, when=At(1.0))
 
 
-def evidence(cluster: Cluster, steps: Sequence[Step], chaos_s: float) -> list[tuple[str, str, dict[str, Any]]]:
-    """Run steps under load, and return the name, status and non-zero evidence of each."""
-    budget = Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=30.0)
+def no_ops(
+    cluster: Cluster, steps: Sequence[Step], then: Callable[[Nemesis[Target], int], None], patch: pytest.MonkeyPatch
+) -> list[tuple[str, dict[str, Any]]]:
+    """Run steps under load, and return the status and non-zero evidence of each no-op.
+
+    Each step fires when ``then`` is done with the one before, and ``then`` undoes them. By a timetable, a slow machine
+    would make faults overlap, or cut the last ones short.
+    """
+    fire = Nemesis.fire
+
+    def fire_and_hold(nemesis: Nemesis[Target], index: int) -> None:
+        fire(nemesis, index)
+        then(nemesis, index)
+
+    patch.setattr(Nemesis, "fire", fire_and_hold)
+    patch.setattr(driving, "required", lambda steps: set(range(len(steps))))
     scenario = Scenario(
         name="etcd",
         system="etcd",
@@ -73,71 +87,78 @@ def evidence(cluster: Cluster, steps: Sequence[Step], chaos_s: float) -> list[tu
         topology={"backend": "process", "members": list(MEMBERS)},
         inputs={"faults": []},
         steps=tuple(steps),
-        budget=budget,
+        budget=Budget(chaos_s=1.0, settle_s=30.0),
     )
-    run = drive(cluster, scenario, Load(8, 300.0))
     return [
-        (one.data["name"], one.data["status"], {k: v for k, v in one.data["evidence"].items() if v})
-        for one in run.marks("evidence")
+        (one.data["status"], {k: v for k, v in one.data["evidence"].items() if v})
+        for one in drive(cluster, scenario, Load(8, 300.0)).marks("evidence")
+        if one.data["name"].startswith("nothing")
     ]
 
 
 BEFORE = (
     ("kill", "leader()"),
-    ("isolate", "leader()"),
-    ("pause", "leader()"),
-    ("reset", "leader()"),
-    ("kill-all", "cluster"),
     ("one-way-from", "leader()"),
+    ("reset", "leader()"),
+    ("isolate", "leader()"),
+    ("kill-all", "cluster"),
+    ("pause", "leader()"),
 )
+DURING = (("pause", "m2"), ("kill", "leader()"), ("pause", "leader()"), ("kill", "m1"), ("kill-all", "cluster"))
 
 
-@pytest.mark.parametrize("waits", [True, *soak(False)])
-def test_a_no_op_right_after_a_fault_is_inert(cluster: Cluster, waits: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The no-op starts half a second after the undo, with or without waiting for a calm cluster."""
-    if not waits:
-        monkeypatch.setattr(Target, "await_calm", lambda target: False)
-    began_alone, watch = [], Target.watch
+def _at_length(faults: Sequence[tuple[str, str]]) -> list[Any]:
+    return [pytest.param(either, len(faults), marks=pytest.mark.soak) for either in (True, False)]
+
+
+@pytest.mark.parametrize(("waits", "count"), [(True, 3), *_at_length(BEFORE)])
+def test_a_no_op_right_after_a_fault_is_inert(
+    cluster: Cluster, waits: bool, count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The no-op starts as soon as the cluster is calm, or half a second after the undo."""
+    patient = partialmethod(Target.await_calm, within_s=60.0)
+    monkeypatch.setattr(Target, "await_calm", patient if waits else lambda target: time.sleep(GAP_S))
+    began_alone, watch, effective = [], Target.watch, []
 
     def recording(target: Target, collector: EvidenceCollector) -> bool:
         began_alone.append(watch(target, collector))
         return began_alone[-1]
 
+    def then(nemesis: Nemesis[Target], index: int) -> None:
+        is_real = index % 2 == 0
+        time.sleep(1.3 if is_real else 2.0)
+        if is_real and nemesis.injected(index) and began_alone[-1]:
+            # The slower the counters are read, the longer a cut must last to show.
+            until(lambda: had_effect(nemesis.evidence(index)), f"{steps[index].do} has an effect")
+            effective.append(index)
+        nemesis.undo(index)
+
     monkeypatch.setattr(Target, "watch", recording)
-    steps, at_s = [], 1.0
-    for index, (name, who) in enumerate(BEFORE):
-        steps.append(step(name, who, at_s, 1.3))
-        steps.append(
-            step(
-                ("nothing", "nothing-slow")[index % 2],
-                "follower()" if index % 3 else "leader()",
-                at_s + 1.3 + GAP_S,
-                2.0,
-            )
-        )
-        at_s += 1.3 + GAP_S + 2.0 + GAP_S
-    found = evidence(cluster, steps, at_s + (12.0 if waits else 1.0))
-    done = [one for one in found if one[0].startswith("nothing")]
-    assert [one for one in done if one[1] == "bit"] == []
-    assert len([one for one in done if one[1] == "inert"]) >= ENOUGH
-    if waits:
-        # Under load an injection can take longer than the gap. The next fault then overlaps it, and may be inert.
-        real = [one for one, alone in zip(found, began_alone, strict=False) if alone and one not in done]
-        assert real and [one for one in real if one[1] == "inert"] == []
+    steps = []
+    for index, (name, who) in enumerate(BEFORE[:count]):
+        no_op = step(("nothing", "nothing-slow")[index % 2], "follower()" if index % 3 else "leader()")
+        steps += [step(name, who), no_op]
+    assert no_ops(cluster, steps, then, monkeypatch) == [("inert", {})] * count
+    assert effective or not waits
 
 
-@pytest.mark.parametrize("first", [True, *soak(False)])
-def test_a_no_op_during_a_process_fault_is_inert(cluster: Cluster, first: bool) -> None:
+@pytest.mark.parametrize(("first", "count"), [(True, 2), *_at_length(DURING)])
+def test_a_no_op_during_a_process_fault_is_inert(
+    cluster: Cluster, first: bool, count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Meanwhile its own member or another, leader or follower, is killed or paused. Either fault may start first."""
-    steps, at_s = [], 1.0
-    for index, (name, who) in enumerate(
-        (("pause", "m2"), ("kill", "m1"), ("pause", "leader()"), ("kill", "leader()"), ("kill-all", "cluster"))
-    ):
-        early, late = (at_s, at_s + 0.7)
-        steps.append(step(name, who, late if first else early, 2.0))
-        steps.append(step(("nothing-slow", "nothing")[index % 2], "m2", early if first else late, 4.0))
-        at_s += 6.0
-    found = evidence(cluster, steps, at_s + 5.0)
-    done = [one for one in found if one[0].startswith("nothing")]
-    assert [one for one in done if one[1] == "bit"] == []
-    assert len([one for one in done if one[1] == "inert"]) >= ENOUGH
+
+    def then(nemesis: Nemesis[Target], index: int) -> None:
+        if index % 2 == 0:
+            time.sleep(0.7)
+            return
+        # The real fault lasts 2 s, and the no-op 4 s.
+        for after_s, ended in ((2.0, index), (1.3, index - 1)) if first else ((1.3, index - 1), (2.7, index)):
+            time.sleep(after_s)
+            nemesis.undo(ended)
+
+    steps = []
+    for index, (name, who) in enumerate(DURING[:count]):
+        no_op = step(("nothing-slow", "nothing")[index % 2], "m2")
+        steps += [no_op, step(name, who)] if first else [step(name, who), no_op]
+    assert no_ops(cluster, steps, then, monkeypatch) == [("inert", {})] * count
