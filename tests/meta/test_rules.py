@@ -88,7 +88,10 @@ def test_text_files_are_opened_with_an_encoding(folder: str) -> None:
     """Windows would choose another."""
     missing = []
     for path in sources(folder):
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+        source = path.read_text(encoding="utf-8")
+        if not re.search(r"\b(read_text|write_text|open)\(", source):  # parsing all files takes seconds
+            continue
+        for node in ast.walk(ast.parse(source)):
             if not isinstance(node, ast.Call):
                 continue
             name = node.func.attr if isinstance(node.func, ast.Attribute) else getattr(node.func, "id", "")

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import tomllib
 import zipfile
+from functools import cache
 from pathlib import Path, PurePosixPath
 
 import pytest
@@ -42,6 +43,7 @@ def folder_of(package: str) -> Path:
     return ROOT / Path(*parts)
 
 
+@cache
 def packed() -> set[str]:
     """Return the files that go into a wheel, by their paths in the tree: modules of listed packages, and data by
     pattern.

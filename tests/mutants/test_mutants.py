@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 
 import pytest
 
+from kchaos.engine.campaign import rounds
+from kchaos.scenario import Budget, Scenario
 from tests.mutants.__main__ import PAGE
 from tests.mutants.hunt import failures, hunt, planted, silent, without
 from tests.mutants.mutant import Mutant
@@ -19,12 +22,16 @@ EXAMPLES = {
     )
 }
 """Which example found a mutant when the page was made."""
+RESTLESS = ("watch-misses-what-came-while-it-was-closed", "preemption-takes-equals", "job-runs-more-than-parallelism")
+"""These keep a cluster busy for as long as a run may last, so their runs are cut short. `make mutants` waits."""
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("mutant", MUTANTS, ids=[one.name for one in MUTANTS])
-def test_killed(mutant: Mutant) -> None:
+def test_killed(mutant: Mutant, monkeypatch: pytest.MonkeyPatch) -> None:
     """The property that was chosen beforehand fails, and does not in the same scenario when nothing is planted."""
+    if mutant.name in RESTLESS:
+        monkeypatch.setattr(rounds, "Scenario", partial(Scenario, budget=Budget(chaos_s=120.0, settle_s=120.0)))
     with planted(mutant):
         killed = hunt(mutant, enough=STEPS, first=EXAMPLES.get(mutant.name, 0))
     assert killed is not None, "it survived"

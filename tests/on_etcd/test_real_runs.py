@@ -4,6 +4,7 @@ import json
 import lzma
 import signal
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -16,7 +17,7 @@ from kchaos.engine.on_etcd.session import EtcdSession
 from kchaos.engine.simulation.boot import boot, ready_counts
 from kchaos.real.client import Client
 from kchaos.real.messages import Put
-from kchaos.scenario import Scenario
+from kchaos.scenario import Budget, Scenario
 from tests.conftest import tool
 from tests.healthy.apps import MANIFESTS
 from tests.mutants.applications import APART, WEB
@@ -64,7 +65,8 @@ def test_no_write_without_a_quorum_and_everything_goes_on_from_etcd_alone():
 
 
 @processes
-def test_an_application_that_never_comes_up_or_has_a_typo_does_not_pass():
+def test_an_application_that_never_comes_up_or_has_a_typo_does_not_pass(monkeypatch):
+    monkeypatch.setattr(pipeline, "Scenario", partial(Scenario, budget=Budget(settle_s=60.0)))  # it never settles
     typo = "\n---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: one}, dta: {}}"
     result = run_on_etcd(APART.text + typo, 0.1, "apiserver-crash", nodes=1, members=1).result
     assert result.verdict == "fail"

@@ -243,16 +243,15 @@ def test_an_undecorated_function_is_not_a_property(project: Project) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("page", ["docs/pytest.md"])
-def test_the_documented_example_works(project: Project, page: str) -> None:
-    """Exactly as it is written there."""
-    code = re.search(
-        r"```python\n((?:#.*\n)?from kchaos import chaos\n.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.S
-    )
+@pytest.mark.parametrize("short", [True, pytest.param(False, marks=pytest.mark.soak)], ids=["short", "as written"])
+def test_the_documented_example_works(project: Project, short: bool) -> None:
+    """``short`` runs little more than the single faults."""
+    page = (ROOT / "docs/pytest.md").read_text(encoding="utf-8")
+    code = re.search(r"```python\n((?:#.*\n)?from kchaos import chaos\n.*?)```", page, re.S)
     assert code is not None
     text = (project.path / "deploy" / "healthy.yaml").read_text(encoding="utf-8").replace("replicas: 2", "replicas: 3")
     for one in (project.path / "deploy").iterdir():
         one.unlink()
     (project.path / "deploy" / "web.yaml").write_text(text, encoding="utf-8")
-    project.test(code[1])
+    project.test(re.sub(r"examples=\d+", "examples=12", code[1]) if short else code[1])
     project.run().assert_outcomes(passed=2)

@@ -132,6 +132,7 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "--quiet",
         "--no-index",
         "--no-deps",
+        "--no-compile",  # Python compiles the part that it loads
         str(wheel),
     ]
     subprocess.run(command, check=True, capture_output=True)

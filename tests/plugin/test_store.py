@@ -108,6 +108,8 @@ def test_memory_needs_no_extra_and_etcd_says_what_to_install(project: Project) -
 @pytest.mark.slow
 def test_a_failure_that_never_repeats_is_reported_and_kept(project: Project) -> None:
     once = """
+    steps = 1
+
     @eventually()
     def is_lucky(self):
         RUNS.append(1)

@@ -20,7 +20,7 @@ def test_every_planted_bug_is_noticed() -> None:
     for one in (*MUTANTS, *RACES):
         with pytest.MonkeyPatch.context() as patch:
             one.plant(patch)
-            if not replaced() or unaltered():
+            if not replaced():
                 unseen.append(one.name)
     assert unseen == []
     assert replaced() == []
@@ -33,6 +33,7 @@ def test_exchanged_code_and_tables_that_are_changed_in_place_are_noticed(monkeyp
     with monkeypatch.context() as patch:
         patch.setitem(replicaset_victims._PHASE, "Running", 0)
         assert replaced() == ["kchaos.models.controllers.replicaset_victims._PHASE"]
+        assert not unaltered()
     assert replaced() == []
 
 

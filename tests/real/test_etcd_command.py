@@ -142,11 +142,14 @@ def test_a_short_run_has_a_verdict_and_can_be_judged_again(
 
 @REAL
 @pytest.mark.needs("etcd-3.4")
-def test_the_oldest_version_is_run_and_judged_like_the_newest(place: Path) -> None:
+@pytest.mark.parametrize(
+    ("faults", "budget"), [("kill", "9s"), pytest.param("kill,isolate", "18s", marks=pytest.mark.soak)]
+)
+def test_the_oldest_version_is_run_and_judged_like_the_newest(place: Path, faults: str, budget: str) -> None:
     """Debian's etcd 3.4 sometimes sends progress notifications early: https://github.com/etcd-io/etcd/issues/15220"""
-    # The budget lets both faults happen even if each first waits 5 s for a calm cluster.
+    # The budget lets each fault happen even if it first waits 5 s for a calm cluster.
     code = run_cli(
-        ["etcd", "--binary", str(tool("etcd-3.4")), "--faults", "kill,isolate", "--budget", "18s", "--seed", "2", "-q"]
+        ["etcd", "--binary", str(tool("etcd-3.4")), "--faults", faults, "--budget", budget, "--seed", "2", "-q"]
     )
     result = json.loads((place / ".kchaos" / "etcd" / "result.json").read_bytes())
     assert result["versions"]["etcd"].startswith("3.4.") and any(one["bit"] for one in result["faults"])

@@ -13,6 +13,7 @@ from kchaos.errors import HarnessError
 from kchaos.real.links import Layer, Spot, Toxic, ToxicLinks, wanted
 from kchaos.real.ports import HOST
 from kchaos.real.toxiproxy import Toxiproxy
+from tests.marks import soak
 from tests.real.gateway import until
 from tests.real.toxiproxies import Server, relay_to
 
@@ -104,14 +105,15 @@ class Hammer:
             thread.join()
 
 
+@pytest.mark.parametrize("times", [4, *soak(25)])
 def test_nothing_passes_a_cut_while_its_proxy_is_recreated(
-    api: Toxiproxy, sink: Sink, proxies: dict[tuple[str, str], int]
+    api: Toxiproxy, sink: Sink, proxies: dict[tuple[str, str], int], times: int
 ) -> None:
     """Removing a latency in the reverse direction recreates the proxy; the cut stays."""
     links = linked(api)
     undo = links.cut([A])
     with Hammer(proxies[A]) as hammer:
-        for _ in range(25):
+        for _ in range(times):
             links.toxic([B], "latency", latency=5)()
         before = hammer.sent
         until(lambda: hammer.sent > before, "it is dialled after all")
