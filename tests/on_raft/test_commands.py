@@ -39,6 +39,7 @@ def test_the_findings_of_memory_stay_and_memory_loads_nothing_new(ran):
     assert not modules & {"kchaos.models.etcd", "kchaos.properties.raft", "kchaos.models.storage.on_raft"}
     assert "simulated etcd of 5 members" in " ".join(shown.split())
     assert result["matrix"]["classes"]["etcd"] and result["raft"] and not memory["raft"]
+    assert all(one["from_chaos"] for one in result["raft"].values())
     assert "KC411" in (folder / "out" / "junit.xml").read_text(encoding="utf-8")
 
 
