@@ -47,6 +47,8 @@ class ControlPlane:
 
     upkeep_escapes_noise = False
     """Whether idle upkeep is skipped under schedule noise too, which then never delays it."""
+    stretch_cost = 3.0
+    """What it costs to skip a stretch of upkeep, in requests."""
     members_disturbed = False
     """Whether a simulated etcd has had a fault."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import chain
 from typing import Any
@@ -22,7 +22,7 @@ from kchaos.models.etcd.errors import EtcdError
 from kchaos.models.etcd.mvcc import History
 from kchaos.models.etcd.server import Image
 from kchaos.models.etcd.spec import Spec
-from kchaos.models.storage.connection import Change, Snapshot
+from kchaos.models.storage.connection import Change, Snapshot, Transaction
 from kchaos.models.storage.draft import Draft
 from kchaos.models.storage.freshness import Freshness
 from kchaos.models.storage.journal import Journal, Proposal
@@ -43,6 +43,7 @@ from kchaos.sim.world import World
 
 ADMIN = "etcd-admin"
 """The host of the client that writes past the API servers."""
+_OF_ETCD = "etcd-"
 POLL_S, ELECTED_WITHIN_S = 0.05, 60.0
 
 
@@ -62,6 +63,7 @@ class RaftControlPlane(ControlPlane):
     """All masters of one cluster, and its etcd. ``store`` is the journal's copy, which no API server reads."""
 
     upkeep_escapes_noise = True
+    stretch_cost = 1.5  # a request goes through all members, so less need be saved
 
     def __init__(
         self,
@@ -80,7 +82,8 @@ class RaftControlPlane(ControlPlane):
             api.KeyValue(one.path.encode(), one.revision, one.revision, 1, one.value or b"")
             for one in self._first.changes
         ]
-        self.etcd = EtcdCluster(world, spec, mark, content=Image(history=History.at(image.revision, kvs)))
+        content = Image(history=History.at(image.revision, kvs))
+        self.etcd = EtcdCluster(world, spec, mark, content=content, undisturbed=True)
         self.etcd.on_events = self._applied
         self._connections: dict[str, RaftConnection] = {}
         world.network.calm = _within_etcd
@@ -111,6 +114,11 @@ class RaftControlPlane(ControlPlane):
             raise HarnessError(f"{member} has applied revision {changes[0].revision} after {self.store.revision}")
         self.journal.saw(member, changes)
 
+    def expect_fault(self) -> None:
+        """Leave the shortcuts of an undisturbed etcd, for good."""
+        self.members_disturbed = True
+        self.etcd.undisturbed.end()
+
     def compare_members(self) -> None:
         """Record which objects each running member holds."""
         for name in self.etcd.names:
@@ -136,6 +144,8 @@ class RaftControlPlane(ControlPlane):
         if any(one.seat.drive.failing or one.seat.drive.sync_s > etcd.spec.fsync_s for one in etcd.members.values()):
             return False
         leader = etcd.leader
+        if etcd.members[leader].state.alarms:
+            return False
         used = [(host, member) for host, one in self._connections.items() for member in one.members]
         return all(
             etcd.serves(member) and not network.is_cut(host, member) and not network.is_cut(member, leader)
@@ -143,25 +153,26 @@ class RaftControlPlane(ControlPlane):
         )
 
     def renew(self, leases: Sequence[tuple[Obj, str]], writes: int) -> list[Obj]:
-        """Use up the revisions by one entry, and store the Leases by another. Nothing else is written meanwhile."""
+        """Use up the revisions and store the Leases, by one entry. Nothing else is written meanwhile."""
         if not leases:
             return []
         self._admin.member = self.etcd.leader
-        if writes > 1:
-            self.store.revision += writes - 1
-            self._admin.call(api.PassOver(writes - 1), _passed_over)
+        self.store.revision += writes - 1
         draft = Draft(self.journal.store)
         for lease, actor in leases:
             draft.put("leases", key_of(lease), lease, actor)
-        values, revision = self._send(draft), self.store.revision + 1
+        transaction, revision = self._announce(draft), self.store.revision + 1
+        self._admin.call(api.PassOver(writes - 1, txn_of(transaction)), _passed_over)
         paths = [path_of("leases", key_of(lease)) for lease, _ in leases]
-        return [self._codec.decode(path, values[path] or b"", revision) for path in paths]
+        return [self._codec.decode(path, transaction.writes[path] or b"", revision) for path in paths]
 
-    def _send(self, draft: Draft) -> Mapping[str, bytes | None]:
+    def _announce(self, draft: Draft) -> Transaction:
         proposal = Proposal(draft.transaction(self._codec), draft.writes)
         self.journal.proposed(proposal)
-        self._commit(txn_of(proposal.transaction))
-        return proposal.transaction.writes
+        return proposal.transaction
+
+    def _send(self, draft: Draft) -> None:
+        self._commit(txn_of(self._announce(draft)))
 
     def _commit(self, txn: api.TxnRequest) -> None:
         self._admin.call(txn, partial(self._committed, txn))
@@ -172,12 +183,12 @@ class RaftControlPlane(ControlPlane):
 
 
 def _is_of_etcd(host: str) -> bool:
-    return host.startswith("etcd-")
+    return host.startswith(_OF_ETCD)
 
 
 def _within_etcd(source: str, target: str) -> bool:
     """Return whether noise leaves a link alone. The links between members have faults of their own."""
-    return _is_of_etcd(source) and _is_of_etcd(target)
+    return source.startswith(_OF_ETCD) and target.startswith(_OF_ETCD)
 
 
 def _snapshot(image: StoreImage, codec: SharedCodec) -> Snapshot:

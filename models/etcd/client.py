@@ -13,7 +13,7 @@ import msgspec
 
 from kchaos.models.etcd import api
 from kchaos.models.etcd.calls import CONNECTION_LOST, DEADLINE, UNREACHABLE, Call, Hangup, Reply
-from kchaos.models.etcd.errors import NO_LEADER, NOT_FOR_LEARNER, Code, Error, EtcdError
+from kchaos.models.etcd.errors import LEARNER_REFUSALS, NO_LEADER, Code, Error, EtcdError
 from kchaos.models.etcd.spec import address
 from kchaos.runtime import Disconnected, Refused, Runtime, Timer
 
@@ -22,7 +22,7 @@ TIMEOUT_S = 10.0
 BACK_OFF_S, MAX_BACK_OFF_S = 0.025, 1.0
 """The first pause after all members have failed, and the longest: clientv3's between rounds, gRPC's between dials."""
 Done = Callable[[Any], None]
-_NOT_BEGUN = (UNREACHABLE, NO_LEADER, NOT_FOR_LEARNER)
+_NOT_BEGUN = (UNREACHABLE, NO_LEADER, *LEARNER_REFUSALS)
 _REPEATABLE = (
     *(api.RangeRequest, api.LeaseKeepAliveRequest, api.LeaseTimeToLiveRequest, api.LeaseLeasesRequest),
     api.MemberListRequest,
@@ -186,7 +186,7 @@ class Client:
         one.done(outcome)
 
     def _failed(self, one: _Open, error: Error) -> None:
-        if one.pinned or error.code != Code.UNAVAILABLE:
+        if one.pinned or (error.code != Code.UNAVAILABLE and error not in _NOT_BEGUN):
             self._end(one, EtcdError(error))
             return
         self._turn_from(one.member)

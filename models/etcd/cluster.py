@@ -19,6 +19,7 @@ from kchaos.models.etcd.raft import LEADER, Panic
 from kchaos.models.etcd.rest import Rest
 from kchaos.models.etcd.server import Image, State, cluster_id, new_member
 from kchaos.models.etcd.spec import PEER_PORT, PROCESS, Spec, address, check, host_of, url
+from kchaos.models.etcd.undisturbed import Undisturbed
 from kchaos.nemesis.holds import Holds
 from kchaos.runtime import Runtime
 from kchaos.sim.power.drive import Drive
@@ -30,6 +31,7 @@ class EtcdCluster:
     """The members of ``spec``, started at once. Raises InvalidScenario for an impossible cluster.
 
     They begin with ``content``, as after a restore, or on given ``drives``. Faults of the world reach them too.
+    Who asks for the shortcuts of an ``undisturbed`` cluster must end them before the first fault.
     """
 
     def __init__(
@@ -40,6 +42,7 @@ class EtcdCluster:
         *,
         content: Image | None = None,
         drives: Mapping[str, Drive] | None = None,
+        undisturbed: bool = False,
     ) -> None:
         self.world, self.spec, self._mark = world, spec or Spec(), mark
         check(self.spec)
@@ -62,6 +65,7 @@ class EtcdCluster:
         """For the faults that change or maintain the cluster, if authentication is on."""
         self.changed_s = world.loop.time()
         self.rest, self.holds = Rest(self), Holds()
+        self.undisturbed = Undisturbed(self, undisturbed)
         self.operations = 0
         """How many an operator is carrying out."""
         self._starts = 0

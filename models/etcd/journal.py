@@ -7,6 +7,7 @@ from typing import Any
 
 from kchaos.models.etcd import marks
 from kchaos.models.etcd.raft import NORMAL, Entry, HardState, Message, Node
+from kchaos.models.etcd.raft.log import Log
 from kchaos.models.etcd.raft.messages import PRE_VOTE_REPLY, SNAPSHOT, VOTE_REPLY
 from kchaos.models.etcd.server import State
 
@@ -97,6 +98,14 @@ class Journal:
             commit=state.commit,
             took_s=round(took_s, 6),
         )
+
+    def so_far(self, log: Log, synced: int, durable: HardState, written: int, state: HardState) -> None:
+        """Record all that was saved without marks as one write with its fsync, and then the write that is under way."""
+        self.appended(log.between(log.start, synced), log.start, durable)
+        self.synced(synced, durable, 0.0)
+        if written > synced:
+            self.appended(log.between(synced, written), synced, state)
+        self.committed(state)
 
     def committed(self, state: HardState) -> None:
         """Record a new commit index."""

@@ -53,9 +53,11 @@ class Member:
         self.detail: Journal | None = None
         self.clients: dict[str, None] = {}
         """The processes that notice when this one ends."""
+        self.spared = False
+        """Whether it puts off applying (``undisturbed``)."""
         self.written = self.synced = log.last
         self.heard_s = self._began_s = runtime.now()
-        self._hard = HardState(self.node.term, self.node.vote, log.commit)
+        self._hard = self._synced_hard = HardState(self.node.term, self.node.vote, log.commit)
         self._seen = ("", 0, 0)
         self._asked_to_stand = self._campaigns = False
         self._peers: dict[int, str] = {}
@@ -76,7 +78,13 @@ class Member:
     def report_to(self, mark: Mark | None) -> None:
         """Record marks from now on, or none."""
         self.journal = None if mark is None else Journal(mark, self.name, self.cluster.name_of)
+        self.detail = self.journal if self.spec.detail and not self.cluster.undisturbed.holds else None
+
+    def begin_detail(self) -> None:
+        """Record marks for each entry from now on, and first those that sum up the log so far."""
         self.detail = self.journal if self.spec.detail else None
+        if self.detail:
+            self.detail.so_far(self.node.log, self.synced, self._synced_hard, self.written, self._hard)
 
     def run(self, campaign: bool) -> None:
         """Begin. The first election is brought forward, as by etcd's ``--initial-election-tick-advance``."""
@@ -118,6 +126,8 @@ class Member:
             except Panic as error:
                 self.cluster.end(self.name, "fatal", str(error))
         elif kind is Call:
+            if self.spared:
+                self.cluster.wake()  # the next rest spares only the others
             self.clients[sender] = None
             (self.watches if type(payload.request) in _WATCH_REQUESTS else self.requests).take(sender, payload)
         elif kind is Reply:
@@ -191,7 +201,7 @@ class Member:
                         continue
                 self._ready = None
                 self._finish(ready)
-        except (Fatal, Panic) as error:
+        except (Fatal, Panic, raft.ImpossibleChange) as error:
             self.cluster.end(self.name, "fatal", str(error))
         if self.alive:
             if self.watches.unsent:
@@ -212,9 +222,10 @@ class Member:
         else:
             return False
         before, self._hard = self._hard, state or self._hard
+        if ready.must_sync:
+            self._sync_began_s = self.runtime.now()
         if self.detail:
             if ready.must_sync:
-                self._sync_began_s = self.runtime.now()
                 self.detail.appended(entries, self.written, self._hard)
             if self._hard.commit != before.commit:
                 self.detail.committed(self._hard)
@@ -233,8 +244,10 @@ class Member:
             self.runtime.call_later(wait_s, self._synced)
         else:
             self.synced = self.written
-            if self.detail and self._ready is not None:
-                self.detail.synced(self.synced, self._hard, self.runtime.now() - self._sync_began_s)
+            if self._ready is not None:
+                self._synced_hard = self._hard
+                if self.detail:
+                    self.detail.synced(self.synced, self._hard, self.runtime.now() - self._sync_began_s)
         return self._syncing or not self.alive
 
     def _synced(self) -> None:
@@ -248,7 +261,7 @@ class Member:
         state.committed = self._hard.commit
         if ready.snapshot is not None:
             self._install(ready.snapshot)
-        if ready.committed:
+        if ready.committed and not self.spared:
             self._apply(ready.committed)
         self.node.advance(ready)
         if not self.alive:
@@ -321,6 +334,14 @@ class Member:
                 self.requests.applied(proposal.id, outcome, entry.position)
         self._changed_backend()
 
+    def catch_up(self, commit: int) -> None:
+        """Apply what was put off, as far as the leader has committed and the own disk holds it."""
+        self.spared, log = False, self.node.log
+        log.commit_to(min(commit, self.synced))
+        if entries := log.between(self.state.applied, min(log.commit, self.synced)):
+            self._apply(entries)
+        self.runtime.call_soon(self.work)
+
     def _events(self) -> list[api.Event]:
         store = self.state.store
         kinds = api.EventType
@@ -379,6 +400,7 @@ class Member:
 
     def take_snapshot(self, keep: int) -> None:
         """Save a snapshot, and forget all but the last ``keep`` entries before it."""
+        self.cluster.undisturbed.end()  # that needs the whole log
         snapshot = self.node.snapshot(self.state.dump())
         self.files.save_snapshot(snapshot)
         self._snapshot_at, self._unsaved = snapshot.position, False

@@ -94,7 +94,7 @@ class Requests:
             elif way is _CHANGE and (self._node.role == LEADER or not _is_promotion(request)):
                 self._proposed(one, self._node.propose_change(self._change(one, now)))
             elif self._node.id in self._node.config.learners:
-                self._answer(one, errors.NOT_FOR_LEARNER)
+                self._answer(one, self._state.not_for_learner)
             elif self._node.leader:
                 one.forwarded = True
                 self._runtime.send(self._member.peer(self._node.leader), Call(one.id, request, token), 0)
@@ -148,6 +148,8 @@ class Requests:
         return position is not None and self._state.applied >= position
 
     def _read_when_current(self, one: _Waiting) -> None:
+        if one.position is None:
+            one.position = self._member.cluster.undisturbed.read_index(self._node)
         if self.is_current(one.position):
             self._read(one)
         elif one.position is None and self._node.read_index(one.id):

@@ -50,7 +50,7 @@ class Watches:
             if refusal is None:
                 state.may_watch(call.request, call.token, member.clock())
         except EtcdError as error:
-            if error.error != errors.NOT_FOR_LEARNER:
+            if error.error != state.not_for_learner:
                 self._open(key).refuse(state.refusal(error.error))
                 return
             refusal = error.error

@@ -57,6 +57,8 @@ class Rest:
         self.dozing = [(one, one not in awake) for one in cluster.members.values()]
         for one in cluster.members.values():
             one.doze()
+        if leader is not None:
+            cluster.undisturbed.spare(leader.node, in_touch)
         return True
 
     def _is_prompt(self, one: Member, other: Member) -> bool:
@@ -91,6 +93,7 @@ class Rest:
 
     def end(self) -> None:
         """Bring each member to where its ticks and the heartbeats would have brought it."""
+        self._cluster.undisturbed.catch_up()
         dozing, leader, self.dozing, self._leader = self.dozing, self._leader, [], None
         absent = [] if leader is None else _absent(leader, self._in_touch)
         beat_age_s = 0.0 if leader is None else leader.tick_age_s - LATENCY_S

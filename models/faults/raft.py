@@ -36,7 +36,7 @@ class _Noticed:
 
     def __init__(self, kind: Kind[EtcdCluster], cluster: Cluster, args: dict[str, Any]) -> None:
         self._cluster = cluster
-        cluster.control.members_disturbed = True
+        _control(cluster).expect_fault()
         self._active: Active = kind.inject(_control(cluster).etcd, args)
         cluster.disturbed()
 

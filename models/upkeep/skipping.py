@@ -30,8 +30,6 @@ ROUTINES: Mapping[object, tuple[float, float]] = {
     ApiServer.send_bookmarks: (3.0, 0.1),
 }
 """The timers, each with about how many requests' time it saves to skip it: once, and for each further second."""
-STRETCH_COST = 3.0
-"""What any stretch costs, in the same unit."""
 LONGEST_S = 600.0
 ASK_AGAIN_S = 1.0
 BURST_S = 0.05
@@ -113,23 +111,31 @@ class Upkeep:
             if end_s > until_s and stretch.in_background:
                 self._open, self._reached_s = stretch, until_s
             else:
-                _finish(stretch, until_s)
+                self._finish(stretch, until_s)
         return min(end_s, until_s)
 
     def _close(self) -> None:
         assert self._open is not None
         stretch, self._open = self._open, None
-        _finish(stretch, self._reached_s)
+        self._finish(stretch, self._reached_s)
+
+    def _finish(self, stretch: Stretch, until_s: float) -> None:
+        stretch.end_s = min(stretch.end_s, until_s)
+        if _pays(stretch.timers, stretch.end_s, self._control.stretch_cost):
+            stretch.skip()
+        else:
+            stretch.leave()
 
     def _stretch(self, until_s: float) -> tuple[Stretch | None, float]:
         """Return the stretch that begins now, if it is worth skipping, and its end. It must be skipped or left."""
         timers, end_s = self._loop.take_while(_is_routine, min(until_s, self._loop.next_due() + LONGEST_S))
         if not timers:
             return None, end_s + BURST_S
-        if _pays(timers, end_s) and self._unobserved():
+        cost = self._control.stretch_cost
+        if _pays(timers, end_s, cost) and self._unobserved():
             if self._servers_in_step(len(timers) * (end_s - timers[0][0])):
                 stretch = Stretch(self._control, timers, end_s)
-                if _pays(timers, end_s := stretch.end_s):
+                if _pays(timers, end_s := stretch.end_s, cost):
                     return stretch, end_s
             else:  # the next renewal shows a server that a watcher has crashed
                 end_s = min(end_s, timers[0][0] + ASK_AGAIN_S)
@@ -182,22 +188,14 @@ class Upkeep:
         return True
 
 
-def _finish(stretch: Stretch, until_s: float) -> None:
-    stretch.end_s = min(stretch.end_s, until_s)
-    if _pays(stretch.timers, stretch.end_s):
-        stretch.skip()
-    else:
-        stretch.leave()
-
-
-def _pays(timers: Sequence[Due], end_s: float) -> bool:
+def _pays(timers: Sequence[Due], end_s: float, cost: float) -> bool:
     """Return whether it is cheaper to skip the turns before a time than to take them."""
     saved = 0.0
     for at_s, _, handle in timers:
         if at_s + TURN_S >= end_s:
             break
         once, each_s = ROUTINES[handle.callback.__func__]  # type: ignore[union-attr]  # only methods are taken
-        if (saved := saved + once + each_s * (end_s - at_s)) >= STRETCH_COST:
+        if (saved := saved + once + each_s * (end_s - at_s)) >= cost:
             return True
     return False
 

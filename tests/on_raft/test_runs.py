@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import closing
 from functools import partial
 
@@ -13,8 +14,10 @@ from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import Session, run
 from kchaos.engine.simulation.system import build
 from kchaos.history.record import Write
-from kchaos.models.etcd import spec
+from kchaos.models.etcd import cluster, spec
+from kchaos.models.etcd.files import Files
 from kchaos.models.etcd.member import Member
+from kchaos.models.etcd.undisturbed import Undisturbed
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd_names import ETCD
 from kchaos.models.faults.raft import worth_trying
@@ -35,6 +38,7 @@ def on_raft(members=3, masters=1):
 
 
 SYSTEM = on_raft()
+LOSES_ALL = {"target": "all()", "loss": "everything"}
 
 
 @pytest.fixture(scope="module")
@@ -104,7 +108,11 @@ def test_a_power_cut_in_a_rollout_loses_nothing(booted, rollout):
 
 def test_an_api_server_that_starts_again_reads_etcd(booted, rollout):
     outcome = one(SYSTEM, rollout, at_new_pod("apiserver-crash", "master-0"), booted=booted)
-    assert not serious(outcome) and decisions(outcome) == decisions(one(SYSTEM, rollout, booted=booted))
+    more = Counter(decisions(outcome))
+    more.subtract(decisions(one(SYSTEM, rollout, booted=booted)))
+    # The controller has no answer for its new pod, and may make another before its watch is back.
+    surplus = [("pods", kind, "replicaset-controller") for kind in ("ADDED", "DELETED")]
+    assert not serious(outcome) and not -more and sorted(more.elements()) in ([], surplus)
 
 
 def try_faults(system, booted, rollout, kinds):
@@ -142,12 +150,47 @@ def test_a_server_that_commits_without_conditions_is_caught(fresh, rollout, monk
 def test_members_that_confirm_before_the_fsync_contradict_the_history(fresh, rollout, monkeypatch):
     right = Member.persist
     monkeypatch.setattr(Member, "persist", lambda self, ready: right(self, ready) and False)
-    cut = msgspec.structs.replace(at_new_pod("etcd-power-cut", "all()"), args={"target": "all()", "loss": "everything"})
+    cut = msgspec.structs.replace(at_new_pod("etcd-power-cut", "all()"), args=LOSES_ALL)
     with closing(Session(SYSTEM, fresh, Scenario(steps=(rollout, cut)))) as session:
         session.follow()
         while session.t < 20 and not session.cluster.control.journal.forked:  # such members may never agree again
             session.advance(session.t + 0.1)
         assert session.cluster.control.journal.forked
+
+
+def test_the_first_fault_finds_the_members_where_the_long_way_has_them(booted, rollout):
+    with closing(Session(SYSTEM, booted, Scenario())) as session:
+        session.inject(rollout)
+        session.advance(30.0)
+        control, recorder = session.cluster.control, session.cluster.recorder
+        members = control.etcd.members.values()
+        assert len({member.state.applied for member in members}) > 1 and not list(recorder.so_far().marks("raft-sync"))
+        control.expect_fault()
+        assert {member.state.store.revision for member in members} == {control.store.revision}
+        assert len({member.state.read(EVERYTHING).kvs for member in members}) == 1
+        synced = {mark.data["member"]: mark.data["last"] for mark in recorder.so_far().marks("raft-sync")}
+        assert synced == {member.name: member.node.log.last for member in members}
+        assert not serious(session.finish())
+
+
+@pytest.mark.parametrize("after_s", [0.0, 0.0012, 0.003, 0.0036])
+def test_a_first_fault_in_the_middle_of_a_write_raises_no_alarm(booted, rollout, after_s):
+    cut = lasting("etcd-power-cut", "all()", 5.0, At(after_s))
+    assert not serious(one(SYSTEM, rollout, msgspec.structs.replace(cut, args=LOSES_ALL), booted=booted))
+
+
+def test_what_was_synced_before_the_first_fault_is_judged_after_it(fresh, rollout, monkeypatch):
+    monkeypatch.setattr(Files, "_sync_log", lambda self: None)
+    cut = lasting("etcd-power-cut", "follower()", 1.0, At(5.0))
+    with closing(Session(SYSTEM, fresh, Scenario(steps=(rollout, cut)))) as session:
+        session.follow()
+        assert any("without entry" in summary for _, summary in serious(session.finish()))
+
+
+def test_a_snapshot_ends_the_shortcuts_without_an_alarm(fresh, rollout, monkeypatch):
+    monkeypatch.setattr(spec, "Spec", partial(spec.Spec, snapshot_entries=25, catch_up_entries=2))
+    outcome = one(SYSTEM, rollout, lasting("etcd-power-cut", "all()", 5.0, At(30.0)), booted=fresh)
+    assert not serious(outcome) and len({mark.data["member"] for mark in outcome.run.marks("raft-snapshot")}) == 3
 
 
 def test_copied_beginnings_give_the_same_digest(booted, fresh, rollout):
@@ -164,7 +207,7 @@ def test_shared_objects_give_the_same_digest_as_parsed_ones(fresh, rollout, monk
     assert one(SYSTEM, rollout, booted=fresh).run.digest == shared
 
 
-@pytest.mark.parametrize("shortcut", ["upkeep", "heartbeats"])
+@pytest.mark.parametrize("shortcut", ["upkeep", "heartbeats", "undisturbed"])
 def test_skipping_what_is_idle_changes_no_finding(fresh, monkeypatch, shortcut):
     def lose_a_node():
         with closing(Session(SYSTEM, fresh, Scenario())) as session:
@@ -178,7 +221,13 @@ def test_skipping_what_is_idle_changes_no_finding(fresh, monkeypatch, shortcut):
     short = lose_a_node()
     if shortcut == "upkeep":
         monkeypatch.setattr(RaftControlPlane, "store_is_well", lambda self: False)
-    else:
+    elif shortcut == "heartbeats":
         monkeypatch.setattr(spec, "Spec", partial(spec.Spec, rests=False))
+    else:
+        monkeypatch.setattr(cluster, "Undisturbed", lambda etcd, holds: Undisturbed(etcd, False))
     long = lose_a_node()
-    assert short[0] == long[0] and abs(short[1] - long[1]) <= 2 and short[2] < long[2] / 1.5
+    assert (
+        short[0] == long[0]
+        and abs(short[1] - long[1]) <= 2
+        and short[2] < long[2] / (1.1 if shortcut == "undisturbed" else 1.5)
+    )

@@ -152,7 +152,9 @@ class Ledger:
         voted = f"voted for {candidate} in term {term}"
         other, since = member.votes.setdefault(term, (candidate, mark.t))
         if other != candidate:
-            self._note(Rule.HARD_STATE, "voted-twice", mark, voted, f"at {seconds(since)}, it had voted for {other}")
+            self._note(
+                Rule.HARD_STATE, "voted-twice", mark, voted, f"at {seconds(since)}, {member.name} had voted for {other}"
+            )
         elif self._written and member.synced_hard.behind(Hard(term, candidate)):
             self._note(Rule.HARD_STATE, "vote-not-synced", mark, f"{voted} before that was synced", _synced(member))
 
@@ -182,10 +184,12 @@ class Ledger:
         if first + same <= member.last:
             replaced = f"replaced its entries from {first + same} to {member.last}"
             if member.role == "leader" and member.log[-1][0] == member.term:
-                since = f"it had led term {member.term} since {seconds(member.role_s)}"
+                since = f"{member.name} had led term {member.term} since {seconds(member.role_s)}"
                 self._note(Rule.APPEND_ONLY, "replaced", mark, replaced, since)
             if first + same <= member.applied:
-                self._note(Rule.SAME_ENTRIES, "replaced", mark, replaced, f"it had applied entry {member.applied}")
+                self._note(
+                    Rule.SAME_ENTRIES, "replaced", mark, replaced, f"{member.name} had applied entry {member.applied}"
+                )
             member.synced = min(member.synced, first + same - 1)
         del member.log[first - member.base :]
 
@@ -349,7 +353,8 @@ def _lost(old: Shadow, new: Shadow) -> int:
 
 
 def _synced(member: Shadow) -> str:
-    return f"by {seconds(member.synced_s)}, it had synced its log up to entry {member.synced}, {member.synced_hard}"
+    synced = f"{member.name} had synced its log up to entry {member.synced}, {member.synced_hard}"
+    return f"by {seconds(member.synced_s)}, {synced}"
 
 
 _BY_WRITES = frozenset(

@@ -70,6 +70,7 @@ class Shadow:
         "hard",
         "inherited",
         "log",
+        "name",
         "role",
         "role_s",
         "synced",
@@ -81,6 +82,7 @@ class Shadow:
 
     def __init__(self, t: float, data: Mapping[str, Any]) -> None:
         """Begin with what a ``raft-start`` mark says."""
+        self.name: str = data["member"]
         self.base: int = data["snapshot"]
         self.log: list[Held] = [(data["snapshot_term"], 0), *map(tuple, data["entries"])]
         """From ``base`` on. Of the entry at ``base``, only the term is known."""

@@ -172,9 +172,10 @@ class CompactionResponse(Response, frozen=True):
 
 
 class PassOver(Message, frozen=True):
-    """Raise the revision by `count` without a change. Not etcd's: it stands for writes that a simulation skips."""
+    """Raise the revision by `count`, and `then` write. Not etcd's: it stands for writes that a simulation skips."""
 
     count: int = 0
+    then: TxnRequest = TxnRequest()
 
 
 class EventType(IntEnum):

@@ -73,6 +73,8 @@ def _weight(request: Any) -> int:
         for op in request.success + request.failure:
             total += _weight(op)
         return total
+    if kind is api.PassOver:
+        return _weight(request.then)
     return _SMALL_BYTES + len(getattr(request, "key", b""))
 
 

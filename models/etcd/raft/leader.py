@@ -161,7 +161,8 @@ class Leader:
                     follower.next += self._send(to, follower, self.settings.max_entries)
                     follower.in_flight.append(follower.next - 1)
                 if not follower.nudged and (
-                    len(follower.in_flight) >= window
+                    follower.spared
+                    or len(follower.in_flight) >= window
                     or (follower.next > log.start and follower.told_commit >= min(log.commit, follower.next - 1))
                 ):
                     continue

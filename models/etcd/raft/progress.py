@@ -10,13 +10,15 @@ PROBING, STREAMING, AWAITING_SNAPSHOT = "probing", "streaming", "awaiting-snapsh
 class Progress:
     """While probing, one append is under way; while streaming, a window of them; during a snapshot, none."""
 
-    __slots__ = ("heard", "in_flight", "match", "mode", "next", "nudged", "paused", "snapshot", "told_commit")
+    __slots__ = ("heard", "in_flight", "match", "mode", "next", "nudged", "paused", "snapshot", "spared", "told_commit")
 
     def __init__(self, next_: int, *, heard: bool) -> None:
         self.match, self.next = 0, next_
         self.heard = heard
         """It answered since the last check of the quorum."""
         self.told_commit = 0
+        self.spared = False
+        """Set by the shell for one that need not hear of a commit before the next append."""
         self._enter(PROBING)
 
     def _enter(self, mode: str) -> None:
