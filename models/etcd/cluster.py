@@ -226,10 +226,6 @@ class EtcdCluster:
         if self.seats.pop(name, None) is not None:
             self.endpoints.remove(name)
 
-    def urls_of(self, name: str) -> tuple[str, ...]:
-        """Return the peer URLs that a member listens on."""
-        return self.seats[name].urls if name in self.seats else ()
-
     # -- starts and ends --
 
     def kill(self, name: str) -> bool:

@@ -20,7 +20,7 @@ from kchaos.models.etcd.member_watches import Watches
 from kchaos.models.etcd.raft import CANDIDATE, LEADER, NORMAL, Entry, HardState, Message, Panic, Ready
 from kchaos.models.etcd.raft.messages import APPEND_REPLY, SNAPSHOT, TIMEOUT_NOW
 from kchaos.models.etcd.server import Proposal, SetClusterVersion
-from kchaos.models.etcd.spec import address, host_of
+from kchaos.models.etcd.spec import address
 from kchaos.runtime import Disconnected, Refused, Runtime, Timer
 
 if TYPE_CHECKING:
@@ -150,14 +150,8 @@ class Member:
             self.watches.drop(sender, payload.id)
 
     def peer(self, member: int) -> str:
-        """Return the address of a member: by the URL that this one knows, else by the one that it joined with."""
-        found = self._peers.get(member)
-        if found is None:
-            known = self.state.members.get(member)
-            name = self.cluster.name_of[member]
-            if known is not None and known.peer_urls and known.peer_urls != self.cluster.urls_of(name):
-                name = host_of(known.peer_urls[0])
-            found = self._peers[member] = address(name)
+        """Return the address of a member. A wrong peer URL changes nothing: in etcd, the receiver dials the sender."""
+        found = self._peers[member] = address(self.cluster.name_of[member])
         return found
 
     def send(self, messages: list[Message]) -> None:
@@ -438,16 +432,18 @@ class Member:
         return int((self.runtime.now() - self._began_s) / self.spec.heartbeat_s + 1e-6)
 
     def _tick(self) -> None:
-        if self.node.role != raft.FOLLOWER and self.cluster.rest.begin():
+        if self.node.role != raft.FOLLOWER and not self.requests.waiting and self.cluster.rest.begin():
             return
         self._ticks = max(self._ticks + 1, self._ticks_by_now())  # a paused process misses ticks, as with Go's ticker
         self._arm()
         self._asked_to_stand = False
+        acts = self.node.ticks_left == 1
         self.node.tick()
         if self.requests.waiting:
-            self.requests.tick()
+            acts |= self.requests.tick()
         self.watches.tick()
-        self.work()
+        if acts:
+            self.work()
 
     @property
     def is_idle(self) -> bool:

@@ -19,7 +19,7 @@ class Seat:
     """One member's identity and disk, and what has happened to it."""
 
     def __init__(self, member: api.Member, cluster: int, drive: Drive, founders: tuple[api.Member, ...] = ()) -> None:
-        self.name, self.id, self.urls = member.name, member.id, member.peer_urls
+        self.name, self.id = member.name, member.id
         self.cluster, self.drive = cluster, drive
         self.founders = founders
         """``--initial-cluster`` of a new cluster; empty for a member that joins one."""

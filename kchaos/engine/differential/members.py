@@ -35,7 +35,7 @@ class Step(NamedTuple):
 
 def unused_url(side: Side) -> str:
     """Return a new peer URL. A real member calls its peers, so these name its own client port, with another query."""
-    host = side.member.endpoint if isinstance(side, RealSide) else "etcd-2:2380"
+    host = side.member.endpoint if isinstance(side, RealSide) else "nowhere:2380"
     return f"http://{host}?{side.call(api.StatusRequest()).raft_index}"
 
 

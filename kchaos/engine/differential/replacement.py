@@ -11,6 +11,7 @@ from typing import Any
 from hypothesis import strategies as st
 
 from kchaos.engine.differential.harness import Kind
+from kchaos.engine.differential.members import unused_url
 from kchaos.engine.differential.model import ModelSide
 from kchaos.engine.differential.real import RealSide
 from kchaos.engine.differential.side import Side, shown
@@ -32,6 +33,7 @@ class _Script:
     def __init__(self, side: Side, stack: ExitStack) -> None:
         self.side, self._stack = side, stack
         self.ids: dict[str, int] = {}
+        self.endpoints: dict[str, str] = {}
         self.ends: dict[str, Callable[[], object]] = {}
         self._count = 1
 
@@ -73,7 +75,8 @@ class _Script:
         for _ in polls(side):
             if all(one.name for one in side.call(api.MemberListRequest()).members):
                 break
-        self._ask_learner(real.endpoint if real else name)
+        self.endpoints[name] = real.endpoint if real else name
+        self._ask_learner(self.endpoints[name])
         self.note(
             f"promote {name}", self.once_ready(api.MemberPromoteRequest(added.member.id), errors.LEARNER_NOT_READY)
         )
@@ -86,6 +89,14 @@ class _Script:
                 break
         for request in (api.RangeRequest(b"k", serializable=True), api.RangeRequest(b"k"), api.PutRequest(b"k")):
             self.note(f"{shown(request)} at a learner", side.call(request, at=at))
+
+    def misdirect(self, name: str) -> None:
+        """Messages to a member go through connections that it has made itself, so a wrong URL does not cut it off."""
+        side, member = self.side, self.ids[name]
+        (urls,) = (one.peer_urls for one in side.call(api.MemberListRequest()).members if one.id == member)
+        self.note("give a member a wrong URL", side.call(api.MemberUpdateRequest(member, (unused_url(side),))))
+        self.note("write through it", side.call(api.PutRequest(b"k"), at=self.endpoints[name]))
+        self.note("give it its own again", side.call(api.MemberUpdateRequest(member, urls)))
 
     def await_health(self, healthy: bool) -> None:
         """Only a change tells whether the founder holds all its peers to be healthy; this one is taken back."""
@@ -110,6 +121,8 @@ def play(side: Side, sequence: tuple[list[str], int]) -> None:
         names.append(script.grow())
         script.await_health(True)
         side.note("a new member counts as healthy only after a while", side.now() - began >= STEADY_S)
+
+        script.misdirect(names[victim])
 
         absent: list[int] = []
         for step in (*steps, VOTER, VOTER, VOTER, *[REMOVE] * (len(steps) + 3)):

@@ -45,14 +45,10 @@ def test_a_watcher_falls_behind_and_misses_nothing_when_its_member_catches_up():
     assert len(seen[-1].events) > 1
 
 
-def test_a_member_whose_url_leads_elsewhere_falls_behind_until_it_is_updated_again():
+def test_a_leader_whose_url_leads_to_another_member_goes_on():
     lab = Lab()
-    seat = lab.etcd.seats["etcd-3"]
-    lab.ask(api.MemberUpdateRequest(seat.id, ("http://app:2380",)))
-    lab.ask(api.PutRequest(b"k"))
-    lab.run(1)
-    assert lab.ask(api.RangeRequest(b"k", serializable=True), member="etcd-3").count == 0
-    lab.ask(api.MemberUpdateRequest(seat.id, seat.urls))
+    lab.ask(api.MemberUpdateRequest(lab.etcd.seats["etcd-1"].id, ("http://etcd-3:9",)))
+    assert isinstance(lab.ask(api.PutRequest(b"k"), member="etcd-2"), api.PutResponse)
     lab.assert_whole(3)
 
 
