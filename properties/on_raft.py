@@ -12,3 +12,5 @@ from kchaos.properties.released import include_loaded
 include_loaded()  # so that a violation by a patched etcd does not say "please report"
 
 WITH_CATALOG: dict[str, Property] = {**CATALOG, **{one.id: one for one in (*store.PROPERTIES, *declared.PROPERTIES)}}
+OF_ETCD_ITSELF = frozenset((store.KEPT, *(one.id for one in declared.PROPERTIES)))
+"""Those that can still be judged after the members have contradicted the history."""

@@ -215,18 +215,20 @@ class Requests:
                 self.parked.append(one)
         self.go_on()
 
-    def tick(self) -> None:
-        """End the calls that have waited too long, and ask again for the read indexes that may be lost."""
-        now, timeout_s = self._runtime.now(), self._member.spec.request_timeout_s
+    def tick(self) -> bool:
+        """End the calls that have waited too long, and ask again for read indexes. Return whether there were any."""
+        now, timeout_s, acted = self._runtime.now(), self._member.spec.request_timeout_s, False
         for one in list(self.waiting.values()):
             if now - one.began_s >= timeout_s:
+                acted = True
                 self._answer(one, self._timeout(one, now))
                 self.parked = [other for other in self.parked if other is not one]
                 if not one.sender:
                     self.publish()
             elif now - one.asked_s >= READ_RETRY_S:
-                one.asked_s = now
+                one.asked_s, acted = now, True
                 self._node.read_index(one.id)
+        return acted
 
     def _timeout(self, one: _Waiting, now: float) -> Error:
         """Return the error that hints at the cause (parseProposeCtxErr in etcd's server.go)."""

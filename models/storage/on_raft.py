@@ -155,14 +155,17 @@ class RaftConnection:
 
     def _call(self, request: api.RangeRequest | api.TxnRequest) -> Gate:
         gate = self._rt.gate()
-        self._client.call(request, partial(self._answered, gate))
+        self._client.call(request, partial(self._answered, gate, self._delivered))
         return gate
 
-    def _answered(self, gate: Gate, response: Any) -> None:
+    def _answered(self, gate: Gate, known: int, response: Any) -> None:
         if isinstance(response, EtcdError):
             gate.fail(_FAILURES.get(response.error, Unavailable)(str(response)))
             return
         revision = response.header.revision
+        if revision < known:  # deciding again on the replica would be refused again, and at once
+            gate.fail(Unavailable(f"etcd has gone back from revision {known} to {revision}"))
+            return
         answer = revision if type(response) is api.TxnResponse and response.succeeded else 0
         if revision <= self._delivered:
             gate.open(answer)

@@ -26,6 +26,8 @@ from kchaos.models.storage import committer
 from kchaos.models.storage.draft import Draft
 from kchaos.models.storage.layout import Codec, path_of
 from kchaos.models.storage.on_raft import EVERYTHING, SharedCodec
+from kchaos.properties.on_raft import OF_ETCD_ITSELF
+from kchaos.properties.store import KEPT
 from kchaos.scenario import At, Nth, Scenario, Step
 from tests.support import SITUATIONS, one, step, system_of
 
@@ -151,11 +153,9 @@ def test_members_that_confirm_before_the_fsync_contradict_the_history(fresh, rol
     right = Member.persist
     monkeypatch.setattr(Member, "persist", lambda self, ready: right(self, ready) and False)
     cut = msgspec.structs.replace(at_new_pod("etcd-power-cut", "all()"), args=LOSES_ALL)
-    with closing(Session(SYSTEM, fresh, Scenario(steps=(rollout, cut)))) as session:
-        session.follow()
-        while session.t < 20 and not session.cluster.control.journal.forked:  # such members may never agree again
-            session.advance(session.t + 0.1)
-        assert session.cluster.control.journal.forked
+    outcome = one(SYSTEM, rollout, cut, booted=fresh)
+    found = dict(serious(outcome))
+    assert list(outcome.run.marks("store-forked")) and KEPT in found and found.keys() <= OF_ETCD_ITSELF
 
 
 def test_the_first_fault_finds_the_members_where_the_long_way_has_them(booted, rollout):

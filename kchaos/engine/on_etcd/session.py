@@ -6,7 +6,6 @@ not give equal runs.
 
 from __future__ import annotations
 
-import math
 import os
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
@@ -22,9 +21,10 @@ from kchaos.engine.on_etcd.causes import with_causes
 from kchaos.engine.on_etcd.etcd import SETTLE_S, RealEtcd
 from kchaos.engine.on_etcd.options import MASTERS, MAX_SPEED, EtcdOptions, on_etcd
 from kchaos.engine.simulation.boot import Boot, System, deploy
+from kchaos.engine.simulation.judging import forked_at_s
 from kchaos.engine.simulation.recovery import RecoveryCheck
 from kchaos.engine.simulation.session import ClusterCheck, Outcome, Session
-from kchaos.history.record import Run, Write
+from kchaos.history.record import Run
 from kchaos.models.api.pods import ready
 from kchaos.models.apiserver.store import Event
 from kchaos.models.cluster import Cluster
@@ -169,7 +169,7 @@ class EtcdSession(Session):
         outcome = self._conclude(scenario)
         found: list[tuple[Property, Violation]] = outcome.violations
         if not whole:  # the cluster had no chance to settle, and after a fork its history is not etcd's any more
-            until_s = _forked_at_s(outcome.run)
+            until_s = forked_at_s(outcome.run)
             found = [(prop, one) for prop, one in so_far if one.t < until_s]
             found += [(prop, one) for prop, one in outcome.violations if prop.id == store.KEPT]
         return outcome._replace(violations=with_causes(found, outcome.run, self.etcd_run, self.etcd_result))
@@ -191,15 +191,6 @@ class EtcdSession(Session):
             self._world.close()
         finally:
             self.etcd.close()
-
-
-def _forked_at_s(run: Run) -> float:
-    """Return when the last write was recorded that no member has contradicted; infinity without a fork."""
-    for fork in run.marks("store-forked"):
-        return max(
-            (one.t for one in run.entries if isinstance(one, Write) and one.rv < fork.data["revision"]), default=0
-        )
-    return math.inf
 
 
 def run(

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 from itertools import dropwhile
 from typing import Any
 
 from kchaos.check.property import Context, Monitors, Property, Violation
 from kchaos.engine.simulation.boot import Boot, System
-from kchaos.history.record import Entry, Mark, Run
+from kchaos.history.record import Entry, Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.corruption import blame_corruption
@@ -48,6 +49,24 @@ def blamed(
     return blame_scale_down(found, run) if nodes_scale else found
 
 
+def forked_at_s(run: Run) -> float:
+    """Return when the last write was recorded that no member has contradicted; infinity without a fork."""
+    for fork in run.marks("store-forked"):
+        return max(
+            (one.t for one in run.entries if isinstance(one, Write) and one.rv < fork.data["revision"]), default=0
+        )
+    return math.inf
+
+
+def before_fork(violations: list[tuple[Property, Violation]], run: Run) -> list[tuple[Property, Violation]]:
+    """Leave out what a cluster did after its simulated etcd had lost a write. The recorded history ends there."""
+    if (until_s := forked_at_s(run)) == math.inf:
+        return violations
+    from kchaos.properties.on_raft import OF_ETCD_ITSELF  # a run in memory need not load it
+
+    return [(prop, one) for prop, one in violations if one.t < until_s or prop.id in OF_ETCD_ITSELF]
+
+
 def judged_again(system: System, booted: Boot, run: Run, facts: Mapping[str, Any]) -> list[tuple[Property, Violation]]:
     """Return which built-in properties a finished run violates, by the expectations of ``system``."""
     known = {name: value for name, value in facts.items() if name not in KNOWN_AT_THE_END}
@@ -57,7 +76,8 @@ def judged_again(system: System, booted: Boot, run: Run, facts: Mapping[str, Any
         monitors.feed(entry)
     known |= facts
     monitors.feed(final)
-    return blamed(monitors.finish(final.t), run, bool(system.topology.scaling))
+    found = monitors.finish(final.t)
+    return blamed(before_fork(found, run) if system.members else found, run, bool(system.topology.scaling))
 
 
 def _is_phase(entry: Entry) -> bool:

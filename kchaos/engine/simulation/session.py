@@ -19,7 +19,7 @@ from kchaos.check.property import Context, Monitors, Property, Violation
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
 from kchaos.engine.simulation.beginnings import Same
 from kchaos.engine.simulation.boot import QUIET_S, Boot, System, ready_counts
-from kchaos.engine.simulation.judging import blamed, built_in, new_monitors
+from kchaos.engine.simulation.judging import before_fork, blamed, built_in, new_monitors
 from kchaos.engine.simulation.wiring import check_store, control_plane, pass_events, start_traffic
 from kchaos.engine.support.workers import collected_after
 from kchaos.errors import HarnessError
@@ -359,6 +359,7 @@ class Session:
         )
         deviations = cluster.world.picker.made() if cluster.world.picker is not None else Deviations()
         finished = cluster.recorder.finish()
+        violations = before_fork(violations, finished) if self._system.members else violations
         found = blamed(violations, finished, bool(cluster.topology.scaling))
         virtual_s = self._loop.time() - self._began_s
         return Outcome(scenario, finished, found, steps, virtual_s, self._monitors.exercised(), deviations, self._facts)
