@@ -165,11 +165,13 @@ def definition_of(
         store = store_of({name: getattr(machine, name) for name in CHOICES}, options, replayed)
     except InvalidScenario as error:
         raise InvalidScenario(error.message, location=Location(f"class {machine.__name__}"), hint=error.hint) from None
+    if replayed is not None and machine.store != "memory":  # the scenario's store may not have the class's faults
+        return _build_definition(machine, store, None)
     if store.real or store.members:
-        return _build_definition(machine, store)
+        return _build_definition(machine, store, machine.faults)
     found: Definition | None = machine.__dict__.get("_kchaos_subject")
     if found is None:
-        found = _build_definition(machine, store)
+        found = _build_definition(machine, store, machine.faults)
         machine._kchaos_subject = found
     return found
 
@@ -180,7 +182,7 @@ def folder_of(machine: type) -> Path:
     return Path(file).resolve().parent if file else Path.cwd()
 
 
-def _build_definition(machine: type[ClusterMachine], store: Store) -> Definition:
+def _build_definition(machine: type[ClusterMachine], store: Store, faults: Sequence[str] | None) -> Definition:
     name, folder = machine.__name__, folder_of(machine)
     where = Location(f"class {name}")
     if not machine.manifests:
@@ -205,7 +207,7 @@ def _build_definition(machine: type[ClusterMachine], store: Store) -> Definition
         raise InvalidScenario(
             f"the API server refuses {refusal.obj['kind']} {meta.get('name', '')}: {refusal.message}", location=where
         )
-    names = _fault_names(machine.faults, store)
+    names = _fault_names(faults, store)
     system, booted = prepared.system, prepared.booted
     in_menu = [one for one in names if store.kind(one).klass != KLASS and one not in OWN_RULES]
     kinds = {workload: workload.partition("/")[0] for workload in booted.workloads}

@@ -81,13 +81,13 @@ def replay(
     accepts: Sequence[Accept] = ()
     least, look = Severity(fail_on), None
     if machine:
-        subject, look = _load_machine(str(machine), choice)
+        subject, look = _load_machine(str(machine), choice, found)
         inputs = {**subject.scenario.inputs, **{name: one for name, one in found.inputs.items() if name == "store"}}
         found = msgspec.structs.replace(found, topology=subject.scenario.topology, inputs=inputs)
         store, booted, accepts, least = subject.store, subject.booted, subject.accepts, subject.fail_on
         system = _system_of(found, store, path)
     else:
-        store = store_of(choice)
+        store = store_of(choice, replayed=found)
         if manifests or config:
             settings = load_settings(Path(config)) if config else Settings()
             accepts = settings.accept
@@ -115,11 +115,11 @@ def _messages(bad: Sequence[tuple[Property, Violation]]) -> tuple[str, ...]:
 
 
 def _choice(scenario: Scenario, binary: Path | str | None, image: str | None) -> Choice:
-    """Return the store that a scenario was found on. A binary or an image also chooses its backend."""
+    """Return the real etcd that a scenario was found on, if any. A binary or an image also chooses its backend."""
     if scenario.system != SYSTEM:
         if binary or image:
-            raise InvalidScenario("this scenario runs in memory", hint="leave out etcd_binary and etcd_image")
-        return {"store": "memory"}
+            raise InvalidScenario("this scenario needs no real etcd", hint="leave out etcd_binary and etcd_image")
+        return {}
     if binary and image:
         raise InvalidScenario("both etcd_binary and etcd_image are given", hint="leave one out")
     saved = options_of(scenario)
@@ -179,7 +179,7 @@ def _with_current_files(
     return msgspec.structs.replace(scenario, inputs=inputs)
 
 
-def _load_machine(place: str, choice: Choice) -> tuple[Definition, ClusterCheck | None]:
+def _load_machine(place: str, choice: Choice, scenario: Scenario) -> tuple[Definition, ClusterCheck | None]:
     """Load ``path/test_shop.py::Shop``. Return its definition and the callback that checks its properties."""
     file, _, name = place.partition("::")
     path = Path(file).resolve()
@@ -200,5 +200,5 @@ def _load_machine(place: str, choice: Choice) -> tuple[Definition, ClusterCheck 
     found = getattr(loaded, name, None)
     if found is None or not hasattr(found, "manifests"):
         raise InvalidScenario(f"no ClusterMachine {name}", location=Location(str(path)), hint=hint)
-    subject = definition_of(found, choice)
+    subject = definition_of(found, choice, scenario)
     return subject, subject.look(found.__new__(found), whole=False)
