@@ -92,7 +92,9 @@ def prepare(request: RunRequest, listener: Listener | None = None) -> Prepared:
     context = load(request.context, request.namespace, request.kubernetes, stand_ins=loaded.stand_ins)
     if not loaded.manifests and not loaded.custom:
         raise NothingToRun(loaded.notes, [text.name for text in request.texts])
-    return assemble(request, loaded, context, listener)
+    prepared = assemble(request, loaded, context, listener)
+    refuse_unknown_keys(merge_properties(request.settings.declared(), request.properties), prepared.booted)
+    return prepared
 
 
 def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Listener | None = None) -> Prepared:
@@ -123,9 +125,7 @@ def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Lis
     topology: dict[str, Any] = msgspec.to_builtins(nodes.topology)
     system = build(topology, inputs)
     listener.loaded(loaded, nodes)
-    booted = boot(system, request.seed)
-    refuse_unknown_keys(declared, booted)
-    return Prepared(loaded, context, nodes, system, booted)
+    return Prepared(loaded, context, nodes, system, boot(system, request.seed))
 
 
 def execute(request: RunRequest, listener: Listener | None = None) -> RunOutput:

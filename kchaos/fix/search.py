@@ -277,6 +277,8 @@ class Search:
         """
         prepared = self._lab.boot(self._base.draft.with_edits(others))
         self._tried += 1
+        if len(prepared.booted.refused) > len(self._best.prepared.booted.refused):
+            raise EditRefused("the API server refuses an object that has only the other edits")
         scene = self._lab.scene(self._base.draft, self._base.prepared.booted)
         names = [name for edit in group for name in self._subjects(edit)]
         own = [pick.weakness for pick in self._best_picks if any(edit in pick.option.edits for edit in group)]

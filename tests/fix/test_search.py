@@ -21,6 +21,7 @@ from kchaos.fix.search import net_edits
 from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.fix.trial import Attempt, Lab, Meter
 from kchaos.models.manifests.load import Text
+from kchaos.properties.user.declared import Declared
 from tests.engine.campaign.wide_applications import service, text_of, workload
 from tests.support import SITUATIONS, loaded
 
@@ -62,6 +63,13 @@ def test_what_is_suggested_was_simulated(race: tuple[RunRequest, RunOutput], mon
     assert change.diff and change.passes
     added = [row[1:] for row in change.diff.split("\n") if row.startswith("+") and not row.startswith("+++")]
     assert any(all(row in one.draft.texts["a.yaml"].split("\n") for row in added) for one in ran if not one.findings)
+
+
+def test_a_trial_that_the_api_server_refuses_is_not_blamed_on_a_property() -> None:
+    """Without its maxSurge, maxUnavailable: 0 is invalid, and the workload that the property names is missing."""
+    named = Declared(id="MY-1", title="it exists", form="always", says='workloads["default/worker"].ready >= 0')
+    change = change_of(*campaign_of(ALONE, "rollout", properties=(named,), budget=BudgetOption(2)))
+    assert change.passes and "maxUnavailable: 0" in change.diff and "maxSurge: 1" in change.diff
 
 
 def test_what_level_1_does_not_confirm_is_not_suggested(
