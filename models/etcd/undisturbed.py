@@ -13,7 +13,6 @@ from kchaos.models.etcd.raft import LEADER, Node, rules
 
 if TYPE_CHECKING:
     from kchaos.models.etcd.cluster import EtcdCluster
-    from kchaos.models.etcd.member import Member
 
 
 class Undisturbed:

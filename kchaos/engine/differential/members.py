@@ -95,6 +95,15 @@ class _Script:
         side.count(present)
         side.note("add a learner again within a second, before and after its removal", (present, removed))
 
+    def promote_stranger(self) -> None:
+        """Count the entries that a refusal takes. A member that has just started may also write one of its own."""
+        side, grown = self.side, []
+        for _ in range(2):
+            before = side.call(api.StatusRequest()).raft_index
+            side.call(api.MemberPromoteRequest(self.ids[UNKNOWN]))
+            grown.append(side.call(api.StatusRequest()).raft_index - before)
+        side.note("entries for the promotion of an unknown member", min(grown))
+
     def named(self, answer: Any) -> Any:
         names = {number: name for name, number in self.ids.items()}
 
@@ -124,6 +133,7 @@ def play(side: Side, steps: list[Step]) -> None:
         if member.id != script.founder.id:
             side.call(api.MemberRemoveRequest(member.id))
     script.add_again()
+    script.promote_stranger()
 
 
 _step = partial(Step)  # or Hypothesis would draw the other fields too

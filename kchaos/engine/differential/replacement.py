@@ -80,6 +80,9 @@ class _Script:
         self.note(
             f"promote {name}", self.once_ready(api.MemberPromoteRequest(added.member.id), errors.LEARNER_NOT_READY)
         )
+        for _ in polls(side):  # until it has applied that, it would ignore a handover
+            if not getattr(side.call(api.StatusRequest(), at=self.endpoints[name]), "is_learner", True):
+                break
         return name
 
     def _ask_learner(self, at: str) -> None:

@@ -78,13 +78,14 @@ def _is_quorum(some: int, of: int) -> bool:
     return some > of // 2
 
 
-def check_caught_up(member_id: int, members: Members, me: int, peers: Peers) -> None:
+def check_caught_up(member_id: int, members: Members, me: int, peers: Peers, has: versions.Has) -> None:
     """Refuse to give a vote to a learner that would hold up commits. Raises EtcdError."""
     if peers.match is None:
         raise EtcdError(errors.NOT_LEADER)
     if member_id not in members:
-        raise EtcdError(errors.MEMBER_NOT_FOUND)
-    if peers.match.get(member_id, 0) < CAUGHT_UP * peers.match[me]:
+        if versions.STRANGER_NOT_PROPOSED in has:
+            raise EtcdError(errors.MEMBER_NOT_FOUND)
+    elif peers.match.get(member_id, 0) < CAUGHT_UP * peers.match[me]:
         raise EtcdError(errors.LEARNER_NOT_READY)
 
 

@@ -153,7 +153,7 @@ class State:
         change = membership.change_for(request, now)
         self._received(request, token, now)
         if change.promote:
-            membership.check_caught_up(change.member.id, self.members, self.member_id, peers)
+            membership.check_caught_up(change.member.id, self.members, self.member_id, peers, self.has)
         if self.settings.strict:
             membership.check_quorum_stays(change, self.members, self.member_id, peers, self.has)
         return Proposal(id, change)

@@ -120,6 +120,12 @@ CHECKPOINTS_KEPT = Difference(
 UPDATE_KEEPS_LEARNER = Difference(
     "update-keeps-learner", "A learner whose address changes stays a learner.", ("3.5.31", "3.6.12"), _PULL + "21736"
 )
+STRANGER_NOT_PROPOSED = Difference(
+    "stranger-not-proposed",
+    "The promotion of an unknown member is refused without an entry in the log.",
+    ("3.4.24", "3.5.7"),
+    _PULL + "15095",
+)
 LEARNER_REFUSES_FOR_GOOD = Difference(
     "learner-refuses-for-good",
     "A learner refuses a call with FAILED_PRECONDITION, not UNAVAILABLE.",
