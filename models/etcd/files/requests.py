@@ -177,6 +177,8 @@ def pack(value: api.Message) -> bytes:
         operand = value.operand % 2**64 if isinstance(value.operand, int) else value.operand
         head = message(value.result or None, value.target or None, value.key or None)
         return head + numbered([(_OPERAND + value.target, operand), (_COMPARE_END, value.range_end or None)])
+    if isinstance(value, api.PassOver):  # its transaction is no step of another, and so is not wrapped as one
+        return message(value.count or None, pack(value.then))
     if isinstance(value, Login):
         return message(value.name.encode(), None, value.prefix.encode())
     if isinstance(value, Publish):

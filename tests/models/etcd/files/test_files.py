@@ -292,6 +292,7 @@ COMPARES = [api.Compare(b"k", one, api.CompareResult.LESS, b"v" if one == 3 else
         (NORMAL, Proposal(0, api.LeaseCheckpointRequest((api.LeaseCheckpoint(-1, 3), api.LeaseCheckpoint(2, 0))))),
         (NORMAL, Proposal(1, api.AuthEnableRequest())),
         (NORMAL, Proposal(1, api.PassOver(9))),
+        (NORMAL, Proposal(1, api.PassOver(0, api.TxnRequest(success=(api.PutRequest(b"k", b"v"),))))),
         (MEMBER_CHANGE, Change(((ADD, 2**64 - 1),), PROMOTION)),
         (JOINT_CHANGE, Change(((ADD, 2), (REMOVE, 1)), stay_joint=True)),
         (JOINT_CHANGE, Change()),
