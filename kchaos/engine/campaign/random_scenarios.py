@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 
 from kchaos.engine.campaign.examples import RandomScenario
 from kchaos.engine.campaign.search_space import SearchSpace, weight
-from kchaos.engine.campaign.trigger_sweep import EventPattern, faults_at
+from kchaos.engine.campaign.trigger_sweep import MEMBER_FAULTS, EventPattern, faults_at
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.strategies import draw
 from kchaos.scenario import At, Nth, Scenario, Step
@@ -96,7 +96,7 @@ def _steps(space: SearchSpace, kinds: Sequence[str]) -> st.SearchStrategy[Step]:
     targeted = [
         _TargetedFault(event_type, *one)
         for event_type in words
-        for one in faults_at(event_type, True)
+        for one in faults_at(event_type, MEMBER_FAULTS)
         if one[0] in kinds
     ]
     return st.one_of(usual, st.sampled_from(targeted).flatmap(_at_event)) if targeted else usual

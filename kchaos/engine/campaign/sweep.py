@@ -43,8 +43,8 @@ class Sweep(NamedTuple):
     """Whether level 1 holds operations, at whose events each fault is then tried (trigger_sweep.py)."""
     at_events: tuple[str, ...] | None = None
     """Only these faults are tried at events; None: all that can matter."""
-    on_members: bool = False
-    """Whether the faults of a simulated etcd can be tried at events too."""
+    on_members: tuple[tuple[str, str], ...] = ()
+    """The faults of a simulated etcd that can be tried at events too, each with its target."""
 
     @property
     def singles(self) -> list[Step]:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, sweep
+from kchaos.engine.campaign.trigger_sweep import MEMBER_FAULTS
 from kchaos.engine.campaign.write_sweep import operations
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.models.faults.catalog import catalog
@@ -40,5 +43,15 @@ def plan_triggers(system: System, booted: Boot, selection: str | None) -> Sweep:
         (),
         triggers=True,
         at_events=None if chosen is None or (causes and not faults) else faults,
-        on_members=bool(system.members),
+        on_members=_on_members(system.members, faults) if system.members else (),
     )
+
+
+def _on_members(members: int, chosen: Sequence[str]) -> tuple[tuple[str, str], ...]:
+    from kchaos.models.faults.raft import worth_trying  # a run in memory need not load it
+
+    targets = dict(MEMBER_FAULTS)
+    for kind in map(catalog(members).get, chosen):
+        if kind.klass == ETCD and (worth := worth_trying(kind, members)):
+            targets.setdefault(kind.name, worth[0])
+    return tuple(targets.items())

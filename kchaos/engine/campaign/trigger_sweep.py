@@ -26,7 +26,9 @@ RETRY_FAULTS = ("request-failed-after-commit", "answer-lost", "request-conflict"
 HELD_S = 20.0
 """Longer than a component takes to restart."""
 MEMBER_FAULTS = (("etcd-kill", "leader()"), ("etcd-isolate", "leader()"), ("etcd-power-cut", "all()"))
-"""Faults of a simulated etcd that leave a write's outcome unknown."""
+"""Faults of a simulated etcd that leave a write's outcome unknown. Its others are tried only if they are chosen."""
+Targeted = Sequence[tuple[str, str]]
+"""Names of faults, each with its target."""
 
 
 class EventPattern(NamedTuple):
@@ -88,11 +90,10 @@ def event_patterns(run: Run) -> list[EventPattern]:
     return [EventPattern(dict(key), count) for key, count in counts.items()]
 
 
-def faults_at(event_type: EventPattern, on_members: bool = False) -> list[tuple[str, dict[str, Any], float | None]]:
+def faults_at(event_type: EventPattern, on_members: Targeted = ()) -> list[tuple[str, dict[str, Any], float | None]]:
     """Return the faults that can matter at an event: name, arguments, for how long (None: to the end)."""
     out: list[tuple[str, dict[str, Any], float | None]] = []
-    if on_members:
-        out += [(name, {"target": target}, SHORT_S) for name, target in MEMBER_FAULTS]
+    out += [(name, {"target": target}, SHORT_S) for name, target in on_members]
     if event_type.actor not in EXTERNAL_ACTORS:
         names = ["request-refused", "request-conflict"]
         if event_type.event["on"] == "commit":
@@ -113,7 +114,7 @@ def faults_at(event_type: EventPattern, on_members: bool = False) -> list[tuple[
 
 
 def triggered(
-    event_types: Sequence[EventPattern], faults: Sequence[str] | None = None, on_members: bool = False
+    event_types: Sequence[EventPattern], faults: Sequence[str] | None = None, on_members: Targeted = ()
 ) -> Iterator[Step]:
     """Yield each fault at each event of one operation. ``faults`` limits the names.
 
@@ -149,7 +150,7 @@ def _events(event_types: Sequence[EventPattern]) -> Iterator[tuple[int, EventPat
 def scenarios(
     operations: Sequence[tuple[tuple[Step, ...], Sequence[EventPattern]]],
     faults: Sequence[str] | None = None,
-    on_members: bool = False,
+    on_members: Targeted = (),
 ) -> list[tuple[Step, ...]]:
     """Interleave the sweeps of several operations, given with their events: one fault per event, then two."""
 
