@@ -10,7 +10,7 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.inputs.settings import FILE
 from kchaos.engine.results.replay_command import FLAGS, WITH, read
 from kchaos.engine.results.result import Result
-from kchaos.engine.results.saved_failure import python_text
+from kchaos.engine.results.saved_failure import python_text, test_name_of
 from kchaos.engine.support.output import terminal_safe
 
 FOR_CHARTS = tuple(FLAGS[name] for name in ("values", "sets", "release_name"))
@@ -18,7 +18,7 @@ FOR_CHARTS = tuple(FLAGS[name] for name in ("values", "sets", "release_name"))
 _FILE = """from kchaos import replay
 
 
-def test_{name}() -> None:
+def {name}() -> None:
     {claim}
     found = replay({arguments})
     assert not found.violations, str(found)
@@ -32,7 +32,7 @@ def pytest_file(finding: Finding, result: Result) -> str:
     """
     claim = f"{finding.id} {finding.property}: {finding.object or finding.summary}"
     return _FILE.format(
-        name=f"{finding.id}_{finding.fingerprint[:8]}".lower(),
+        name=test_name_of(finding.id, finding.fingerprint[:8]).removesuffix(".py").lower(),
         claim=python_text(terminal_safe(claim)),
         arguments=", ".join([python_text(finding.replay), *_options(finding, result)]),
     )

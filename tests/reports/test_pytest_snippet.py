@@ -62,6 +62,11 @@ def test_the_pytest_file_of_a_finding_fails_until_the_files_are_fixed(
         assert ran.returncode == code and says in ran.stdout, ran.stdout
 
 
+def test_the_id_of_a_users_property_gives_a_python_name() -> None:
+    (_, function) = ast.parse(pytest_file(msgspec.structs.replace(finding("x"), id="SHOP-1.a"), result())).body
+    assert function.name.startswith("test_shop_1_a_")
+
+
 def test_names_of_manifests_stay_text_in_the_pytest_file() -> None:
     """A hostile name neither ends its string nor its docstring."""
     one = msgspec.structs.replace(finding("x"), object=f'"""{NASTY}\n', replay=f"out/{NASTY}.json")
