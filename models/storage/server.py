@@ -37,6 +37,7 @@ from kchaos.runtime import Refused, Runtime
 
 RECONNECT_S = 0.5
 READS = ("get", "list")
+_TIMED_OUT = "etcdserver: request timed out"
 CONTROLLERS = ("system:serviceaccount:kube-system:", "system:kube-scheduler")
 
 
@@ -141,7 +142,8 @@ class ReplicaServer(ApiServer):
             self._audit(exchange, 500)
             raise plain_error(str(error)) from None
         except Unavailable as error:
-            raise ApiError("Timeout", f"etcdserver: request timed out: {error}") from None
+            cause = str(error)
+            raise ApiError("Timeout", cause if cause.startswith(_TIMED_OUT) else f"{_TIMED_OUT}: {cause}") from None
         except ApiError as error:
             error.stage = exchange.stage
             self._audit(exchange, error.code)
@@ -222,6 +224,7 @@ class ReplicaServer(ApiServer):
     async def _decide_and_commit(self, exchange: _Exchange, request: Request) -> Obj:
         if request.verb in READS or request.subresource == "eviction":  # it may read a budget without writing it
             await self._sync(exchange)
+        refused_at = 0
         # After the deadline the client has gone on, and a late decision could undo what it did next.
         while self._rt.now() < exchange.received_s + TIMEOUT_S:
             draft = Draft(self.replica)
@@ -247,6 +250,9 @@ class ReplicaServer(ApiServer):
                 return self._as_committed(response, draft, revision)
             else:
                 exchange.synced = True  # a refusal, too, waits for the replica
+                if refused_at == self.replica.revision:  # etcd has lost a write, and would refuse at once again
+                    await self._rt.sleep(RECONNECT_S)
+                refused_at = self.replica.revision
         raise Unavailable("the request's deadline has passed")
 
     def _as_committed(self, response: Obj, draft: Draft, revision: int) -> Obj:

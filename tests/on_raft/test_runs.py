@@ -10,12 +10,15 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
+from kchaos.engine.campaign.trigger_plan import plan_triggers
+from kchaos.engine.campaign.trigger_sweep import MEMBER_FAULTS, EventPattern, triggered
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import Session, run
 from kchaos.engine.simulation.system import build
 from kchaos.history.record import Write
 from kchaos.models.etcd import cluster, spec
-from kchaos.models.etcd.files import Files
+from kchaos.models.etcd.api import PassOver
+from kchaos.models.etcd.files import Files, requests
 from kchaos.models.etcd.member import Member
 from kchaos.models.etcd.undisturbed import Undisturbed
 from kchaos.models.faults.catalog import catalog
@@ -117,6 +120,21 @@ def test_an_api_server_that_starts_again_reads_etcd(booted, rollout):
     assert not serious(outcome) and not -more and sorted(more.elements()) in ([], surplus)
 
 
+@pytest.mark.parametrize(
+    ("chosen", "fired"), [("etcd-quorum-loss", ["etcd-quorum-loss"]), (None, [*dict(MEMBER_FAULTS)])]
+)
+def test_the_trigger_sweep_fires_the_chosen_faults_of_etcd(booted, chosen, fired):
+    plan = plan_triggers(SYSTEM, booted, chosen)
+    steps = triggered([EventPattern({"on": "request", "actor": "user"}, 1)], plan.at_events, plan.on_members)
+    assert [one.do for one in steps] == fired
+
+
+def test_a_timeout_of_etcd_is_named_once(booted, rollout):
+    lost = Nth({"on": "request", "verb": "create", "resource": "pods"})
+    outcome = one(SYSTEM, rollout, lasting("etcd-quorum-loss", "cluster", 15.0, lost), booted=booted)
+    assert {str(entry).count("request timed out") for entry in outcome.run.entries} == {0, 1}
+
+
 def try_faults(system, booted, rollout, kinds):
     for kind in (kind for kind in kinds if kind.klass == ETCD):
         for target in worth_trying(kind, system.members)[:1]:
@@ -177,6 +195,26 @@ def test_the_first_fault_finds_the_members_where_the_long_way_has_them(booted, r
 def test_a_first_fault_in_the_middle_of_a_write_raises_no_alarm(booted, rollout, after_s):
     cut = lasting("etcd-power-cut", "all()", 5.0, At(after_s))
     assert not serious(one(SYSTEM, rollout, msgspec.structs.replace(cut, args=LOSES_ALL), booted=booted))
+
+
+def cut_before_the_back_end_has_the_skipped_leases(booted):
+    cordoned = Nth({"on": "commit", "type": "MODIFIED", "resource": "nodes", "actor": "node-controller"})
+    return step("drain", next(iter(booted.placed))), lasting("etcd-power-cut", "all()", 5.0, cordoned)
+
+
+def test_skipped_leases_are_applied_again_from_the_log(booted):
+    assert not serious(one(SYSTEM, *cut_before_the_back_end_has_the_skipped_leases(booted), booted=booted))
+
+
+def test_an_api_server_does_not_spin_on_an_etcd_that_has_lost_a_write(fresh, monkeypatch):
+    right = requests.pack
+    monkeypatch.setattr(requests, "pack", lambda it: right(PassOver(it.count) if type(it) is PassOver else it))
+    with closing(
+        Session(SYSTEM, fresh, Scenario(steps=cut_before_the_back_end_has_the_skipped_leases(fresh)))
+    ) as session:
+        session.follow()
+        session.advance(session.t + 40.0)
+        assert session.cluster.control.journal.forked and session.cluster.world.loop.deliveries < 20_000
 
 
 def test_what_was_synced_before_the_first_fault_is_judged_after_it(fresh, rollout, monkeypatch):
