@@ -425,6 +425,8 @@ class Cluster:
                 self.run_to(min(end, at))
                 if self.at_rest(for_s):
                     return True
+                if self.control.history_ended:  # who waits for a write to show would repeat it without end
+                    break
         return False
 
     def at_rest(self, for_s: float) -> bool:

@@ -49,6 +49,8 @@ class ControlPlane:
     """Whether idle upkeep is skipped under schedule noise too, which then never delays it."""
     stretch_cost = 3.0
     """What it costs to skip a stretch of upkeep, in requests."""
+    history_ended = False
+    """Whether a simulated etcd has contradicted ``store``, which then shows no later write."""
     members_disturbed = False
     """Whether a simulated etcd has had a fault."""
 

@@ -113,6 +113,7 @@ class RaftControlPlane(ControlPlane):
         if changes[0].revision > self.store.revision + 1 and not self.journal.forked:
             raise HarnessError(f"{member} has applied revision {changes[0].revision} after {self.store.revision}")
         self.journal.saw(member, changes)
+        self.history_ended = self.journal.forked
 
     def expect_fault(self) -> None:
         """Leave the shortcuts of an undisturbed etcd, for good."""

@@ -224,7 +224,6 @@ class ReplicaServer(ApiServer):
     async def _decide_and_commit(self, exchange: _Exchange, request: Request) -> Obj:
         if request.verb in READS or request.subresource == "eviction":  # it may read a budget without writing it
             await self._sync(exchange)
-        refused_at = 0
         # After the deadline the client has gone on, and a late decision could undo what it did next.
         while self._rt.now() < exchange.received_s + TIMEOUT_S:
             draft = Draft(self.replica)
@@ -250,9 +249,6 @@ class ReplicaServer(ApiServer):
                 return self._as_committed(response, draft, revision)
             else:
                 exchange.synced = True  # a refusal, too, waits for the replica
-                if refused_at == self.replica.revision:  # etcd has lost a write, and would refuse at once again
-                    await self._rt.sleep(RECONNECT_S)
-                refused_at = self.replica.revision
         raise Unavailable("the request's deadline has passed")
 
     def _as_committed(self, response: Obj, draft: Draft, revision: int) -> Obj:

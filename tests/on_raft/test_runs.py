@@ -206,15 +206,11 @@ def test_skipped_leases_are_applied_again_from_the_log(booted):
     assert not serious(one(SYSTEM, *cut_before_the_back_end_has_the_skipped_leases(booted), booted=booted))
 
 
-def test_an_api_server_does_not_spin_on_an_etcd_that_has_lost_a_write(fresh, monkeypatch):
+def test_a_run_does_not_wait_for_rest_after_etcd_has_lost_a_write(fresh, monkeypatch):
     right = requests.pack
     monkeypatch.setattr(requests, "pack", lambda it: right(PassOver(it.count) if type(it) is PassOver else it))
-    with closing(
-        Session(SYSTEM, fresh, Scenario(steps=cut_before_the_back_end_has_the_skipped_leases(fresh)))
-    ) as session:
-        session.follow()
-        session.advance(session.t + 40.0)
-        assert session.cluster.control.journal.forked and session.cluster.world.loop.deliveries < 20_000
+    outcome = one(SYSTEM, *cut_before_the_back_end_has_the_skipped_leases(fresh), booted=fresh)
+    assert KEPT in dict(serious(outcome)) and outcome.virtual_s < 200
 
 
 def test_what_was_synced_before_the_first_fault_is_judged_after_it(fresh, rollout, monkeypatch):

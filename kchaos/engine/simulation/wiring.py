@@ -31,7 +31,7 @@ def check_store(cluster: Cluster) -> None:
     if cluster.control.members_disturbed:
         check = RecoveryCheck(cluster, lambda: False)
         check.begin()
-        while check.pending:
+        while check.pending and not cluster.control.history_ended:
             cluster.run_for(POLL_S)
         cluster.control.compare_members()
 
