@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 SNAPSHOT_WITHIN_S = 5.0
 """After this long a snapshot counts as lost: the read timeout of etcd's peer connections (rafthttp)."""
+_ROUNDING_S = 1e-6
 _WATCH_REQUESTS = (api.WatchCreateRequest, api.WatchCancelRequest, api.WatchProgressRequest, Hangup)
 
 
@@ -275,6 +276,9 @@ class Member:
         self._due = (due_s, timer)
 
     def _propose_due(self) -> None:
+        if self.clock() < self._due[0] - _ROUNDING_S:  # the clock ran faster when the timer was set
+            self._propose_at(self._due[0])
+            return
         now, self._due = max(self.clock(), self._due[0]), (math.inf, None)  # rounding must not make it early
         for proposal in self.state.due(now):
             if self.journal and type(proposal.request) is api.LeaseRevokeRequest:
