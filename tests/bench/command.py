@@ -56,12 +56,12 @@ def command(tree: Path, applications: Sequence[Path], until: float | None = None
 
 
 def on_raft(tree: Path, applications: Sequence[Path], until: float | None = None) -> Measured:
-    """Make a default run of the first application in memory and on simulated members, with the code in ``tree``."""
-    cpu_s = {}
-    for store in ("memory", "raft"):
+    """Make default runs of the first application in memory and on simulated members, with the code in ``tree``."""
+    cpu_s = {"memory": 0.0, "raft": 0.0}
+    for store in [*cpu_s] * 5:  # in turn, since a shared machine's speed can change by a third from run to run
         with tempfile.TemporaryDirectory() as out:
             ran, result = run(tree, applications[0], out, until, "-j1", f"--store={store}")
-        cpu_s[store] = ran.cpu_s
+        cpu_s[store] += ran.cpu_s
     name = applications[0].name
     figure = Figure(f"{name}: CPU time of --store raft over that of memory", cpu_s["raft"] / cpu_s["memory"], 2.5, "×")
     return Measured([figure], {name: findings_of(result)})
