@@ -49,8 +49,6 @@ class ControlPlane:
     """Whether idle upkeep is skipped under schedule noise too, which then never delays it."""
     stretch_cost = 3.0
     """What it costs to skip a stretch of upkeep, in requests."""
-    history_ended = False
-    """Whether a simulated etcd has contradicted ``store``, which then shows no later write."""
     members_disturbed = False
     """Whether a simulated etcd has had a fault."""
 
@@ -254,6 +252,11 @@ class ControlPlane:
 
     def compare_members(self) -> None:
         """Record what each member of a simulated etcd holds. In memory there is one store, and nothing to compare."""
+
+    @property
+    def history_ended(self) -> bool:
+        """Return whether a simulated etcd has contradicted ``store``, which then shows no later write."""
+        return False
 
     def store_is_well(self) -> bool:
         """Return whether :meth:`renew` would surely take effect within a few milliseconds."""

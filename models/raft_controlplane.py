@@ -113,7 +113,11 @@ class RaftControlPlane(ControlPlane):
         if changes[0].revision > self.store.revision + 1 and not self.journal.forked:
             raise HarnessError(f"{member} has applied revision {changes[0].revision} after {self.store.revision}")
         self.journal.saw(member, changes)
-        self.history_ended = self.journal.forked
+
+    @property
+    def history_ended(self) -> bool:
+        """Return whether a member has contradicted the journal."""
+        return self.journal.forked
 
     def expect_fault(self) -> None:
         """Leave the shortcuts of an undisturbed etcd, for good."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from kchaos.models.etcd import api, marks, raft
 from kchaos.models.etcd.calls import Call, Hangup, Removed, Reply
+from kchaos.models.etcd.differences import numbers_of
 from kchaos.models.etcd.files import Fatal, Files
 from kchaos.models.etcd.journal import Journal, Mark
 from kchaos.models.etcd.member_requests import Requests
@@ -351,7 +352,7 @@ class Member:
     def _lead(self, now: float) -> None:
         if not self.state.leases.leads:
             self.state.lead(now)
-            version = ".".join(self.spec.version.removeprefix("v").split(".")[:2]) + ".0"
+            version = "{}.{}.0".format(*numbers_of(self.spec.version))
             if self.state.cluster_version != version:
                 self.node.propose(Proposal(self.new_id(), SetClusterVersion(version)))
 
