@@ -21,88 +21,56 @@ markdown_extensions:
 validation: {links: {not_found: warn, anchors: warn, unrecognized_links: warn}}
 nav:
   - README.md
-  - Start:
-      - install.md
-      - tutorial.md
-      - concepts.md
-      - commands.md
-  - Input:
-      - files.md
-      - repositories.md
-      - kchaos-yaml.md
-      - programs.md
-      - property.md
-  - What runs:
-      - campaign.md
-      - alerts.md
-      - fault.md
-      - network.md
-      - etcd.md
-      - etcd-auth.md
-      - upgrades.md
-      - wal.md
-      - power-cuts.md
-      - raft-alone.md
-      - raft-crash-points.md
-      - raft-differential.md
-      - on-etcd.md
-      - on-raft.md
-      - raft-faults.md
-      - raft-files.md
-      - raft-server.md
-      - raft.md
-  - Traffic:
-      - load.md
-      - autoscalers.md
-      - node-autoscaling.md
-      - ingress.md
-  - Several clusters:
-      - clusters.md
-      - karmada.md
-      - failover.md
-      - clusters-file.md
-      - clusters-traffic.md
-      - clusters-up.md
-  - Real clients:
-      - up.md
-      - dashboard.md
-      - time.md
-      - dashboard-story.md
-      - watching.md
-      - api.md
-      - webhooks.md
-      - metrics.md
-      - metrics-control-plane.md
-      - logs.md
-  - Controllers:
-      - operator.md
-      - operator-inputs.md
-      - operator-oracles.md
-      - operator-role.md
-      - pytest-controllers.md
-      - operator-published.md
+  - install.md
+  - Check an application:
+      - applications/README.md
+      - applications/concepts.md
+      - applications/files.md
+      - applications/repositories.md
+      - applications/programs.md
+      - applications/properties.md
+      - applications/campaigns.md
+      - applications/findings.md
+      - applications/fix.md
+      - applications/load.md
+      - applications/autoscalers.md
+      - applications/alerts.md
+      - applications/clusters.md
+      - applications/karmada.md
+      - applications/many-runs.md
+      - applications/ci.md
+      - applications/pytest.md
+      - applications/state-machines.md
+  - A cluster for tests:
+      - cluster/README.md
+      - cluster/api.md
+      - cluster/time.md
+      - cluster/dashboard.md
+      - cluster/metrics.md
+      - cluster/logs.md
+      - cluster/several.md
+  - Test a controller:
+      - controllers/README.md
+      - controllers/inputs.md
+      - controllers/checks.md
+      - controllers/pytest.md
+  - etcd:
+      - etcd/README.md
+      - etcd/upgrades.md
+      - etcd/wal.md
+      - etcd/power-cuts.md
+      - etcd/auth.md
+      - etcd/control-plane.md
+      - etcd/simulated.md
   - Security:
-      - rbac.md
-      - certificates.md
-      - authentication.md
-      - admission.md
-      - audit.md
-      - secrets.md
-      - security.md
-  - Output:
-      - findings.md
-      - report.md
-      - result.md
-      - scenario.md
-      - fix.md
-      - sample-answers.md
-  - Automation:
-      - pytest.md
-      - state-machines.md
-      - many-runs.md
-      - workers.md
-      - ci/README.md
+      - security/README.md
+      - security/certificates.md
+      - security/api-server.md
+      - security/secrets.md
+      - security/state-machine.md
   - Reference:
+      - reference/README.md
+      - reference/commands.md
       - reference/faults.md
       - reference/properties.md
       - reference/kchaos-yaml.md
@@ -111,14 +79,16 @@ nav:
       - reference/etcd-run.md
       - reference/operator.md
       - reference/clients.md
-  - Trust:
-      - limits.md
-      - conform.md
-      - mutants.md
-      - raft-mutants.md
-      - healthy.md
-      - speed.md
-      - related-tools.md
+  - "How it works, and how far to trust it":
+      - trust/README.md
+      - trust/conformance.md
+      - trust/etcd-model.md
+      - trust/healthy.md
+      - trust/sample-answers.md
+      - trust/operators.md
+      - trust/mutants.md
+      - trust/etcd-mutants.md
+      - trust/speed.md
       - Decisions:
           - adr/0001-boot-once.md
           - adr/0002-one-fault-at-a-time.md

@@ -1,4 +1,4 @@
-"""The pytest plugin's hooks and fixtures. See docs/pytest.md; the parts are in :mod:`kchaos.testing`.
+"""The pytest plugin's hooks and fixtures. See docs/applications/pytest.md; the parts are in :mod:`kchaos.testing`.
 
 pytest loads this module in every project where kchaos is installed, so it imports only names and options until a test
 needs more.
@@ -305,7 +305,7 @@ def kube_api(kchaos_kube_api: KubeApi) -> KubeApi:
 
 @pytest.fixture(scope="session")
 def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """A real etcd cluster with Toxiproxy between its members, one per session and xdist worker; see docs/pytest.md."""
+    """A real etcd cluster with Toxiproxy between its members, one per session and xdist worker; see docs/applications/pytest.md."""
     from kchaos.testing.real_servers import check_logs, fail_on_setup_error
 
     options = request.config.stash[_OPTIONS].etcd

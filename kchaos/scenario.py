@@ -127,7 +127,9 @@ def load(path: Path) -> Scenario:
         return msgspec.convert(found, Scenario)
     except msgspec.ValidationError as error:
         raise InvalidScenario(
-            f"not a valid scenario: {wrong(error)}", location=where, hint="docs/scenario.md says what is allowed"
+            f"not a valid scenario: {wrong(error)}",
+            location=where,
+            hint="docs/applications/findings.md says what is allowed",
         ) from error
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Put the operators of docs/operator-published.md into .tools, as their makers publish them, for `make soak`.
+# Put the operators of docs/trust/operators.md into .tools, as their makers publish them, for `make soak`.
 # Each gets a program .tools/bin/NAME-VERSION, and its own definitions and roles in .tools/operators/NAME-VERSION.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -60,7 +60,7 @@ def pages() -> dict[str, str]:
 
 def _faults() -> Iterator[str]:
     yield "# Fault reference"
-    yield "The target follows each name; see [how targets are written](../fault.md#targets)."
+    yield "The target follows each name; see [how targets are written](../applications/campaigns.md#targets)."
     groups: dict[str, list[Kind[Any]]] = {}
     for kind in catalog():
         groups.setdefault("Level 1" if kind.level1 else f"Group `{kind.klass}`", []).append(kind)
@@ -103,7 +103,7 @@ def _source(name: str, source: str) -> str:
 
 def _settings() -> Iterator[str]:
     yield "# kchaos.yaml reference"
-    yield "See [kchaos.yaml](../kchaos-yaml.md) for an example."
+    yield "See [kchaos.yaml](../applications/files.md#kchaosyaml) for an example."
     definitions = schema()["$defs"]
     keys = [(key, field) for one in definitions.values() for key, field in one.get("properties", {}).items()]
     for name, definition in definitions.items():
@@ -160,7 +160,7 @@ def _operator() -> Iterator[str]:
 def _clients() -> Iterator[str]:
     yield "# Tested commands"
     yield (
-        "`make test` runs each table in order on a new [`kchaos up`](../up.md), with kubectl 1.30 and 1.34 and helm 4. "
+        "`make test` runs each table in order on a new [`kchaos up`](../cluster/README.md), with kubectl 1.30 and 1.34 and helm 4. "
         "The files and charts are in `tests/clients/`."
     )
     for program, groups in yaml.safe_load(COMMANDS.read_bytes()).items():

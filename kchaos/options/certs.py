@@ -27,7 +27,9 @@ def certs() -> None:
     metavar="DAYS",
     help="A certificate is due this long before its end.",
 )
-@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/certificates.md).")
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/security/certificates.md)."
+)
 def check(
     paths: tuple[Path, ...],
     context: str | None,

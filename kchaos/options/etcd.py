@@ -24,7 +24,7 @@ ONLY_SIMULATED = ("etcd_version", "data_dir")
     default="process",
     show_default=True,
     help="Local processes (etcd and toxiproxy-server on PATH), containers (Docker), "
-    "or kchaos's own etcd in virtual time (docs/raft-alone.md).",
+    "or kchaos's own etcd in virtual time (docs/etcd/simulated.md).",
 )
 @click.option("--members", type=int, metavar="1|3|5", default=3, show_default=True, help="Members of the cluster.")
 @binary_option
@@ -76,7 +76,7 @@ ONLY_SIMULATED = ("etcd_version", "data_dir")
 @click.option("--keep", is_flag=True, help="Keep the members' logs even when nothing is wrong.")
 @click.option("--out", type=PATH, help="Folder for run, result and report. Default: .kchaos/etcd.")
 @dashboard_option
-@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd.md).")
+@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd/README.md).")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def etcd(context: click.Context, /, **options: Any) -> int:
     """Run a real etcd cluster under faults. Check linearizability, durability, watches and that members agree.

@@ -25,7 +25,7 @@ def _points(_context: click.Context, _option: click.Parameter, text: str) -> int
     type=click.Choice(["process", "simulated"]),
     default="process",
     show_default=True,
-    help="A real etcd under strace, or simulated members (docs/raft-crash-points.md).",
+    help="A real etcd under strace, or simulated members (docs/etcd/power-cuts.md).",
 )
 @click.option(
     "--points",
@@ -53,7 +53,9 @@ def _points(_context: click.Context, _option: click.Parameter, text: str) -> int
     help="Seed for the load and the power cuts. A real etcd's timing still varies.",
 )
 @click.option("--out", type=PATH, help="Folder for the result and the disks that fail. Default: .kchaos/etcd-crash.")
-@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/power-cuts.md).")
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd/power-cuts.md)."
+)
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def crash(
     backend: str,

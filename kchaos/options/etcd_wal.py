@@ -14,7 +14,7 @@ _FOLDER = click.Path(path_type=Path, readable=False)  # the command says what to
 @click.option("--wal-dir", type=_FOLDER, help="The folder of the WAL, if etcd runs with --wal-dir.")
 @click.option("--etcd-version", metavar="X.Y.Z", help="The etcd that will start. Default: any of the data's X.Y.")
 @click.option("--alone", is_flag=True, help="Give advice for a cluster whose majority is gone for good.")
-@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/wal.md).")
+@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd/wal.md).")
 def wal(directory: Path, wal_dir: Path | None, etcd_version: str | None, alone: bool, as_json: bool) -> int:
     """Say whether etcd will start on a data directory, what is lost, and what helps.
 

@@ -47,7 +47,9 @@ class _Command(click.Command):
 @click.option("-n", "--namespace", default="default", show_default=True, help="For objects that name none.")
 @click.option("--nodes", type=click.IntRange(1, 50), default=3, show_default=True, help="Number of worker nodes.")
 @click.option(
-    "--faults", metavar="LIST", help="Only these, such as crash,stale-view; `none` for none (docs/operator.md)."
+    "--faults",
+    metavar="LIST",
+    help="Only these, such as crash,stale-view; `none` for none (docs/controllers/README.md).",
 )
 @click.option(
     "--budget", metavar="200|5m|all", help="Runs with a fault, or a time. Default: all crash points, 60 others."

@@ -98,7 +98,9 @@ formats_option = click.option(
     help="Search for a fix by simulating small edits. Writes fix.patch and never changes your files.",
 )
 @dashboard_option
-@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/result.md).")
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/applications/ci.md)."
+)
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 @click.option("-v", "--verbose", is_flag=True, help="Also print a story, remarks, assumptions and what was tried.")
 def run(paths: tuple[str, ...], **options: Any) -> int:

@@ -16,7 +16,9 @@ from kchaos.options.shared import store_options
 @click.option(
     "--workers", metavar="tcp://HOST:PORT", help="Run the steps on this Dask cluster; does not affect the result."
 )
-@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/security.md).")
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/security/state-machine.md)."
+)
 def security(steps: int | None, seed: int, workers: str | None, as_json: bool, **store: Any) -> int:
     """Test the served API's authentication, authorisation and admission with random requests.
 

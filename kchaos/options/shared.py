@@ -39,7 +39,9 @@ fail_on_option = click.option(
     help="Lowest severity that gives exit code 1.",
 )
 dashboard_option = click.option(
-    "--dashboard", is_flag=True, help="Show this run on the dashboard of the running `kchaos up` (docs/watching.md)."
+    "--dashboard",
+    is_flag=True,
+    help="Show this run on the dashboard of the running `kchaos up` (docs/cluster/dashboard.md).",
 )
 
 

@@ -32,7 +32,7 @@ from kchaos.nemesis.fault import Evidence, had_effect
 from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
 from kchaos.testing.arguments import (
-    Refused as Refused,  # docs/pytest.md names this module
+    Refused as Refused,  # docs/applications/pytest.md names this module
 )
 from kchaos.testing.arguments import (
     check_condition,

@@ -87,7 +87,7 @@ class InjectedFault:
 
 
 class KubeApi:
-    """A cluster with nodes and controllers, served until :meth:`close`. See docs/pytest-controllers.md."""
+    """A cluster with nodes and controllers, served until :meth:`close`. See docs/controllers/pytest.md."""
 
     def __init__(self, address: Address, folder: Path, root: Path) -> None:
         self.url = address.url

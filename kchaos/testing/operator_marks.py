@@ -66,7 +66,7 @@ def chaos_operator(
     webhooks: str | list[str] | tuple[str, ...] = (),
     fail_on: str = "error",
 ) -> pytest.MarkDecorator:
-    """Run `kchaos operator` as a test, which may take its result as ``run``. See docs/pytest-controllers.md.
+    """Run `kchaos operator` as a test, which may take its result as ``run``. See docs/controllers/pytest.md.
 
     - ``cmd``: the command, as a list or as a shell would split it. It runs in the test file's folder, or in rootdir.
     - ``controller``: instead, what to run in this process: a function of a kubeconfig's path and a stop signal, sync

@@ -1,4 +1,4 @@
-"""The faults of a simulated etcd, and their targets (docs/raft-faults.md). Each may overlap with any other."""
+"""The faults of a simulated etcd, and their targets (docs/etcd/simulated.md). Each may overlap with any other."""
 
 from __future__ import annotations
 

@@ -69,7 +69,12 @@ RULES: tuple[Rule, ...] = (
         "The pods of every custom resource are known from these files.",
         DOCS + "concepts/extend-kubernetes/operator/",
     ),
-    Rule("KC312", "not-modelled", "Everything in the files that can change the verdict is modelled.", "docs/limits.md"),
+    Rule(
+        "KC312",
+        "not-modelled",
+        "Everything in the files that can change the verdict is modelled.",
+        "docs/trust/README.md",
+    ),
     Rule(
         "KC314",
         "class-exists",
@@ -80,7 +85,7 @@ RULES: tuple[Rule, ...] = (
         "KC315",
         "known-workload",
         "Every workload and object that kchaos.yaml names is in the input, and its settings fit it.",
-        "docs/kchaos-yaml.md",
+        "docs/applications/files.md",
     ),
     Rule(
         "KC316",
@@ -176,13 +181,22 @@ RULES: tuple[Rule, ...] = (
         "KC331",
         "exercised",
         "Every user property is exercised: it is checked in at least one example, and its `when` becomes true.",
-        "docs/property.md",
+        "docs/applications/properties.md",
     ),
-    Rule("KC332", "three-voters", "Members that vote can lose one of them.", "docs/programs.md"),
-    Rule("KC333", "starts-in-order", "No pod waits for a quorum of pods that wait for it.", "docs/programs.md"),
-    Rule("KC334", "starts-unattended", "No program waits for a person after a restart.", "docs/programs.md"),
-    Rule("KC335", "hook-can-run", "The image has the shell that its preStop hook needs.", "docs/programs.md"),
-    Rule("KC336", "sidecars-end", "No ordinary container keeps a Job from ending.", "docs/programs.md"),
+    Rule("KC332", "three-voters", "Members that vote can lose one of them.", "docs/applications/programs.md"),
+    Rule(
+        "KC333",
+        "starts-in-order",
+        "No pod waits for a quorum of pods that wait for it.",
+        "docs/applications/programs.md",
+    ),
+    Rule(
+        "KC334", "starts-unattended", "No program waits for a person after a restart.", "docs/applications/programs.md"
+    ),
+    Rule(
+        "KC335", "hook-can-run", "The image has the shell that its preStop hook needs.", "docs/applications/programs.md"
+    ),
+    Rule("KC336", "sidecars-end", "No ordinary container keeps a Job from ending.", "docs/applications/programs.md"),
     Rule(
         "KC340",
         "policy-selects",
@@ -195,7 +209,7 @@ RULES: tuple[Rule, ...] = (
         "Karmada's policies contradict neither each other nor themselves.",
         KARMADA + "resource-propagating",
     ),
-    Rule("KC342", "known-cluster", "Every cluster that a policy names exists.", "docs/clusters-file.md"),
+    Rule("KC342", "known-cluster", "Every cluster that a policy names exists.", "docs/applications/clusters.md"),
     Rule(
         "KC343",
         "propagated",
@@ -208,7 +222,9 @@ RULES: tuple[Rule, ...] = (
         "Every override can be applied, and gives a valid object.",
         KARMADA + "override-policy",
     ),
-    Rule("KC345", "clusters-known", "The input says where clusters and workloads are.", "docs/clusters-file.md"),
+    Rule(
+        "KC345", "clusters-known", "The input says where clusters and workloads are.", "docs/applications/clusters.md"
+    ),
     Rule(
         "KC313", "hooks", "Helm hooks are treated as `helm install` does.", "https://helm.sh/docs/topics/charts_hooks/"
     ),

@@ -17,7 +17,7 @@ KNOWN = {
     "lost rename of member/snap/N.snap.db to db": "not fixed in 3.5.37 and 3.6.18; "
     "replace a member that lost power just after it received a snapshot",
 }
-"""What is known about a cause, as in docs/power-cuts.md."""
+"""What is known about a cause, as in docs/etcd/power-cuts.md."""
 
 
 def verdict_line(result: CrashResult) -> str:

@@ -166,7 +166,7 @@ def test_ctrl_c_keeps_what_is_known_and_leaves_nothing(tmp_path, monkeypatch):
 @pytest.mark.soak
 @pytest.mark.needs("promtool")
 def test_the_example_in_the_docs_with_and_without_workers(tmp_path):
-    (example,) = blocks("docs/alerts.md", "console")
+    (example,) = blocks("docs/applications/alerts.md", "console")
     (tmp_path / "fixtures").symlink_to(ROOT / "fixtures")
     results = []
     for jobs in "12":

@@ -25,7 +25,7 @@ WITH_CTRL_C = "import signal, kchaos.cli; signal.signal(signal.SIGINT, signal.de
 DEFRAGMENTED = "lost rename of member/snap/db.tmp.N to db"
 RECEIVED = "lost rename of member/snap/tmpN to N.snap.db"
 INSTALLED = "lost rename of member/snap/N.snap.db to db"
-"""No release fixes it yet, and etcd's timing decides whether a run shows it (docs/power-cuts.md)."""
+"""No release fixes it yet, and etcd's timing decides whether a run shows it (docs/etcd/power-cuts.md)."""
 
 
 @pytest.fixture(autouse=True)

@@ -1,4 +1,4 @@
-"""The CI recipes in docs/ci: well-formed, and their kchaos commands write the files that the recipes then use."""
+"""The CI recipes in docs/applications/ci: well-formed, and their kchaos commands write the files that the recipes then use."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ import yaml
 from tests.docs.test_examples import shell
 from tests.support import ROOT, SITUATIONS
 
-CI = ROOT / "docs" / "ci"
+CI = ROOT / "docs/applications/ci"
 RUN = re.compile(r"(?:^|/)kchaos (?:run|report) ")
 SHARDS = 4
 

@@ -15,7 +15,7 @@ from tests.plugin.test_installed_wheel import lend, needed, python  # noqa: F401
 
 def block(language: str, begins: str) -> str:
     """Return the block of code of the page that begins so."""
-    (found,) = [one for one in blocks("docs/tutorial.md", language) if one.startswith(begins)]
+    (found,) = [one for one in blocks("docs/applications/README.md", language) if one.startswith(begins)]
     return str(found)
 
 
@@ -65,7 +65,7 @@ class Reader:
 def test_each_step(short: bool, python: Path, tmp_path: Path) -> None:  # noqa: F811  # the fixture
     """``short`` runs little more than the single faults."""
     some, fix = (("--budget", "30"), ("--fix", "--budget", "60")) if short else ((), ("--fix",))
-    first_run, first_fix, second_run, second_fix = blocks("docs/tutorial.md", "console")
+    first_run, first_fix, second_run, second_fix = blocks("docs/applications/README.md", "console")
 
     (site,) = [one.parent for one in python.parent.parent.rglob("kchaos") if (one / "plugin.py").is_file()]
     for one in needed("cel-expr-python"):  # pip install 'kchaos[cel]'

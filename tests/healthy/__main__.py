@@ -1,4 +1,4 @@
-"""Run every healthy application with every seed, and write docs/healthy.md. Fails on any error.
+"""Run every healthy application with every seed, and write docs/trust/healthy.md. Fails on any error.
 
 With names, only those, and nothing is written. ``--jobs 2`` uses two processes.
 """
@@ -20,7 +20,7 @@ from tests.healthy.apps import APPS, MANIFESTS, SEEDS, App, answer
 from tests.healthy.arguments import ARGUMENTS, argument
 from tests.support import ROOT
 
-PAGE = ROOT / "docs" / "healthy.md"
+PAGE = ROOT / "docs/trust/healthy.md"
 
 
 class Outcome(NamedTuple):
@@ -57,7 +57,7 @@ def _words(one: Finding) -> str:
 
 
 def page(found: dict[tuple[str, int], Outcome]) -> str:
-    """Return docs/healthy.md."""
+    """Return docs/trust/healthy.md."""
     lines = [
         "# Healthy applications\n",
         f"{len(APPS)} real applications at the default budget, each with seeds {SEEDS[0]} to {SEEDS[-1]}: no error, "

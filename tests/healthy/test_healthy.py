@@ -32,7 +32,7 @@ def test_a_known_fault_fails(faulty: Faulty) -> None:
 
 
 def test_the_page_names_all() -> None:
-    """docs/healthy.md is of these applications."""
+    """docs/trust/healthy.md is of these applications."""
     rows = [
         line.split(" | ")[0].removeprefix("| ")
         for line in PAGE.read_text(encoding="utf-8").splitlines()

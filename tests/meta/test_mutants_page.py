@@ -1,4 +1,4 @@
-"""docs/mutants.md lists the current mutants; `make mutants` rewrites it."""
+"""docs/trust/mutants.md lists the current mutants; `make mutants` rewrites it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.mutants.targets import TARGETS
 from tests.races.planted import RACES
 from tests.support import ROOT
 
-PAGE = (ROOT / "docs" / "mutants.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/trust/mutants.md").read_text(encoding="utf-8")
 ROWS = [[cell.strip() for cell in line.strip("|").split("|")] for line in PAGE.splitlines() if line.startswith("| ")]
 
 

@@ -12,7 +12,7 @@ PICTURES = ROOT / "docs" / "pictures"
 MOST = 150_000
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/report.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/applications/findings.md"])
 def test_what_a_page_shows_is_there(page: str) -> None:
     """Each has an alternative text and a dark twin."""
     text = (ROOT / page).read_text(encoding="utf-8")

@@ -1,4 +1,4 @@
-"""`make mutants`: hunt all named mutants, judge the mechanical ones, and write docs/mutants.md.
+"""`make mutants`: hunt all named mutants, judge the mechanical ones, and write docs/trust/mutants.md.
 
 Exit code 1 if a named one survives.
 
@@ -18,7 +18,7 @@ from tests.mutants.targets import EQUIVALENT, TARGETS
 from tests.races.planted import RACES
 from tests.support import ROOT
 
-PAGE = ROOT / "docs" / "mutants.md"
+PAGE = ROOT / "docs/trust/mutants.md"
 HEAD = """# Mutants
 
 Each mutant removes one safeguard from the models, and the checks must notice. `make mutants` writes this page.

@@ -2,7 +2,7 @@
 notice.
 
 They are made from the syntax tree, sampled by a hash, and put in place by exchanging the code of the function, in a
-child process each: tests are collected once a module. What survives is listed in docs/mutants.md.
+child process each: tests are collected once a module. What survives is listed in docs/trust/mutants.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Faults that the makers of two published operators have documented are found, and are gone with their fixes.
 
-docs/operator-published.md has the sources. `make tools ALSO=operators` installs the operators.
+docs/trust/operators.md has the sources. `make tools ALSO=operators` installs the operators.
 """
 
 import json

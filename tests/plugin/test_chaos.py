@@ -246,7 +246,7 @@ def test_an_undecorated_function_is_not_a_property(project: Project) -> None:
 @pytest.mark.parametrize("short", [True, pytest.param(False, marks=pytest.mark.soak)], ids=["short", "as written"])
 def test_the_documented_example_works(project: Project, short: bool) -> None:
     """``short`` runs little more than the single faults."""
-    page = (ROOT / "docs/pytest.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/applications/pytest.md").read_text(encoding="utf-8")
     code = re.search(r"```python\n((?:#.*\n)?from kchaos import chaos\n.*?)```", page, re.S)
     assert code is not None
     text = (project.path / "deploy" / "healthy.yaml").read_text(encoding="utf-8").replace("replicas: 2", "replicas: 3")

@@ -116,7 +116,7 @@ def in_chaos(
 def test_a_short_run_has_a_verdict_and_can_be_judged_again(
     backend: str, place: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """The result is the document described in docs/etcd.md, and checking the saved run gives the same result."""
+    """The result is the document described in docs/etcd/README.md, and checking the saved run gives the same result."""
     assert (
         run_cli(["etcd", "--backend", backend, "--faults", "isolate", "--budget", "9s", "--seed", "1", "--json", "-q"])
         == 0

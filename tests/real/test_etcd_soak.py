@@ -14,7 +14,7 @@ from tests.conftest import TOOLS
 
 pytestmark = [pytest.mark.soak, pytest.mark.needs("etcd", "etcd-3.5.1", "toxiproxy")]
 NOT_FIXED = {fingerprint("KC418", "new-member-needs-write"), fingerprint("KC417", "demoted-in-raft")}
-"""Proven faults of the newest etcd: see docs/upgrades.md."""
+"""Proven faults of the newest etcd: see docs/etcd/upgrades.md."""
 KILLED = ("--members", "1", "--faults", "kill-loop", "--clients", "8")
 
 
@@ -64,7 +64,7 @@ def test_half_an_hour_with_everything_on() -> None:
     ],
 )
 def test_the_default_schedule_finds_known_faults(which: str, known: list[tuple[str, str]]) -> None:
-    """docs/upgrades.md lists them."""
+    """docs/etcd/upgrades.md lists them."""
     result = run_etcd(which, "--budget", "280s")
     assert [one for one in known if fingerprint(*one) not in roots(result)] == [], result.reasons
 

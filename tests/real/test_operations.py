@@ -81,7 +81,7 @@ def test_a_member_is_upgraded_and_goes_back():
 @REAL
 @pytest.mark.soak
 def test_a_promotion_that_only_raft_forgets_is_found_and_repaired():
-    """A fault of etcd 3.6.16: see docs/upgrades.md."""
+    """A fault of etcd 3.6.16: see docs/etcd/upgrades.md."""
     steps = step("move-member", "m2", learner="promoted"), step("force-new-cluster", "m2")
     result, done = carry_out(ProcessCluster(3), *steps)
     assert [one.fingerprint for one in result.findings] == [fingerprint("KC417", "demoted-in-raft")], result.reasons

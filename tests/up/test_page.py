@@ -1,4 +1,4 @@
-"""The examples in docs/up.md."""
+"""The examples in docs/cluster/README.md."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.docs.pages import assert_printed, blocks
 
 @pytest.mark.slow
 def test_the_examples(tmp_path: Path) -> None:
-    start, faults = blocks("docs/up.md", "console")
+    start, faults = blocks("docs/cluster/README.md", "console")
     env = {**os.environ, "TMPDIR": str(tmp_path), "KUBECONFIG": ""}
     kchaos = [sys.executable, "-m", "kchaos"]
     with subprocess.Popen([*kchaos, "up"], stdout=subprocess.PIPE, env=env, text=True, cwd=tmp_path) as server:

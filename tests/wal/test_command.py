@@ -64,7 +64,7 @@ def test_lost_writes_are_named(tmp_path: Path, log: Path) -> None:
     assert code == 1
     assert text.startswith("etcd will NOT start")
     assert "entries 4 to 6 (3 committed, 1 unreadable).\n  put /key/2-5\n  put /key/2-6\n" in text
-    page = (ROOT / "docs/wal.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/etcd/wal.md").read_text(encoding="utf-8")
     assert not [field for field in json.loads(run(tmp_path, "--json")[1]) if f"`{field}`" not in page]
 
 

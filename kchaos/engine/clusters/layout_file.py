@@ -1,4 +1,4 @@
-"""Reads `--clusters`: a number, a clusters file, or Karmada's own Cluster objects (docs/clusters-file.md)."""
+"""Reads `--clusters`: a number, a clusters file, or Karmada's own Cluster objects (docs/applications/clusters.md)."""
 
 from __future__ import annotations
 
@@ -151,7 +151,7 @@ def _check_members(stated: Sequence[Stated], at: Location) -> None:
 
 
 def _hub(value: Mapping[str, Any], members: Sequence[Member], where: str, node: Any) -> Hub:
-    hub = convert(value, Hub, where, node, "hub", "docs/failover.md lists its settings")
+    hub = convert(value, Hub, where, node, "hub", "docs/applications/karmada.md lists its settings")
     if not hub.cluster:
         if hub.region:
             check_name("region", hub.region, at_field(where, node, "hub.region"))

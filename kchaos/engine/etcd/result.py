@@ -1,4 +1,4 @@
-"""The result of a run of real etcd, as one JSON document (docs/etcd.md)."""
+"""The result of a run of real etcd, as one JSON document (docs/etcd/README.md)."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ EARLY_S = 60.0
 EARLY = {"clients": "busy", "rejoin": "busy", "learner": "replaced"}
 """How members change in the first minute.
 
-The other choices meet faults that etcd has not fixed (docs/upgrades.md), and would fail a short run by chance.
+The other choices meet faults that etcd has not fixed (docs/etcd/upgrades.md), and would fail a short run by chance.
 """
 ALWAYS_IDLE = "replace-all"
 ON_OLD_VERSION = 0.3

@@ -30,7 +30,7 @@ _CAUSES = (
     (
         re.compile(r"serving-certs/tls\.(crt|key): no such file"),
         "it has no certificate for its webhooks",
-        "switch them off, usually with env ENABLE_WEBHOOKS=false before the command, or see docs/operator.md",
+        "switch them off, usually with env ENABLE_WEBHOOKS=false before the command, or see docs/controllers/README.md",
     ),
     (
         re.compile(r"unable to find leader election namespace"),

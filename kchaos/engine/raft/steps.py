@@ -104,7 +104,9 @@ def _typed(data: dict[str, Any], kind: Any, where: str) -> Any:
     try:
         return msgspec.convert(data, kind)
     except msgspec.ValidationError as error:
-        raise InvalidScenario(f"not a valid scenario: {wrong(error, where)}", hint="see docs/raft-alone.md") from error
+        raise InvalidScenario(
+            f"not a valid scenario: {wrong(error, where)}", hint="see docs/etcd/simulated.md"
+        ) from error
 
 
 def told(step: Step, chaos_s: float = 0.0) -> str:

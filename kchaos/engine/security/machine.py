@@ -62,7 +62,7 @@ class _TestCase:
 
 
 class SecurityMachine(RuleBasedStateMachine):
-    """Random requests, each compared with an independent evaluator. ``TestCase`` is the test. See docs/security.md."""
+    """Random requests, each compared with an independent evaluator. ``TestCase`` is the test. See docs/security/state-machine.md."""
 
     steps: ClassVar[int] = 5000
     """Requests that rules are about. The last rule may send a few more."""

@@ -1,4 +1,4 @@
-"""Lists every state that a power cut may leave now, or draws from them (docs/raft-crash-points.md)."""
+"""Lists every state that a power cut may leave now, or draws from them (docs/etcd/power-cuts.md)."""
 
 from __future__ import annotations
 

@@ -249,7 +249,7 @@ class Files:
         self.drive.sync(self.drive.open(path))
 
     def _rename_database(self, words: str, old: str, new: str) -> None:
-        """Rename, and sync the directory. Stock etcd forgets the latter (docs/power-cuts.md)."""
+        """Rename, and sync the directory. Stock etcd forgets the latter (docs/etcd/power-cuts.md)."""
         self._then(words, self.drive.rename, f"{SNAP}/{old}", f"{SNAP}/{new}")
         self._sync_names(words, SNAP)
         self._then(words, self._open_database)

@@ -127,7 +127,7 @@ def test_the_twin_is_one_edit_away_and_fails_as_the_docs_say(tmp_path):
     edited = twin.replace("clusterNames: [frankfurt]", "clusterNames: [frankfurt, virginia, singapore]")
     assert edited.splitlines()[1:] == mended.splitlines()[1:]
     (tmp_path / "fixtures").symlink_to(ROOT / "fixtures")
-    (example,) = blocks("docs/clusters.md", "console")
+    (example,) = blocks("docs/applications/clusters.md", "console")
     words = shlex.split(example.replace("\\\n", "").splitlines()[0])[2:]
     ran = kchaos(tmp_path, *words, "-j", "1", "--budget", "2", "-o", "json")
     assert ran.code == 1

@@ -406,7 +406,7 @@ def test_one_cluster_points_to_clusters():
 
 
 def test_the_examples_of_the_manual_work_together():
-    clusters, settings = blocks("docs/clusters-file.md", "yaml")
+    clusters, settings = blocks("docs/applications/clusters.md", "yaml")
     found = spread(placement=settings.removeprefix("placement:").strip(), clusters=clusters)
     assert placed(found) == {"Deployment web": {"paris": 4, "ohio": 2}, "Deployment db": {"paris": 1, "ohio": 1}}
 

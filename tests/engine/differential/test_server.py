@@ -47,7 +47,7 @@ def test_each_operation_and_error_is_counted_in_ci_or_the_manual_says_why_not():
     left = {name for name in operations if wanted.isdisjoint((f"{name}Request", f"{name}Response"))} - {"Watch"}
     texts = {one.text for one in vars(errors).values() if isinstance(one, errors.Error)}
     left |= {one.removeprefix("etcdserver: ") for one in texts - wanted}
-    page = (ROOT / "docs" / "raft-differential.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/trust/etcd-model.md").read_text(encoding="utf-8")
     assert left == set(re.findall(r"^\| `(.+?)` \|", page, re.MULTILINE))
 
 
@@ -74,7 +74,7 @@ def test_a_skipped_check_is_found_and_shrunk(monkeypatch):
 
 
 def test_the_manual_lists_each_difference():
-    page = (ROOT / "docs" / "raft-server.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/etcd/simulated.md").read_text(encoding="utf-8")
     for one in DIFFERENCES:
         assert f"| [{one.name}]({one.source}) | {', '.join(one.since)} | {one.text} |" in page
 

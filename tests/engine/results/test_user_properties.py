@@ -318,8 +318,8 @@ def test_lists(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
 
 @pytest.mark.slow
 def test_documented_examples(here: Path) -> None:
-    """The examples in docs/property.md run unchanged."""
-    page = (ROOT / "docs" / "property.md").read_text(encoding="utf-8")
+    """The examples in docs/applications/properties.md run unchanged."""
+    page = (ROOT / "docs/applications/properties.md").read_text(encoding="utf-8")
     config_text, code = (
         page.partition("```yaml\n")[2].partition("```")[0],
         page.partition("```python\n")[2].partition("```")[0],

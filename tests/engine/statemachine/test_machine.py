@@ -310,8 +310,8 @@ def test_a_property_that_needs_rule_state_is_not_saved(tmp_path: Path, monkeypat
 
 @pytest.mark.slow
 def test_the_documented_example_works(tmp_path: Path) -> None:
-    """docs/state-machines.md: ten lines, and what they find."""
-    text = (ROOT / "docs" / "state-machines.md").read_text(encoding="utf-8")
+    """docs/applications/state-machines.md: ten lines, and what they find."""
+    text = (ROOT / "docs/applications/state-machines.md").read_text(encoding="utf-8")
     code = re.search(r"```python\n(# test_shop\.py.*?)```", text, re.S)
     assert code is not None
     lines = [line for line in code[1].splitlines() if line.strip() and not line.startswith("#")]

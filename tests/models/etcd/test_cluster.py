@@ -239,7 +239,7 @@ def test_a_copy_goes_on_like_the_original():
 
 
 def test_the_example_of_the_page(capsys):
-    exec(blocks("docs/raft-faults.md", "python")[0], {})
+    exec(blocks("docs/etcd/simulated.md", "python")[0], {})
     assert capsys.readouterr().out.startswith("RangeResponse(")
 
 

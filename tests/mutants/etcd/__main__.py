@@ -1,4 +1,4 @@
-"""`make mutants-etcd`: hunt all mutants of the simulated etcd, and write docs/raft-mutants.md.
+"""`make mutants-etcd`: hunt all mutants of the simulated etcd, and write docs/trust/etcd-mutants.md.
 
 Exit code 1 if fewer than 95% are killed. Examples and steps are counted, not seconds, so every machine writes the same
 page. With names as arguments, only those are hunted, and nothing is written.
@@ -12,13 +12,13 @@ import time
 from tests.mutants.etcd.hunt import BEFORE_CRASH_POINTS, EXAMPLES, MODULES, MUTANTS, TRIES, WRITES, Killed, hunt
 from tests.support import ROOT
 
-PAGE = ROOT / "docs" / "raft-mutants.md"
+PAGE = ROOT / "docs/trust/etcd-mutants.md"
 HEAD = f"""# Mutants of the simulated etcd
 
 Each mutant removes one safeguard, and the checks must notice. `make mutants-etcd` writes this page.
 
-All mutants meet the same examples: the first {EXAMPLES} of [`kchaos etcd --backend simulated`](raft-alone.md).
-A mutant of the files that survives {BEFORE_CRASH_POINTS} also meets the [crash points](raft-crash-points.md) of
+All mutants meet the same examples: the first {EXAMPLES} of [`kchaos etcd --backend simulated`](../etcd/simulated.md).
+A mutant of the files that survives {BEFORE_CRASH_POINTS} also meets the [crash points](../etcd/power-cuts.md#crash-points) of
 {WRITES} writes.
 *Example* is the first that failed. *Steps* are the faults and client steps left after {TRIES} tries of shrinking.
 That scenario must pass without the mutant. An exception of Python does not count as a kill.

@@ -1,0 +1,52 @@
+"""The commands and examples of docs/applications/ work."""
+
+import pytest
+
+from kchaos.engine.inputs.settings import load_settings
+from kchaos.scenario import load
+from tests.docs.pages import assert_printed, blocks, commands
+from tests.docs.shell import shell
+
+
+@pytest.mark.slow
+def test_the_example_of_nodes_that_grow(project):
+    (command,) = commands("docs/applications/autoscalers.md")
+    assert "PASS" in shell(f"{command} --faults drain --budget 4", project)
+
+
+@pytest.mark.slow
+def test_the_worked_example_of_load(project):
+    (example,) = blocks("docs/applications/load.md", "console")
+    (project / "kchaos.yaml").write_text(blocks("docs/applications/load.md", "yaml")[0], encoding="utf-8")
+    assert_printed(example, shell(example.splitlines()[0].removeprefix("$ "), project, (1,)))
+
+
+@pytest.mark.slow
+@pytest.mark.needs("helm")
+@pytest.mark.parametrize("short", [True, pytest.param(False, marks=pytest.mark.soak)], ids=["short", "as written"])
+def test_commands(short, project):
+    for command in commands("docs/applications/concepts.md"):
+        cut = short and command.startswith("kchaos run") and "--budget" not in command
+        codes = (0, 1, 3) if "failure." in command else (0, 3) if short else (0,)  # a cut campaign is unknown
+        shell(command + " --budget 4" * cut, project, codes)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "page",
+    [
+        "docs/applications/state-machines.md",
+        pytest.param("docs/applications/pytest.md", marks=pytest.mark.needs("etcd", "toxiproxy")),
+    ],
+)
+def test_the_second_python_example(page, project):
+    (project / "test_example.py").write_text(blocks(page, "python")[1], encoding="utf-8")
+    assert "1 passed" in shell("python -m pytest test_example.py", project)
+
+
+def test_the_example_files_load(tmp_path):
+    file = tmp_path / "example"
+    file.write_text(*blocks("docs/applications/files.md", "yaml"), encoding="utf-8")
+    assert "shop/operator" in load_settings(file).workloads
+    file.write_text(*blocks("docs/applications/findings.md", "json"), encoding="utf-8")
+    assert [step.do for step in load(file).steps] == ["drain", "leader-crash"]

@@ -1,0 +1,38 @@
+"""The commands and examples of docs/etcd/ work."""
+
+import re
+
+import pytest
+
+from tests.conftest import tool
+from tests.docs.pages import commands
+from tests.docs.shell import shell
+
+
+@pytest.mark.slow
+@pytest.mark.needs("etcd", "toxiproxy", "docker", "images")
+def test_etcd_commands(project):
+    """With short budgets, so a fault may have no effect yet."""
+    (project / "etcd").symlink_to(tool("etcd"))
+    for command in commands("docs/etcd/README.md"):
+        shell(re.sub(r"--budget \w+", "--budget 3s", command), project, (0, 3))
+
+
+@pytest.mark.slow
+@pytest.mark.needs("etcd", "toxiproxy", "docker", "images")
+def test_commands_on_etcd(project):
+    for command in commands("docs/etcd/control-plane.md"):
+        assert "etcd 3." in shell(re.sub(r"--budget \w+", "--budget 1s", command), project, (0, 3))
+
+
+@pytest.mark.slow
+def test_commands_on_raft(project):
+    for command in commands("docs/etcd/control-plane.md"):
+        assert "simulated" in shell(f"{command} --budget 2", project, (3,))  # a cut campaign is unknown
+
+
+@pytest.mark.soak
+@pytest.mark.needs("etcd", "etcd-3.5.16", "etcd-3.6.4", "toxiproxy")
+def test_upgrade_commands(project):
+    for command in commands("docs/etcd/upgrades.md"):
+        assert "had an effect" in shell(f"{command} --budget 20s", project, (0, 1, 3))
