@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from kchaos.engine.inputs.decorators import always, eventually, invariant, never
-    from kchaos.engine.security.machine import SecurityMachine
-    from kchaos.engine.statemachine.machine import ClusterMachine
-    from kchaos.engine.statemachine.replay import Replayed, replay
+    from kchaos.engine.modes.statemachine.machine import ClusterMachine
+    from kchaos.engine.modes.statemachine.replay import Replayed, replay
+    from kchaos.security.machine.machine import SecurityMachine
     from kchaos.testing.cluster import SimulatedCluster
     from kchaos.testing.kube_api import KubeApi
     from kchaos.testing.marks import chaos
@@ -37,11 +37,11 @@ __all__ = [
 
 _HOME = {
     "ChaosRun": "testing.run",
-    "ClusterMachine": "engine.statemachine.machine",
+    "ClusterMachine": "engine.modes.statemachine.machine",
     "KubeApi": "testing.kube_api",
     "OperatorRun": "testing.operator_run",
-    "Replayed": "engine.statemachine.replay",
-    "SecurityMachine": "engine.security.machine",
+    "Replayed": "engine.modes.statemachine.replay",
+    "SecurityMachine": "security.machine.machine",
     "SimulatedCluster": "testing.cluster",
     "always": "engine.inputs.decorators",
     "chaos": "testing.marks",
@@ -49,7 +49,7 @@ _HOME = {
     "eventually": "engine.inputs.decorators",
     "invariant": "engine.inputs.decorators",
     "never": "engine.inputs.decorators",
-    "replay": "engine.statemachine.replay",
+    "replay": "engine.modes.statemachine.replay",
 }
 
 

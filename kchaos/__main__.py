@@ -71,7 +71,7 @@ def main() -> None:
     """Load the command line, run it and exit."""
     try:
         configure_streams()
-        from kchaos.engine.support.signals import handling_signals
+        from kchaos.harness.system.signals import handling_signals
 
         with handling_signals():  # Python's own handler loses a Ctrl-C in importlib's callbacks
             from kchaos.cli import main as command

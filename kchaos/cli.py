@@ -10,20 +10,20 @@ from typing import Any
 import click
 
 from kchaos import __version__
-from kchaos.engine.support.output import discard_stdout
-from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
+from kchaos.commands.certs.options import certs
+from kchaos.commands.conform.options import conform
+from kchaos.commands.etcd.options import etcd
+from kchaos.commands.operator.options import operator
+from kchaos.commands.rbac.options import rbac
+from kchaos.commands.run.options import formats_option, run
+from kchaos.commands.security.options import security
+from kchaos.commands.shared.application_options import application_options
+from kchaos.commands.shared.log_options import LOGS
+from kchaos.commands.shared.options import BACKENDS, PATH, binary_option, image_option, together
+from kchaos.commands.up.options import inject, up
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
-from kchaos.options.application import application_options
-from kchaos.options.certs import certs
-from kchaos.options.conform import conform
-from kchaos.options.etcd import etcd
-from kchaos.options.logs import LOGS
-from kchaos.options.operator import operator
-from kchaos.options.rbac import rbac
-from kchaos.options.run import formats_option, run
-from kchaos.options.security import security
-from kchaos.options.shared import BACKENDS, PATH, binary_option, image_option, together
-from kchaos.options.up import inject, up
+from kchaos.harness.system.output import discard_stdout
+from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
@@ -105,7 +105,7 @@ def replay(
     \b
     Exit codes: 0 no error, 1 an error, 2 wrong usage, 3 unknown: no step had an effect on the current files.
     """
-    from kchaos.commands.replay import replay as do
+    from kchaos.commands.saved.replay import replay as do
 
     return do(file, as_json, save, paths, options, command, times)
 
@@ -119,10 +119,10 @@ def replay(
 @click.option("--rule", metavar="ID", help="Which violation to keep. Default: the worst.")
 def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int:
     """Find the smallest scenario that fails as FILE does: fewer steps, fewer objects, fewer nodes and replicas."""
-    from kchaos.engine.support.workers import here_to_stay
+    from kchaos.harness.pools.workers import here_to_stay
 
     with here_to_stay():
-        from kchaos.commands.shrink import shrink as do
+        from kchaos.commands.saved.shrink import shrink as do
 
     return do(file, target, tries, rule)
 
@@ -131,7 +131,7 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
 @click.argument("what")
 def explain(what: str) -> int:
     """Show what happened in a saved scenario, run or case, or describe a rule such as KC202 and its source."""
-    from kchaos.commands.replay import explain as do
+    from kchaos.commands.saved.replay import explain as do
 
     return do(what)
 
@@ -179,7 +179,7 @@ def report(files: tuple[Path, ...], formats: str, out: Path | None, baseline: Pa
     For shards, or with --baseline, the verdict is printed and decides the exit code, as in `kchaos run`; a missing
     shard makes it unknown.
     """
-    from kchaos.commands.report import report as do
+    from kchaos.commands.saved.report import report as do
 
     return do(files, formats, out, baseline, before)
 
@@ -206,7 +206,7 @@ def completion(shell: str) -> int:
 
 def main(arguments: list[str] | None = None) -> None:
     """Run the command line and exit."""
-    from kchaos.engine.support.workers import kill_leftovers, seldom_collect
+    from kchaos.harness.pools.workers import kill_leftovers, seldom_collect
 
     seldom_collect()
     code = run_cli(arguments)
@@ -265,7 +265,7 @@ def _run_cli(arguments: list[str] | None) -> int:
 
 
 def _print_error(error: KchaosError) -> None:
-    from kchaos.engine.support.output import terminal_safe
+    from kchaos.harness.system.output import terminal_safe
 
     for note in getattr(error, "notes", ()):
         click.echo(terminal_safe(f"{note.level}: {note}"), err=True)

@@ -19,13 +19,13 @@ from kchaos.testing.options import OUT, Options, add_options, is_case, read_opti
 from kchaos.testing.session import ATTRIBUTE, Session, no_owner, record_start, stopped
 
 if TYPE_CHECKING:
-    from kchaos.engine.up.background import Address
-    from kchaos.real.cluster import Cluster
-    from kchaos.real.toxiproxy import Toxiproxy
+    from kchaos.etcd.cluster.cluster import Cluster
+    from kchaos.etcd.cluster.toxiproxy import Toxiproxy
     from kchaos.testing.cluster import SimulatedCluster
     from kchaos.testing.kube_api import KubeApi
     from kchaos.testing.operator_run import OperatorRun
     from kchaos.testing.run import ChaosRun
+    from kchaos.up.cluster.background import Address
 
 _OPTIONS = pytest.StashKey[Options]()
 _RESULTS = pytest.StashKey[dict[Any, "ChaosRun | OperatorRun"]]()
@@ -274,10 +274,10 @@ def cluster(kchaos_cluster: SimulatedCluster) -> SimulatedCluster:
 
 @pytest.fixture(scope="session")
 def _kchaos_address() -> Iterator[Address]:
-    from kchaos.engine.support.workers import gc_paused
+    from kchaos.harness.pools.workers import gc_paused
 
     with gc_paused():  # imports create many objects, and no garbage
-        from kchaos.engine.up.background import Address
+        from kchaos.up.cluster.background import Address
 
         address = Address()
     yield address

@@ -11,18 +11,18 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from kchaos.check.property import Context
-from kchaos.models.anti_affinity import anti_affinity_selectors, uses_host_port
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import namespace
 from kchaos.models.api.resources import plurals
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.autoscalers import autoscaler_of
+from kchaos.models.autoscaling.autoscalers import autoscaler_of
 from kchaos.models.controllers.daemonset_decide import node_fits
 from kchaos.models.controllers.deployment_rolling import bounds
-from kchaos.models.datastores import Store, pod_spec, store
+from kchaos.models.datastores.detect import Store, pod_spec, store
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s
+from kchaos.models.scheduler.anti_affinity import anti_affinity_selectors, uses_host_port
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice_texts import API, SCHEDULER, advice_for_message, cause_in_message, remedy
 from kchaos.properties.common import workload_of

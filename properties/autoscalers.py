@@ -13,7 +13,7 @@ from kchaos.models.api.quantity import milli
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import selector_of
-from kchaos.models.autoscalers import SOURCES, autoscaler, metrics_of
+from kchaos.models.autoscaling.autoscalers import SOURCES, autoscaler, metrics_of
 from kchaos.properties.common import MAX_LAG_S, declare, serves
 from kchaos.properties.stale_views import FreshViewMonitor
 

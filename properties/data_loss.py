@@ -1,6 +1,6 @@
 """Checks that a workload's data survives a drain, an update or a lost node.
 
-:mod:`kchaos.models.datastores` knows which programs store data and where. This module decides whether a run actually
+:mod:`kchaos.models.datastores.detect` knows which programs store data and where. This module decides whether a run actually
 separated a pod from its data.
 """
 
@@ -14,8 +14,8 @@ from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import ended, uid
 from kchaos.models.api.resources import plurals
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.datastores import UNKNOWN, Importance, Lifetime, Store, pod_spec
-from kchaos.models.datavolume import volume_advice
+from kchaos.models.datastores.data_volume import volume_advice
+from kchaos.models.datastores.detect import UNKNOWN, Importance, Lifetime, Store, pod_spec
 from kchaos.properties.advice import data_store
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import begins_deletion, declare, workload_of

@@ -14,7 +14,7 @@ from functools import cached_property, partial
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.tree import Obj
-from kchaos.models.autoscalers import autoscaler
+from kchaos.models.autoscaling.autoscalers import autoscaler
 from kchaos.models.faults.load import REAPPLY
 from kchaos.models.load.history import MARKS, WINDOW_S, LoadHistory, Span, total, worst_share
 from kchaos.models.load.plan import Plan, unstated_metrics

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 from kchaos.check.property import Context
 from kchaos.models.api.pods import condition
 from kchaos.models.api.tree import Obj
-from kchaos.models.autoscalers import Autoscaler, autoscaler
-from kchaos.models.datastores import stores
+from kchaos.models.autoscaling.autoscalers import Autoscaler, autoscaler
+from kchaos.models.datastores.detect import stores
 from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.load.history import Span, State
 from kchaos.properties.advice import lost_requests_advice, workload_object

@@ -16,7 +16,7 @@ from pathlib import Path
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
-import kchaos.models.cluster
+import kchaos.models.cluster.simulated
 import kchaos.models.faults.catalog  # with these, all that a cluster consists of is loaded
 
 FILE = Path(__file__).with_name("released.json")

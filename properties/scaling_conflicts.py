@@ -11,7 +11,7 @@ from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import labels, name, namespace
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.autoscalers import autoscaler
+from kchaos.models.autoscaling.autoscalers import autoscaler
 from kchaos.models.faults.load import DAY
 from kchaos.models.load.plan import resource_metrics
 from kchaos.properties.common import declare, workload_of

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from kchaos.check.property import Context
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.tainteviction import stay_s
-from kchaos.models.datastores import UNKNOWN, Importance, Store, pod_spec
+from kchaos.models.datastores.detect import UNKNOWN, Importance, Store, pod_spec
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import (

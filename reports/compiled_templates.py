@@ -13,7 +13,7 @@ from pathlib import Path
 import jinja2
 from jinja2.bccache import Bucket
 
-from kchaos.engine.support.output import write_atomically
+from kchaos.harness.system.output import write_atomically
 
 _HEAD = b"kchaos templates\n"
 

@@ -11,7 +11,7 @@ from rich.text import Text
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import OF
 from kchaos.engine.results.result import Result
-from kchaos.engine.support.words import line_width, wrapped
+from kchaos.harness.words import line_width, wrapped
 from kchaos.models.faults.certificates import EXPIRY, TARGETS
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.darkness import KEPT_SERVING, in_short

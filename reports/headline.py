@@ -12,8 +12,8 @@ from kchaos.check.verdict import AS_A_RESULT, Finding, fingerprint, with_consequ
 from kchaos.engine.campaign.examples import NO_FAULT, OF
 from kchaos.engine.findings.order import SINGLE_POD, commonness
 from kchaos.engine.results.load import ZONE
-from kchaos.engine.results.replay_command import WITH, read
 from kchaos.engine.results.result import PropertyResult, Result
+from kchaos.harness.replay_command import WITH, read
 from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
 
 LONG_OUTAGE_S = 60.0

@@ -7,10 +7,10 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from kchaos.engine.lint.large_clusters import NO_REQUESTS
-from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story.timeline import Moment
+from kchaos.harness.replay_command import replay_command
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import alerts, change, darkness, load, recovery
 from kchaos.reports import headline as summary

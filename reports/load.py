@@ -5,8 +5,8 @@ from __future__ import annotations
 from kchaos.engine.campaign.examples import NO_FAULT
 from kchaos.engine.results.load import PICTURED, ZONE, LoadCase, LoadResult, worst_first
 from kchaos.engine.results.result import Result
-from kchaos.engine.story.load_figures import Extent, LoadFigures
-from kchaos.engine.story.load_words import amount, counted, harm
+from kchaos.engine.story.load.figures import Extent, LoadFigures
+from kchaos.engine.story.load.words import amount, counted, harm
 from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.load.stated import merged
 

@@ -10,9 +10,9 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.story.load_chart import LoadChart, Point
-from kchaos.engine.story.load_figures import LoadFigures
-from kchaos.engine.story.load_words import amount, duration, harm, time_of_day
+from kchaos.engine.story.load.chart import LoadChart, Point
+from kchaos.engine.story.load.figures import LoadFigures
+from kchaos.engine.story.load.words import amount, duration, harm, time_of_day
 from kchaos.reports.load import between
 
 BEFORE = 0.05

@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 
 from kchaos.check.verdict import Finding
-from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import alerts, change, load

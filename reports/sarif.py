@@ -18,8 +18,8 @@ from urllib.parse import quote
 
 from kchaos.check.property import Property, Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import PropertyResult, Result
+from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.notes import BY_ID, Rule
 from kchaos.models.manifests.source import RENDERED

@@ -81,7 +81,7 @@ def _rows(document: Mapping[str, Any]) -> list[Row]:
 
 
 def _operator_row(entry: Mapping[str, Any]) -> Row:
-    from kchaos.engine.operator.result import OperatorResult  # it takes long to import, and most sessions have none
+    from kchaos.operators.result.document import OperatorResult  # it takes long to import, and most sessions have none
     from kchaos.reports.operator import page, words
 
     result = msgspec.convert(entry["operator"], OperatorResult)

@@ -17,9 +17,9 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.order import commonness
 from kchaos.engine.lint.large_clusters import NO_REQUESTS
-from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.repository import outages_only
 from kchaos.engine.results.result import Result, WorkloadResult
+from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.model_checks import PLEASE_REPORT

@@ -21,8 +21,8 @@ from pathlib import Path
 import hypothesis
 import pytest
 
-from kchaos.engine.support.workers import seldom_collect
-from kchaos.real import images
+from kchaos.etcd.containers import images
+from kchaos.harness.pools.workers import seldom_collect
 from tests.leftovers import SESSION, leftovers
 
 ROOT = Path(__file__).parent.parent

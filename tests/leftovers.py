@@ -12,8 +12,8 @@ from pathlib import Path
 
 import psutil
 
-from kchaos.real import leases
-from kchaos.real.daemon import OWNER, RUN
+from kchaos.etcd.client import leases
+from kchaos.etcd.containers.daemon import OWNER, RUN
 
 SESSION = "KCHAOS_TESTS"
 """Environment variable that identifies the test session in every process that it starts."""

@@ -10,11 +10,11 @@ import msgspec
 
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.models.manifests.load import Loaded, Text, load
 from kchaos.scenario import Scenario, Step
@@ -41,7 +41,7 @@ def step(do: str, target: str, **args: Any) -> Step:
     return Step(do=do, args={"target": target, **args})
 
 
-def one(system: System, *steps: Step, booted: Boot | None = None, seed: int = 0) -> Outcome:
+def one(system: System, *steps: Step, booted: Boot | None = None, seed: int = 0) -> FinishedRun:
     """Run one example."""
     return run(system, booted or boot(system, seed), Scenario(seed=seed, steps=steps))
 

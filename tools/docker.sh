@@ -102,6 +102,6 @@ etcd() { # BINARY...: the first of each version
 failed=0
 shopt -s nullglob
 etcd "$bin/etcd-3.6" "$bin"/etcd-[0-9]*.[0-9]*.*[0-9]
-toxiproxy="$(.venv/bin/python -c 'from kchaos.real.images import TOXIPROXY; print(TOXIPROXY)')"
+toxiproxy="$(.venv/bin/python -c 'from kchaos.etcd.containers.images import TOXIPROXY; print(TOXIPROXY)')"
 image "$toxiproxy" toxiproxy "$bin/toxiproxy-server" -- "EXPOSE 8474" 'ENTRYPOINT ["/toxiproxy"]' 'CMD ["-host=0.0.0.0"]' || failed=1
 exit "$failed"

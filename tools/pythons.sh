@@ -7,10 +7,10 @@ cd "$(dirname "$0")/.."
 TESTS=(
   tests/engine/campaign/test_random_scenarios.py::test_a_seed_generates_the_same_everywhere
   tests/engine/campaign/test_random_scenarios.py::test_every_random_scenario_is_valid
-  tests/engine/statemachine/test_machine.py::test_nothing_is_found_where_nothing_is_wrong
-  tests/engine/statemachine/test_machine.py::test_ci_profile_is_ignored
+  tests/engine/modes/statemachine/test_machine.py::test_nothing_is_found_where_nothing_is_wrong
+  tests/engine/modes/statemachine/test_machine.py::test_ci_profile_is_ignored
   tests/up/test_command.py::test_it_is_ready_when_it_says_so_and_leaves_nothing
-  tests/server/test_bodies.py::test_bad_json_has_the_words_of_go
+  tests/up/http/test_bodies.py::test_bad_json_has_the_words_of_go
 )
 OPTIONS=(--noconftest)
 EXTRAS=(pytest)
@@ -23,12 +23,12 @@ case "$MODE" in
     EXTRAS+=(cel dask etcd)
     TESTS=(
       tests/models/cel/test_programs.py
-      tests/engine/remote/test_pool.py::test_an_object_is_sent_once_and_short_jobs_share_tasks
-      tests/engine/remote/test_pool.py::test_a_job_that_kills_each_worker_is_given_up
-      tests/real/test_docker_daemon.py::test_no_daemon_is_one_sentence
-      tests/real/test_etcd_client.py::test_every_request_is_answered_as_etcd_defines_it
-      tests/real/test_toxiproxy.py::test_latency_is_observed_changed_and_removed
-      tests/wal/test_command.py::test_lost_writes_are_named
+      tests/harness/dask/test_pool.py::test_an_object_is_sent_once_and_short_jobs_share_tasks
+      tests/harness/dask/test_pool.py::test_a_job_that_kills_each_worker_is_given_up
+      tests/etcd/cluster/test_docker_daemon.py::test_no_daemon_is_one_sentence
+      tests/etcd/cluster/test_etcd_client.py::test_every_request_is_answered_as_etcd_defines_it
+      tests/etcd/cluster/test_toxiproxy.py::test_latency_is_observed_changed_and_removed
+      tests/etcd/wal/test_command.py::test_lost_writes_are_named
     ) ;;
   *) echo "usage: tools/pythons.sh [--extras]" >&2; exit 2 ;;
 esac

@@ -15,20 +15,20 @@ from typing import Any, get_args, get_type_hints
 import msgspec
 import yaml
 
-from kchaos.engine.etcd.result import EtcdResult
-from kchaos.engine.inputs.settings import schema
-from kchaos.engine.operator.result import OperatorResult
+from kchaos.engine.inputs.settings.read import schema
 from kchaos.engine.results.result import Result
-from kchaos.history.etcd.run_format import MARKS
+from kchaos.etcd.checkers.run_format import MARKS
+from kchaos.etcd.faults.catalog import catalog as etcd_catalog
+from kchaos.etcd_campaigns.real.result import EtcdResult
 from kchaos.history.operator.steps import KINDS
 from kchaos.history.record import Header, encode_entries
 from kchaos.models.clusters.faults import KINDS as LOSSES
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd import own_kinds
 from kchaos.models.manifests.notes import RULES
-from kchaos.models.topology import Topology
-from kchaos.nemesis.etcd.catalog import catalog as etcd_catalog
+from kchaos.models.node.topology import Topology
 from kchaos.nemesis.fault import Kind
+from kchaos.operators.result.document import OperatorResult
 from kchaos.properties import store
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.clusters.declared import BY_ID as OF_CLUSTERS

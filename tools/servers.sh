@@ -67,7 +67,7 @@ case "$1" in
     put built "$1"
     ;;
   toxiproxy)
-    version="$(.venv/bin/python -c 'from kchaos.real.images import TOXIPROXY; print(TOXIPROXY.rpartition(":")[2])')"
+    version="$(.venv/bin/python -c 'from kchaos.etcd.containers.images import TOXIPROXY; print(TOXIPROXY.rpartition(":")[2])')"
     command -v go >/dev/null || lacks "toxiproxy (needs Go)"
     GOBIN="$work" CGO_ENABLED=0 go install -trimpath -ldflags="-s -w -X github.com/Shopify/toxiproxy/v2.Version=$version" \
       "github.com/Shopify/toxiproxy/v2/cmd/server@v$version" || lacks "toxiproxy $version (the Go build failed)"

@@ -11,15 +11,15 @@ import click
 from rich.console import Console
 from rich.table import Table
 
-from kchaos.engine.inputs.settings import FILE, load_settings
-from kchaos.engine.inputs.settings import schema as settings_schema
+from kchaos.engine.inputs.settings.read import FILE, load_settings
+from kchaos.engine.inputs.settings.read import schema as settings_schema
+from kchaos.etcd.faults.catalog import catalog as etcd_catalog
+from kchaos.etcd.faults.target import SYMBOLS
 from kchaos.models.clusters.faults import KINDS as OF_CLUSTERS
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd import etcd_catalog as catalog_on_etcd
 from kchaos.models.faults.symbolic_targets import symbols_for
 from kchaos.models.manifests.notes import RULES
-from kchaos.nemesis.etcd.catalog import catalog as etcd_catalog
-from kchaos.nemesis.etcd.target import SYMBOLS
 from kchaos.nemesis.fault import Catalog
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.clusters.declared import PROPERTIES as OF_THE_WHOLE
@@ -67,7 +67,7 @@ def faults(as_json: bool, system: str = "kubernetes") -> int:
 
 
 def _of_simulated_etcd() -> Catalog[Any]:
-    from kchaos.commands.etcd import simulated_etcd
+    from kchaos.commands.etcd.command import simulated_etcd
 
     found: Catalog[Any] = simulated_etcd().catalog()
     return found

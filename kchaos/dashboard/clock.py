@@ -7,7 +7,7 @@ import time
 
 from kchaos.dashboard.clusters import whereabouts
 from kchaos.dashboard.page import Action, Done, Page, Refused, Values, Visit, as_admin
-from kchaos.models.controlplane import APISERVER
+from kchaos.models.controlplane.plane import APISERVER
 
 STEPS = {"10 s": 10, "1 min": 60, "10 min": 600}
 SPEEDS = (1.0, 10.0, 60.0)

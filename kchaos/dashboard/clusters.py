@@ -23,15 +23,15 @@ from kchaos.dashboard.page import (
 )
 from kchaos.dashboard.summaries import summary_of
 from kchaos.dashboard.tables import paged
-from kchaos.engine.up.fault_text import named
 from kchaos.models.api.ids import given_name, given_namespace, object_id
 from kchaos.models.api.pods import ended, is_true, labels
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
+from kchaos.up.faults.text import named
 
 if TYPE_CHECKING:
-    from kchaos.engine.up_clusters.fleet import Fleet
+    from kchaos.up.clusters.fleet import Fleet
 
 PATH = "/clusters"
 ROWS = 100
@@ -61,7 +61,7 @@ def _way(visit: Visit, cluster: str, path: str) -> str:
 
 
 def _clusters(visit: Visit) -> list[dict[str, Any]]:
-    from kchaos.engine.up_clusters.kinds import CLUSTERS
+    from kchaos.up.clusters.kinds import CLUSTERS
 
     hub, shown, found = _fleet(visit).hub, visit.viewer.objects(CLUSTERS), []
     reached, countable = hub.reached() or {}, [one for one in ("nodes", "pods") if visit.viewer.may("list", one)]
@@ -86,8 +86,8 @@ def _clusters(visit: Visit) -> list[dict[str, Any]]:
 
 
 def _all(visit: Visit) -> Values:
-    from kchaos.engine.up_clusters.shares import shares_in_words, shares_of
     from kchaos.models.clusters.faults import CLUSTER_LOSS, KINDS, targets
+    from kchaos.up.clusters.shares import shares_in_words, shares_of
 
     hub, viewer = _fleet(visit).hub, visit.viewer
     space, words = visit.query.get("namespace", ""), visit.query.get("text", "").lower().split()
@@ -146,7 +146,7 @@ def _pods_of(template: Obj, pods: list[Obj]) -> list[Obj]:
 
 
 def _one(visit: Visit) -> Values:
-    from kchaos.engine.up_clusters.shares import shares_of
+    from kchaos.up.clusters.shares import shares_of
 
     hub, table, key = _fleet(visit).hub, visit.params["table"], visit.params["key"]
     if visit.viewer.kind(table) is not None and not visit.viewer.sees(table, key):

@@ -6,7 +6,7 @@ import asyncio
 import math
 
 from kchaos.dashboard.page import Visit
-from kchaos.engine.support.words import counted
+from kchaos.harness.words import counted
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import name, namespace, uid
 from kchaos.models.api.tree import Obj, get

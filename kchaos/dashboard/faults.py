@@ -23,19 +23,19 @@ from kchaos.dashboard.page import (
 from kchaos.dashboard.rendering import sentence
 from kchaos.dashboard.summaries import WORKLOADS
 from kchaos.engine.simulation.targets import FIXED_TARGETS
-from kchaos.engine.up.fault_needs import check_needs, is_one_shot
-from kchaos.engine.up.fault_text import duration_of, evidence_of, named, value_of
-from kchaos.engine.up.remote import TREES
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.request import USER
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import ROLLED, SCALED
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.jobs import RUN
 from kchaos.models.faults.load import LOAD
 from kchaos.nemesis.fault import Kind
+from kchaos.up.clients.remote import TREES
+from kchaos.up.faults.needs import check_needs, is_one_shot
+from kchaos.up.faults.text import duration_of, evidence_of, named, value_of
 
 _TYPED = ("object", "actor", "resource", "webhook")
 """Types of targets of which the page knows only examples."""

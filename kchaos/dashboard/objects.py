@@ -30,7 +30,7 @@ from kchaos.models.api.workloads import ROLLED, SCALED
 from kchaos.models.security.node import references
 from kchaos.models.served.timestamps import to_real
 from kchaos.models.tables.cells import items
-from kchaos.server.yaml_text import write_yaml
+from kchaos.up.http.yaml_text import write_yaml
 
 HIDDEN = "(hidden)"
 EVENTS = 20

@@ -11,8 +11,8 @@ from kchaos.dashboard.viewer import Viewer
 
 if TYPE_CHECKING:
     from kchaos.dashboard.server import Dashboard
-    from kchaos.engine.up.live import Live
-    from kchaos.engine.up.stage import Stage
+    from kchaos.up.cluster.live import Live
+    from kchaos.up.cluster.supervisor import Supervisor
 
 T = TypeVar("T")
 Values = Mapping[str, Any]
@@ -51,7 +51,7 @@ class Visit:
     """The query of a page, or the fields of a form."""
 
     @property
-    def stage(self) -> Stage:
+    def stage(self) -> Supervisor:
         """What is served."""
         return self.dashboard.stage
 

@@ -20,8 +20,8 @@ from kchaos.dashboard.story.narrator import Story
 
 if TYPE_CHECKING:
     from kchaos.dashboard.app import App
-    from kchaos.engine.up.stage import Stage
-    from kchaos.server.caller import Caller
+    from kchaos.up.cluster.supervisor import Supervisor
+    from kchaos.up.http.caller import Caller
 
 HOST = "127.0.0.1"
 """Whatever --address says: the pages are plain HTTP, so cookies and tokens must not leave the machine."""
@@ -30,7 +30,7 @@ HOST = "127.0.0.1"
 class Dashboard:
     """What all requests share."""
 
-    def __init__(self, stage: Stage, port: int) -> None:
+    def __init__(self, stage: Supervisor, port: int) -> None:
         self.stage = stage
         self.secret = secrets.token_urlsafe(18)
         self.link = f"http://{HOST}:{port}/?key={self.secret}"
@@ -70,7 +70,7 @@ def _listen(port: int, warn: Callable[[str], None]) -> socket.socket:
 
 
 @asynccontextmanager
-async def attached(port: int, stage: Stage) -> AsyncIterator[Mapping[str, str]]:
+async def attached(port: int, stage: Supervisor) -> AsyncIterator[Mapping[str, str]]:
     """Serve a dashboard, and yield its link. If ``port`` is 0 or can't be had, it takes a free one."""
     with _listen(port, stage.warn) as sock:
         dashboard = Dashboard(stage, sock.getsockname()[1])

@@ -13,7 +13,7 @@ from kchaos.dashboard.viewer import Viewer
 from kchaos.models.security.authentication import Bearer, Credential, Unauthorized
 
 if TYPE_CHECKING:
-    from kchaos.engine.up.stage import Stage
+    from kchaos.up.cluster.supervisor import Supervisor
 
 MAX_SESSIONS = 1000
 
@@ -40,7 +40,7 @@ class SignedOut(Exception):
 class Sessions:
     """The sessions of one dashboard. They end with its process."""
 
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, stage: Supervisor) -> None:
         self._stage = stage
         self._open: dict[str, Session] = {}
 

@@ -16,8 +16,8 @@ from kchaos.models.security.authentication import ANONYMOUS, Credential
 from kchaos.models.security.escalation import MASTERS
 
 if TYPE_CHECKING:
-    from kchaos.engine.up.live import Live
     from kchaos.models.openapi.kind import Kind
+    from kchaos.up.cluster.live import Live
 
 AGENT = "kchaos-dashboard"
 ANSWER_S = 10.0

@@ -32,10 +32,9 @@ from kchaos.engine.findings.order import order
 from kchaos.engine.findings.refused_budgets import naming_refused_budgets
 from kchaos.engine.findings.replays import MAX_STORIES, SUFFIX, Stories, build_stories, name_of, named
 from kchaos.engine.findings.sensitivity import SHARE, Flips, flips, tries_of
-from kchaos.engine.findings.shrink import TRIES
 from kchaos.engine.findings.weights import weights
 from kchaos.engine.inputs.property_rules import merge_properties
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.inputs.size_limit import refuse_too_many, refuse_too_much_load
 from kchaos.engine.lint.idle import idle_notes
 from kchaos.engine.lint.jobs import job_notes
@@ -62,10 +61,11 @@ from kchaos.engine.results.user_properties import never_exercised, undecided_in,
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.judging import built_in
 from kchaos.engine.simulation.system import build, inputs_of
-from kchaos.engine.support.signals import Terminated
 from kchaos.errors import InvalidScenario
+from kchaos.harness.shrink import TRIES
+from kchaos.harness.system.signals import Terminated
 from kchaos.models.api.ids import object_id
-from kchaos.models.autoscalers import keda_autoscalers
+from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.load import DAY, SPIKE, load_targets

@@ -12,11 +12,11 @@ from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import Replay
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import Boot, System
-from kchaos.engine.support.pool import IN_PROCESS, Pool
+from kchaos.harness.pools.pool import IN_PROCESS, Pool
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Loaded, Text
 from kchaos.models.manifests.notes import Note
@@ -24,7 +24,7 @@ from kchaos.properties.user.declared import Declared
 from kchaos.scenario import Scenario
 
 if TYPE_CHECKING:
-    from kchaos.engine.clusters.layout_file import Clusters
+    from kchaos.engine.modes.clusters.inputs.layout_file import Clusters
 
 _LACKING = ("which is not in the input", "which the input does not use")
 _OF_READING = ("KC301", "KC302", "KC303", "KC304", "KC305", "KC307", "KC308", "KC309", "KC311")
@@ -81,7 +81,7 @@ class RunRequest(NamedTuple):
     fail_fast: bool = False
     """Stop at the first finding that fails the run."""
     clusters: Clusters | None = None
-    """The clusters to spread it over. Only kchaos.engine.clusters.pipeline runs such a request."""
+    """The clusters to spread it over. Only kchaos.engine.modes.clusters.pipeline runs such a request."""
     members: int = 0
     """The size of the simulated etcd that is the store; 0 for memory."""
     part: Part | None = None

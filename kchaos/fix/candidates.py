@@ -23,13 +23,13 @@ from kchaos.fix.recipes import (
     volumes,
     webhooks,
 )
-from kchaos.fix.weakness import Option, Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.notes import FIXABLE
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.load_causes import Cause
 
-Recipe = Callable[[str, Weakness, Scene], Iterator[Option]]
+Recipe = Callable[[str, Weakness, EditedObjects], Iterator[Option]]
 K8S = "https://kubernetes.io/docs/"
 
 
@@ -175,7 +175,7 @@ TABLE: tuple[Row, ...] = (
 )
 
 
-def options(weakness: Weakness, scene: Scene) -> list[Option]:
+def options(weakness: Weakness, scene: EditedObjects) -> list[Option]:
     """Return the possible fixes of a weakness, best first: keeps the user's intent, needs nothing, adds fewest pods."""
     found: dict[str, Option] = {}
     if weakness.rule == "KC215":  # the outage of a controller is mended like any other
@@ -194,7 +194,7 @@ def options(weakness: Weakness, scene: Scene) -> list[Option]:
     return sorted(some, key=lambda one: (bool(one.gives_up), one.needs not in ordinary, _added_pods(one, scene)))
 
 
-def _added_pods(option: Option, scene: Scene) -> int:
+def _added_pods(option: Option, scene: EditedObjects) -> int:
     """Return how many pods an option adds."""
     total = 0
     for edit in option.edits:

@@ -13,9 +13,9 @@ from kchaos.fix.documents import Reader, Root, roots
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.yaml_edits import EditRefused, Splice, YamlEditor
 from kchaos.models.api.tree import Obj
+from kchaos.models.autoscaling.scaled_objects import is_scaled_object
+from kchaos.models.autoscaling.vertical_autoscalers import is_vertical_autoscaler
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
-from kchaos.models.scaled_objects import is_scaled_object
-from kchaos.models.vertical_autoscalers import is_vertical_autoscaler
 
 BOM = "\ufeff"
 

@@ -12,7 +12,7 @@ import msgspec
 
 from kchaos.engine.campaign.examples import Case, Variants, describe_step, example
 from kchaos.engine.results.suggested_change import CommandResult
-from kchaos.engine.simulation.session import Outcome
+from kchaos.engine.simulation.session import FinishedRun
 from kchaos.fix.trial import Attempt, Lab
 from kchaos.fix.weakness import Weakness
 from kchaos.history.record import Run
@@ -140,7 +140,7 @@ def _first_that_works(
     return None
 
 
-def _run(lab: Lab, variants: Variants, case: Case) -> Outcome:
+def _run(lab: Lab, variants: Variants, case: Case) -> FinishedRun:
     lab.meter.check()
     one, outcome = example(variants, 0, case)
     lab.meter.ran(one)

@@ -13,15 +13,15 @@ from kchaos.check.property import Severity
 from kchaos.engine.campaign.examples import Case, Example
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.suggested_change import MinimumResult
-from kchaos.engine.support.signals import Terminated
 from kchaos.fix.candidates import LOAD_RULES, options
 from kchaos.fix.edits import Edit, Op, at
 from kchaos.fix.files import Draft
 from kchaos.fix.kustomize import refuse_unpatchable
 from kchaos.fix.trial import Attempt, BudgetSpent, Lab
 from kchaos.fix.under_load import LoadSearch, edits_of
-from kchaos.fix.weakness import Option, Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.fix.yaml_edits import EditRefused
+from kchaos.harness.system.signals import Terminated
 from kchaos.models.api.ids import object_id
 from kchaos.models.manifests.notes import FIXABLE
 
@@ -41,7 +41,7 @@ class Pick(NamedTuple):
     subjects: tuple[str, ...]
 
 
-class Outcome(NamedTuple):
+class FixSearchResult(NamedTuple):
     """The result of a search. If nothing helped, ``best`` is the initial attempt."""
 
     best: Attempt
@@ -73,7 +73,7 @@ class Search:
         self._under_load: dict[str, LoadSearch] = {}
         self._minimums: list[MinimumResult] = []
 
-    def run(self) -> Outcome:
+    def run(self) -> FixSearchResult:
         """Search until nothing is left to fix or to try, or the budget is spent."""
         stopped, terminated = "", False
         try:
@@ -86,7 +86,9 @@ class Search:
         parts = self._under_load.values()
         tried = self._tried + sum(one.tried for one in parts)
         refused = dict.fromkeys([*self._refused, *(why for one in parts for why in one.refused)])
-        return Outcome(self._best, self._best_picks, tried, tuple(refused), stopped, terminated, tuple(self._minimums))
+        return FixSearchResult(
+            self._best, self._best_picks, tried, tuple(refused), stopped, terminated, tuple(self._minimums)
+        )
 
     def _rounds(self) -> None:
         attempt = self._base
@@ -184,7 +186,7 @@ class Search:
             ):
                 open_.pop(one.key)
 
-    def _picks(self, weak: Sequence[Weakness], scene: Scene) -> list[Pick]:
+    def _picks(self, weak: Sequence[Weakness], scene: EditedObjects) -> list[Pick]:
         """Return an option for the worst weakness of each subject that has one left."""
         out: list[Pick] = []
         busy: dict[str, None] = {}
@@ -202,14 +204,14 @@ class Search:
                 busy |= dict.fromkeys([*subjects, *(edit.object for edit in option.edits)])
         return out
 
-    def _next(self, one: Weakness, scene: Scene) -> Option | None:
+    def _next(self, one: Weakness, scene: EditedObjects) -> Option | None:
         """Return the first option of a weakness that has not failed yet."""
         return next((option for option in options(one, scene) if (one.key, option.edits) not in self._failed), None)
 
     def _fail(self, pick: Pick) -> None:
         self._failed.append((pick.weakness.key, pick.option.edits))
 
-    def _keep_helpful(self, picks: Sequence[Pick], remaining: Sequence[Weakness], scene: Scene) -> None:
+    def _keep_helpful(self, picks: Sequence[Pick], remaining: Sequence[Weakness], scene: EditedObjects) -> None:
         """Keep the picks that helped: their weakness is gone, and no worse one has appeared."""
         shown = {one.key for one in remaining}
         for pick in picks:
@@ -376,19 +378,19 @@ def _adds(edit: Edit, ident: str) -> bool:
     return edit.op is Op.ADD and object_id(edit.value, edit.object.split("/")[1]) == ident
 
 
-def _concerns(one: Weakness, pick: Pick, scene: Scene) -> bool:
+def _concerns(one: Weakness, pick: Pick, scene: EditedObjects) -> bool:
     """Return whether a weakness concerns an object that a pick changes."""
     changed = [*pick.subjects, *(edit.object for edit in pick.option.edits)]
     return any(name in changed for name in (one.object, *scene.subjects(one)))
 
 
-def _affected(weak: Sequence[Weakness], picks: Sequence[Pick], scene: Scene) -> list[Weakness]:
+def _affected(weak: Sequence[Weakness], picks: Sequence[Pick], scene: EditedObjects) -> list[Weakness]:
     """Return the weaknesses of the objects that are being changed."""
     return [one for one in weak if any(_concerns(one, pick, scene) or one.key == pick.weakness.key for pick in picks)]
 
 
 def _fixed(
-    retested: Sequence[Weakness], remaining: Sequence[Weakness], picks: Sequence[Pick], scene: Scene
+    retested: Sequence[Weakness], remaining: Sequence[Weakness], picks: Sequence[Pick], scene: EditedObjects
 ) -> list[Weakness]:
     """Return the retested weaknesses that the chosen picks have fixed."""
     shown = {one.key for one in remaining}

@@ -13,7 +13,6 @@ from kchaos.check.verdict import Verdict
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.request import Prepared, RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
-from kchaos.engine.support.signals import Terminated
 from kchaos.errors import HarnessError
 from kchaos.fix.cost import daily_cost, played_day
 from kchaos.fix.edits import Op, at
@@ -21,10 +20,11 @@ from kchaos.fix.files import Draft, editable, encoded
 from kchaos.fix.kustomize import kustomization
 from kchaos.fix.manual_steps import commands
 from kchaos.fix.patch import changed_lines, unified
-from kchaos.fix.search import Outcome, Search
+from kchaos.fix.search import FixSearchResult, Search
 from kchaos.fix.trial import Attempt, BudgetSpent, Lab, Meter
-from kchaos.fix.weakness import Option, Scene, Weakness
-from kchaos.models.datastores import stores
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
+from kchaos.harness.system.signals import Terminated
+from kchaos.models.datastores.detect import stores
 from kchaos.models.manifests.load import Text, load
 from kchaos.properties.load_causes import SMALLEST
 
@@ -92,7 +92,7 @@ def suggest(
     )
 
 
-def _left(base: Attempt, found: Outcome, lab: Lab, question: RunRequest) -> ChangeResult:
+def _left(base: Attempt, found: FixSearchResult, lab: Lab, question: RunRequest) -> ChangeResult:
     """Return how far the search got, and what is left."""
     best = found.best
     instead = " (a larger --budget lets the search go on)" if found.stopped == "budget" else ""
@@ -148,13 +148,13 @@ def _why_no_second_pod(one: Weakness, best: Attempt) -> str:
     if one.rule == "KC202" and kept is not None and "its only pod" in one.summary:
         image = kept.image.rpartition("/")[2].partition("@")[0].partition(":")[0]
         return f" (no second pod is suggested: {image} keeps data of its own)"
-    volume = Scene(draft.objects, {}).node_data(one.object) if found is not None else ""
+    volume = EditedObjects(draft.objects, {}).node_data(one.object) if found is not None else ""
     if one.rule == "KC202" and volume and "its only pod" in one.summary:
         return f" (no second pod is suggested: its volume {volume} keeps data on its node)"
     return ""
 
 
-def _changed(question: RunRequest, base: Attempt, found: Outcome, places: FixLocations) -> dict[str, Any]:
+def _changed(question: RunRequest, base: Attempt, found: FixSearchResult, places: FixLocations) -> dict[str, Any]:
     """Return the result fields for the change itself: its description, diff and cost."""
     best = found.best
     level1 = best.done.examples

@@ -23,10 +23,10 @@ from kchaos.engine.findings.order import order
 from kchaos.engine.pipeline import InputNotes, assemble
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.simulation.boot import Boot
-from kchaos.engine.support.pool import IN_PROCESS
-from kchaos.engine.support.signals import Terminated
 from kchaos.fix.files import Draft
-from kchaos.fix.weakness import Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Weakness
+from kchaos.harness.pools.pool import IN_PROCESS
+from kchaos.harness.system.signals import Terminated
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.manifests.custom_resources import is_custom
 from kchaos.models.manifests.load import Manifest, load
@@ -112,7 +112,7 @@ class Lab:
         self._boot_s = 0.0
         self._known = known_from(question.baseline[1].findings) if question.baseline is not None else {}
 
-    def scene(self, draft: Draft, booted: Boot) -> Scene:
+    def scene(self, draft: Draft, booted: Boot) -> EditedObjects:
         """Return a draft as the recipes see it, including the autoscalers that KEDA creates."""
         running = booted.image.store.tables.get("horizontalpodautoscalers", {})
         own = {one.id for one in self._prepared.loaded.manifests}
@@ -122,7 +122,7 @@ class Lab:
             if (name := f"HorizontalPodAutoscaler/{key}") not in own
         }
         tables, programs = booted.image.store.tables, self._prepared.system.settings["programs"]
-        return Scene({**draft.objects, **scalers}, booted.backing, self.question.kubernetes, tables, programs)
+        return EditedObjects({**draft.objects, **scalers}, booted.backing, self.question.kubernetes, tables, programs)
 
     def boot(self, draft: Draft) -> Prepared:
         """Boot a draft."""

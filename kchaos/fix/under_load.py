@@ -21,7 +21,7 @@ from kchaos.fix.recipes.common import bound
 from kchaos.fix.recipes.quotas import room_for
 from kchaos.fix.recipes.replicas import may_grow, minimum_of, with_replicas
 from kchaos.fix.trial import Attempt, Lab
-from kchaos.fix.weakness import Option, Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.fix.yaml_edits import EditRefused
 from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
 from kchaos.properties.load_causes import Cause
@@ -181,7 +181,7 @@ class LoadSearch:
                 return False
         return True
 
-    def _scene(self, chosen: Sequence[Option]) -> Scene:
+    def _scene(self, chosen: Sequence[Option]) -> EditedObjects:
         return self._lab.scene(self._draft(edits_of(chosen)), self._base.prepared.booted)
 
     # -- recipes -------------------------------------------------------------------------------------------------------
@@ -222,7 +222,7 @@ class LoadSearch:
         )
         return (self._target(recipes, scene) if has_time else None) or self._minimum(recipes, weak, scene)
 
-    def _target(self, recipes: Sequence[Option], scene: Scene) -> Option | None:
+    def _target(self, recipes: Sequence[Option], scene: EditedObjects) -> Option | None:
         steps = [lower_target(self._workload, percent, scene) for percent in TARGET_PERCENTS]
         found = smallest(lambda index: self._carries([*recipes, steps[index]]), 0, len(steps) // 2, len(steps) - 1)
         return None if found is None else steps[found]
@@ -231,7 +231,7 @@ class LoadSearch:
         """Return whether there are enough pods. Requests that are lost on the way to them are left to recipes."""
         return self._survives(chosen, NOT_SIZE)
 
-    def _minimum(self, recipes: Sequence[Option], weak: Sequence[Weakness], scene: Scene) -> Option | None:
+    def _minimum(self, recipes: Sequence[Option], weak: Sequence[Weakness], scene: EditedObjects) -> Option | None:
         workload, now = self._workload, minimum_of(self._workload, scene)
 
         def at_least(count: int) -> Option:
@@ -245,7 +245,7 @@ class LoadSearch:
         count = smallest(lambda count: self._carries([*recipes, at_least(count)]), now + 1, guess, MOST * guess)
         return None if count is None else at_least(count)
 
-    def _estimate(self, one: Weakness, scene: Scene) -> int:
+    def _estimate(self, one: Weakness, scene: EditedObjects) -> int:
         needed, zones = one.pods_needed or len(scene.pods(self._workload)), self._base.prepared.system.topology.zones
         if ZONE_LOSS in one.faults and len(zones) > 1:
             return math.ceil(needed * len(zones) / (len(zones) - 1))

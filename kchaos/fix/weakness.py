@@ -12,7 +12,7 @@ from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import workload_id
-from kchaos.models.autoscalers import autoscaler, keda_autoscalers
+from kchaos.models.autoscaling.autoscalers import autoscaler, keda_autoscalers
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.models.programs.catalogue import Program
@@ -64,7 +64,7 @@ class Option(NamedTuple):
     needs: str = ""
 
 
-class Scene(NamedTuple):
+class EditedObjects(NamedTuple):
     """The objects by id as edited so far. ``backing`` maps a Service's ``namespace/name`` to its workloads."""
 
     objects: Mapping[str, Manifest]

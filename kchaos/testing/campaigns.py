@@ -19,19 +19,19 @@ from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import name_of
 from kchaos.engine.inputs.chart_values import hidden_sets
 from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace
+from kchaos.engine.modes.statemachine.stores import store_of
 from kchaos.engine.pipeline import NothingToRun, execute, prepare
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.corpus import read as read_corpus
-from kchaos.engine.results.replay_command import replay_options
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.saved_failure import FailureToSave, test_name_of, write
 from kchaos.engine.simulation.judging import built_in
 from kchaos.engine.simulation.session import run
-from kchaos.engine.statemachine.stores import store_of
-from kchaos.engine.support.pool import IN_PROCESS
-from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import InvalidScenario
+from kchaos.harness.pools.pool import IN_PROCESS
+from kchaos.harness.replay_command import replay_options
+from kchaos.harness.system.signals import handling_signals
 from kchaos.history.record import Run
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT

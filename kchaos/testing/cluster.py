@@ -14,16 +14,16 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 import msgspec
 
 from kchaos.check.property import Property, Severity, Violation
-from kchaos.engine.results.replay_command import replay_command
+from kchaos.engine.modes.statemachine.memory_store import Store
+from kchaos.engine.modes.statemachine.stores import Choice, store_of
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.scenario_checks import scope_of, some_target
 from kchaos.engine.simulation.session import Session
-from kchaos.engine.statemachine.memory_store import Store
-from kchaos.engine.statemachine.stores import Choice, store_of
 from kchaos.engine.story.sentences import story
-from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.errors import InvalidScenario
+from kchaos.harness.replay_command import replay_command
+from kchaos.harness.system.output import terminal_safe, write_atomically
 from kchaos.history.record import Mark, Run
 from kchaos.models.api.tree import Obj
 from kchaos.models.faults.objects import as_target
@@ -49,7 +49,7 @@ from kchaos.testing.files import Files, ObjectSource, display_path, stem_of
 from kchaos.testing.marks import FIXED_ON_ETCD, wrong_numbers, wrong_types
 
 if TYPE_CHECKING:
-    from kchaos.engine.statemachine.etcd_store import Trial
+    from kchaos.engine.modes.statemachine.etcd_store import Trial
 
 POLL_S = 0.1
 TIMEOUT_S = 180.0

@@ -10,7 +10,7 @@ import msgspec
 from kchaos.canonical import digest
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.system import build, inputs_of

@@ -12,20 +12,20 @@ import msgspec
 from kchaos.check.property import Property, Violation
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.on_etcd.checks import check_steps
-from kchaos.engine.on_etcd.pipeline import execute
-from kchaos.engine.on_etcd.result import result_of
+from kchaos.engine.modes.on_etcd.checks import check_steps
+from kchaos.engine.modes.on_etcd.pipeline import execute
+from kchaos.engine.modes.on_etcd.result import result_of
+from kchaos.engine.modes.statemachine.definition import accepted_by
+from kchaos.engine.modes.statemachine.etcd_reruns import SHRINKS, Reruns, for_etcd, on_system, program_warnings, up_to
+from kchaos.engine.modes.statemachine.etcd_store import EtcdStore, Histories
+from kchaos.engine.modes.statemachine.memory_store import Store
+from kchaos.engine.modes.statemachine.report import step_lines
+from kchaos.engine.modes.statemachine.stores import RERUNS
 from kchaos.engine.pipeline import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.saved_failure import FailureToSave, write
-from kchaos.engine.statemachine.definition import accepted_by
-from kchaos.engine.statemachine.etcd_reruns import SHRINKS, Reruns, for_etcd, on_system, program_warnings, up_to
-from kchaos.engine.statemachine.etcd_store import EtcdStore, Histories
-from kchaos.engine.statemachine.memory_store import Store
-from kchaos.engine.statemachine.report import step_lines
-from kchaos.engine.statemachine.stores import RERUNS
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Run
 from kchaos.properties import store as of_store

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from kchaos.check.verdict import fingerprint
 from kchaos.engine.inputs.files import HelmOptions, check_namespace, read_paths
-from kchaos.engine.inputs.settings import FILE, Settings, load_settings
+from kchaos.engine.inputs.settings.read import FILE, Settings, load_settings
 from kchaos.errors import InvalidScenario
 from kchaos.hints import closest
 from kchaos.models.api.tree import Obj

@@ -19,17 +19,13 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 
-from kchaos.engine.on_etcd.options import MAX_SPEED
-from kchaos.engine.support.output import terminal_safe
-from kchaos.engine.support.workers import gc_paused
-from kchaos.engine.up.application import NODES, Application
-from kchaos.engine.up.background import Address, BackgroundCluster
-from kchaos.engine.up.client_settings import ClientSettings
-from kchaos.engine.up.webhook_hosts import Reach, read_reach
+from kchaos.engine.modes.on_etcd.options import MAX_SPEED
 from kchaos.errors import InvalidScenario
+from kchaos.harness.pools.workers import gc_paused
+from kchaos.harness.system.output import terminal_safe
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.testing.arguments import (
     Refused,
     check_condition,
@@ -42,6 +38,10 @@ from kchaos.testing.arguments import (
 )
 from kchaos.testing.kube_api_view import NoSuchKind, View, id_of
 from kchaos.testing.marks import Strings, strings_of, wrong_numbers, wrong_types
+from kchaos.up.clients.settings import ClientSettings
+from kchaos.up.cluster.application import NODES, Application
+from kchaos.up.cluster.background import Address, BackgroundCluster
+from kchaos.up.webhooks.hosts import Reach, read_reach
 
 if TYPE_CHECKING:
     from kchaos.testing.files import Files, ObjectSource
@@ -396,7 +396,7 @@ def _test_of(condition: object) -> Callable[[Obj], str]:
         raise InvalidScenario(f"{condition!r} is no condition", hint='write "Ready", or lambda obj: before it')
     if not condition:
         return lambda _: ""
-    from kchaos.engine.operator.ready import parse_ready, why_not_ready
+    from kchaos.operators.inputs.ready import parse_ready, why_not_ready
 
     try:
         text = parse_ready(condition).text

@@ -10,13 +10,13 @@ import msgspec
 
 from kchaos.engine.simulation.boot import install_order
 from kchaos.engine.simulation.system import build, inputs_of
-from kchaos.engine.up.application import Application
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
 from kchaos.models.manifests.load import Text, load
-from kchaos.models.topology import Topology
+from kchaos.models.node.topology import Topology
 from kchaos.testing.files import Files, ObjectSource, texts_of
+from kchaos.up.cluster.application import Application
 
 
 def objects_of(files: Files, what: Sequence[ObjectSource], namespace: str, method: str) -> list[Obj]:

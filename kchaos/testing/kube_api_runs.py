@@ -10,11 +10,11 @@ from os import PathLike, fspath
 from pathlib import Path
 from typing import Any
 
-from kchaos.engine.operator.in_process import Function, Threaded, function_of, is_kopf, name_of
-from kchaos.engine.operator.process import Command, Running, Start
-from kchaos.engine.up.client_settings import ClientSettings
 from kchaos.errors import InvalidScenario
+from kchaos.operators.trial.in_process import Function, Threaded, function_of, is_kopf, name_of
+from kchaos.operators.trial.process import Command, Running, Start
 from kchaos.testing.files import Files
+from kchaos.up.clients.settings import ClientSettings
 
 GRACE_S = 0.25
 """For a function to end by itself. One that waits for a watch cannot see its stop signal."""

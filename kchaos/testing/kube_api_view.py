@@ -6,8 +6,6 @@ import json
 from collections import deque
 from typing import Any
 
-from kchaos.engine.up.kind_words import kind_named
-from kchaos.engine.up.live import Live
 from kchaos.errors import InvalidScenario
 from kchaos.hints import did_you_mean
 from kchaos.models.api.pods import name, namespace
@@ -15,6 +13,8 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, as_mapping, get
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.served.timestamps import to_real
+from kchaos.up.cluster.live import Live
+from kchaos.up.faults.kind_words import kind_named
 
 REQUESTS, EVENTS, NAMES, STATUS_CHARACTERS = 15, 8, 5, 600
 

@@ -10,18 +10,18 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from kchaos.check.property import Severity
-from kchaos.engine.operator import campaign
-from kchaos.engine.operator.case_file import load_case, read_case, save_case
-from kchaos.engine.operator.in_process import InProcess
-from kchaos.engine.operator.options import Listener
-from kchaos.engine.operator.options import Options as Wishes
-from kchaos.engine.operator.outcome import Outcome, Proof
-from kchaos.engine.operator.process import Launcher
-from kchaos.engine.operator.result import CASE, OperatorResult, file_stem, result_of
-from kchaos.engine.operator.result_secrets import Hider
-from kchaos.engine.operator.setup import Case, Setup
-from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import InvalidScenario, Location
+from kchaos.harness.system.signals import handling_signals
+from kchaos.operators.campaign import run as campaign
+from kchaos.operators.campaign.options import Listener
+from kchaos.operators.campaign.options import Options as Wishes
+from kchaos.operators.campaign.outcome import CampaignOutcome, Proof
+from kchaos.operators.inputs.case_file import load_case, read_case, save_case
+from kchaos.operators.result.document import CASE, OperatorResult, file_stem, result_of
+from kchaos.operators.result.secrets import Hider
+from kchaos.operators.setup import Case, Setup
+from kchaos.operators.trial.in_process import InProcess
+from kchaos.operators.trial.process import Launcher
 from kchaos.reports.operator.terminal import describe_replay
 from kchaos.testing.files import Files, Origin, display_path, stem_of
 from kchaos.testing.kube_api_runs import function_in
@@ -133,12 +133,12 @@ class _Test:
     def _replay(self, case: Case, path: Path) -> OperatorRun:
         proof = campaign.replay(case, self._times, self._launcher)
         shown = proof.repeats[0] > 0
-        outcome = Outcome(case.setup, proof.control or proof.trace, proof.controls[1], proofs=[proof] * shown)
+        outcome = CampaignOutcome(case.setup, proof.control or proof.trace, proof.controls[1], proofs=[proof] * shown)
         if not shown:
             outcome.reasons += [f"the case now shows {one.id}: {one.summary}" for one in proof.instead]
         return self._answer(self._result(outcome, {0: str(path)}), describe_replay(proof, shown))
 
-    def _result(self, outcome: Outcome, saved: dict[int, str]) -> OperatorResult:
+    def _result(self, outcome: CampaignOutcome, saved: dict[int, str]) -> OperatorResult:
         """Return the result. The test itself runs its cases again, so they have no pytest files."""
         result = result_of(outcome, self._fail_on, saved)
         return replace(result, findings=tuple(replace(one, test="") for one in result.findings))

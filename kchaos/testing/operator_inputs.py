@@ -9,11 +9,11 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from kchaos.engine.inputs.settings import FILE
-from kchaos.engine.operator.in_process import name_of
-from kchaos.engine.operator.inputs import read_setup
-from kchaos.engine.operator.setup import Setup
+from kchaos.engine.inputs.settings.read import FILE
 from kchaos.errors import InvalidScenario, Location
+from kchaos.operators.inputs.read import read_setup
+from kchaos.operators.setup import Setup
+from kchaos.operators.trial.in_process import name_of
 from kchaos.testing.files import Files, display_path
 from kchaos.testing.kube_api_runs import command_of
 from kchaos.testing.operator_marks import OperatorArgs

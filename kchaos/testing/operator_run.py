@@ -8,8 +8,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from kchaos.engine.operator.result import OperatorFinding, OperatorResult
-from kchaos.engine.support.output import terminal_safe
+from kchaos.harness.system.output import terminal_safe
+from kchaos.operators.result.document import OperatorFinding, OperatorResult
 from kchaos.reports.operator.terminal import describe
 from kchaos.reports.operator.words import headline
 

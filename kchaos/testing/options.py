@@ -148,8 +148,8 @@ def _workers(config: pytest.Config) -> Workers | None:
     address = config.getoption("--kchaos-workers")
     if address is None:
         return None
-    from kchaos.engine.remote.connection import check_address
     from kchaos.errors import InvalidScenario
+    from kchaos.harness.pools.dask.connection import check_address
     from kchaos.testing.workers import Workers
 
     try:
@@ -187,7 +187,7 @@ def _store(config: pytest.Config, etcd: EtcdOptions) -> tuple[tuple[str, object]
 
 
 def _speed(text: str) -> float:
-    from kchaos.engine.on_etcd import options
+    from kchaos.engine.modes.on_etcd import options
     from kchaos.errors import InvalidScenario
 
     try:
@@ -241,7 +241,7 @@ def _check_scenario(path: Path) -> None:
 
     try:
         if is_case(path):
-            from kchaos.engine.operator.case_file import read_case
+            from kchaos.operators.inputs.case_file import read_case
 
             read_case(path)
         elif (found := load(path)).system == CLUSTERS or found.cluster:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from kchaos.real.cluster import Cluster
+    from kchaos.etcd.cluster.cluster import Cluster
 
 
 @contextmanager
@@ -34,7 +34,7 @@ def check_logs(cluster: Cluster, out: Path, *, failed: bool) -> None:
     """Fail if a member's log shows a panic at the end of the session. Save the logs then, or if a test failed."""
     import pytest
 
-    from kchaos.real.logs import alarms
+    from kchaos.etcd.cluster.logs import alarms
 
     found = [f"{member}: {line}" for member in cluster.members for line in alarms(cluster.log(member))]
     if not failed and not found:

@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.replays import Replay
-from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
-from kchaos.engine.support.output import terminal_safe
+from kchaos.harness.replay_command import replay_command
+from kchaos.harness.system.output import terminal_safe
 from kchaos.history.record import Run
 from kchaos.reports.headline import consequences, headline, what_ran
 

@@ -110,7 +110,7 @@ class Session:
         """Write the report, if there was any campaign."""
         if not self._entries and not self._lost:
             return
-        from kchaos.engine.support.output import write_atomically
+        from kchaos.harness.system.output import write_atomically
         from kchaos.reports.session import render
 
         for path in self._options.reports:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.statemachine.searching import Failed, Overrides, Stopped
+from kchaos.engine.modes.statemachine.searching import Failed, Overrides, Stopped
 from kchaos.testing.files import display_path
 from kchaos.testing.options import Options
 

@@ -6,9 +6,9 @@ import warnings
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
-from kchaos.engine.remote.connection import connected
-from kchaos.engine.support.pool import Pool
 from kchaos.errors import HarnessError
+from kchaos.harness.pools.dask.connection import connected
+from kchaos.harness.pools.pool import Pool
 
 
 class Workers:

@@ -22,7 +22,15 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.admission import warn
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.openapi.typed import DecodeError
-from kchaos.models.security.webhook_calls import BadAnswer, Dialogue, Outcome, Question, Reply, Target, review_version
+from kchaos.models.security.webhook_calls import (
+    BadAnswer,
+    Dialogue,
+    Question,
+    Reply,
+    Target,
+    WebhookCallResult,
+    review_version,
+)
 from kchaos.models.security.webhooks import MUTATING, VALIDATING, Hook, matches_rules
 
 _AUDIT = "webhook.admission.k8s.io"
@@ -125,7 +133,7 @@ class Dispatcher:
         """Pass on warnings and annotations. Raises the denial, or BadAnswer."""
         request, outcome = (
             self._attempt.request,
-            Outcome(one.hook.spec, mutating, self._attempt.operation, reply.took_s),
+            WebhookCallResult(one.hook.spec, mutating, self._attempt.operation, reply.took_s),
         )
         try:
             verdict = verdict_of(reply, one.name, one.version, mutating)
@@ -140,7 +148,7 @@ class Dispatcher:
             raise verdict.denial
         return verdict
 
-    def _tell(self, reply: Reply, outcome: Outcome) -> None:
+    def _tell(self, reply: Reply, outcome: WebhookCallResult) -> None:
         """Tell of a call once, however often its request is decided."""
         if self._webhooks.on_call is not None and self._dialogue is not None:
             self._dialogue.once(reply.uid, partial(self._webhooks.on_call, outcome))

@@ -7,13 +7,13 @@ Each function raises ApiError. tests/models/test_two_registries.py lists the dif
 from __future__ import annotations
 
 from kchaos.models.api.pods import annotations_of
+from kchaos.models.api.storage_classes import ASSUMED_DOMAIN
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver import admission, classes, scheduling
 from kchaos.models.apiserver.admission import Proposal
 from kchaos.models.apiserver.mountable import check_secrets
 from kchaos.models.apiserver.quota import check_quota, claim_class
 from kchaos.models.security import noderestriction
-from kchaos.models.storageclasses import ASSUMED_DOMAIN
 
 _CLAIMS = "persistentvolumeclaims"
 CREATE: tuple[admission.Plugin, ...] = (

@@ -29,11 +29,11 @@ from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.validation import status_error, validate_create, validate_update
 from kchaos.models.api.validation.objects import STATED_VOLUME
 from kchaos.models.apiserver import admission, chain
+from kchaos.models.apiserver.cluster_ips_and_node_ports import SimulatedAllocator, without_unused
 from kchaos.models.apiserver.deletion import can_be_removed, mark_deleted
 from kchaos.models.apiserver.eviction import charge_budget
 from kchaos.models.apiserver.resize import admit_resize
 from kchaos.models.apiserver.scale import scale_of
-from kchaos.models.apiserver.services import SimulatedAllocator, without_unused
 from kchaos.models.apiserver.store import Key, StoreView, at_version
 from kchaos.models.apiserver.strategy import (
     is_renewal,

@@ -15,11 +15,11 @@ from typing import Any
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import AS_CONNECTED, Request
 from kchaos.models.apiserver.server import OPENING
-from kchaos.models.certificates.holders import Holders
+from kchaos.models.certificates.issued import IssuedCertificates
 from kchaos.models.certificates.kubeadm import APISERVER, BY_NAME, CLIENT, KUBELET, MANAGER, SCHEDULER, SERVER, Part
-from kchaos.models.cluster import CALLS, PROXY, Cluster
+from kchaos.models.cluster.simulated import CALLS, PROXY, Cluster
+from kchaos.models.controlplane.store_members import Trouble
 from kchaos.models.security.authentication import Certificate, Unauthorized
-from kchaos.models.store_members import Trouble
 from kchaos.runtime import Disconnected, Handler, Refused
 from kchaos.sim.world import Process
 
@@ -44,7 +44,7 @@ class Connections:
         self._cluster = cluster
         self._control = control = cluster.control
         self._world = cluster.world
-        self.holders = control.holders = Holders(cluster)
+        self.holders = control.holders = IssuedCertificates(cluster)
         self.dark: dict[tuple[Part, str], str] = {}
         """Why a part has stopped on a machine."""
         self._open: dict[str, dict[str, Process]] = {host: {} for host in control.hosts}

@@ -17,8 +17,8 @@ from kchaos.models.certificates.kubeadm import (
     STATIC_PODS,
     Part,
 )
-from kchaos.models.cluster import Cluster
-from kchaos.models.controlplane import RESTART_S
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.controlplane.plane import RESTART_S
 from kchaos.nemesis.fault import Evidence
 
 SETTLE_S = 20.0

@@ -18,13 +18,13 @@ from kchaos.models.api.pods import controller_of, namespace
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import Event
-from kchaos.models.cluster import Cluster
+from kchaos.models.autoscaling.metrics import SCRAPE_S
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.clusters.dns import Answer
 from kchaos.models.clusters.dns_names import SERVING, Name, by_id, names_of
 from kchaos.models.clusters.layout import Layout
 from kchaos.models.clusters.links import Losses, clusters_from
 from kchaos.models.load.addon import UnderLoad
-from kchaos.models.metrics import SCRAPE_S
 
 CLUSTER_LOST, LINK_LOST, NO_POD = "cluster lost", "link lost", "no serving pod"
 RESOURCES = tuple(map(plural_of, ("Service", "Ingress", "IngressClass", *SERVING)))

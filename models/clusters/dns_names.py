@@ -8,10 +8,10 @@ from typing import NamedTuple
 from kchaos.models.api.ids import given_name, given_namespace, object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import SCALED
+from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.entrance.controllers import EXPOSED
 from kchaos.models.entrance.routing import Routing
 from kchaos.models.load.stated import host_and_path, is_host
-from kchaos.models.webhookbackends import backed
 
 SERVING = (*SCALED, "DaemonSet", "Pod")
 

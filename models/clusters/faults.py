@@ -7,7 +7,7 @@ from functools import partial
 
 from kchaos.errors import InvalidScenario
 from kchaos.hints import did_you_mean
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.clusters.layout import Layout
 from kchaos.models.clusters.links import Losses, hub_reaches, regions_from, running
 from kchaos.models.faults.catalog import catalog as catalog_of_one

@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 import msgspec
 
 from kchaos.models.api.tree import Obj
-from kchaos.models.topology import Topology
+from kchaos.models.node.topology import Topology
 
 Seconds = Annotated[float, msgspec.Meta(ge=0, le=3600)]
 

@@ -16,7 +16,7 @@ from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.store import Event
 from kchaos.models.controllers.manager import ControllerManager
 from kchaos.models.controllers.pvbinder import PersistentVolumeBinder
-from kchaos.models.controlplane import MANAGER, ControlPlane
+from kchaos.models.controlplane.plane import MANAGER, ControlPlane
 from kchaos.sim.world import EPOCH_S, World
 
 SPACE = "story"

@@ -21,8 +21,8 @@ from kchaos.models.client.recorder import Correlator
 from kchaos.models.conform.kubelet import Rules, StoryKubelet
 from kchaos.models.conform.usage import STORY_CONTROLLERS, Usage
 from kchaos.models.controllers.nodelifecycle_decide import NOT_READY
-from kchaos.models.controlplane import ControlPlane, node_object
-from kchaos.models.topology import NodeSpec
+from kchaos.models.controlplane.plane import ControlPlane, node_object
+from kchaos.models.node.topology import NodeSpec
 from kchaos.sim.world import EPOCH_S, World
 
 WARM_UP_S = 29.05

@@ -6,10 +6,10 @@ from kchaos.models.api.pods import labels, phase, terminating
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event, Store
-from kchaos.models.autoscalers import autoscalers
+from kchaos.models.autoscaling.autoscalers import autoscalers
+from kchaos.models.autoscaling.metrics import Metrics, PodSample, Scrape
 from kchaos.models.controllers.autoscaler import HorizontalPodAutoscalers
 from kchaos.models.controllers.catalog import CONTROLLERS
-from kchaos.models.metrics import Metrics, PodSample, Scrape
 
 WINDOW_S = 10.0
 

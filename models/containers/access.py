@@ -13,13 +13,13 @@ from kchaos.models.api.errors import ApiError, bad_request, internal_error, no_s
 from kchaos.models.api.times import parse, stamp
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import Event, key_of
+from kchaos.models.autoscaling.metrics import Metrics
 from kchaos.models.containers.logs import ContainerLines, Life, Log, LogOptions, Query, log_options
 from kchaos.models.containers.metrics import MetricsServer
 from kchaos.models.containers.ports import Page, listens
-from kchaos.models.containers.program import Course, command_of, course
+from kchaos.models.containers.program import CommandBehaviour, command_of, course
 from kchaos.models.containers.shell import Process, Shell
 from kchaos.models.containers.surroundings import REDACTED, Surroundings
-from kchaos.models.metrics import Metrics
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.security.jwt import Signer
@@ -306,7 +306,7 @@ class Containers:
                 if get(_status(pod, name), "state", "running"):
                     yield pod, name, self._life(pod, name, False)
 
-    def _course(self, spec: Obj, around: Surroundings, started_s: float) -> Course:
+    def _course(self, spec: Obj, around: Surroundings, started_s: float) -> CommandBehaviour:
         return course(spec, around, lambda after_s: self._real_time(started_s + after_s))
 
     def _lines(self, life: Life, spec: Obj, around: Surroundings) -> ContainerLines:

@@ -18,7 +18,7 @@ from kchaos.models.api.gotext import quote
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.times import micro, parse
 from kchaos.models.api.validation.field import forbidden, invalid, status_error
-from kchaos.models.containers.program import Course
+from kchaos.models.containers.program import CommandBehaviour
 
 Query = Mapping[str, list[str]]
 Line = tuple[float, bytes]
@@ -113,7 +113,7 @@ class Lines(Protocol):
         """Return what was written up to now and not yet taken, in order."""
 
 
-def _printed(life: Life, course: Course, image: str) -> list[Line]:
+def _printed(life: Life, course: CommandBehaviour, image: str) -> list[Line]:
     """Return the lines that are known at a container's start."""
     lines: list[Line] = []
     for after_s, data in course.output:
@@ -134,7 +134,7 @@ def _printed(life: Life, course: Course, image: str) -> list[Line]:
 class ContainerLines:
     """The lines of one run of a container."""
 
-    def __init__(self, life: Life, course: Course, image: str) -> None:
+    def __init__(self, life: Life, course: CommandBehaviour, image: str) -> None:
         self._life = life
         self._waiting = deque(_printed(life, course, image))
         self._tells_life = not course.known

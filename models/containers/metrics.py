@@ -12,7 +12,7 @@ from kchaos.models.api.errors import bad_request, not_found
 from kchaos.models.api.quantity import canonical_text, exact
 from kchaos.models.api.selector_text import field_terms, parse_fields, parse_labels
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.metrics import SCRAPE_S, Metrics, PodSample
+from kchaos.models.autoscaling.metrics import SCRAPE_S, Metrics, PodSample
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.security.rbac import Tables

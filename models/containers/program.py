@@ -15,7 +15,7 @@ from kchaos.models.containers.surroundings import Surroundings, with_references
 MAX_STEPS, MAX_OUTPUT_BYTES = 10_000, 1024 * 1024
 
 
-class Course(NamedTuple):
+class CommandBehaviour(NamedTuple):
     """What a command does when nobody writes to its stdin."""
 
     output: list[tuple[float, bytes]]
@@ -37,13 +37,13 @@ def command_of(container: Obj, around: Surroundings) -> list[str]:
     return [with_references(word, around.variables) if "$" in word else word for word in words]
 
 
-def course(container: Obj, around: Surroundings, real_s: Callable[[float], float]) -> Course:
+def course(container: Obj, around: Surroundings, real_s: Callable[[float], float]) -> CommandBehaviour:
     """Work out a command's course. ``real_s`` gives the real time for seconds since its start."""
     argv = command_of(container, around)
     output: list[tuple[float, bytes]] = []
     seconds, size = 0.0, 0
     if not argv:
-        return Course(output, seconds, None, False)
+        return CommandBehaviour(output, seconds, None, False)
     process = Shell(around, lambda: real_s(seconds)).run(argv)
     try:
         step = next(process)
@@ -51,18 +51,18 @@ def course(container: Obj, around: Surroundings, real_s: Callable[[float], float
             if isinstance(step, Unknown) or size > MAX_OUTPUT_BYTES:
                 break
             if isinstance(step, Read) and container.get("stdin"):
-                return Course(output, seconds, None, True, reads=True)
+                return CommandBehaviour(output, seconds, None, True, reads=True)
             if isinstance(step, Output):
                 output.append((seconds, step.data))
                 size += len(step.data)
             elif isinstance(step, Pause):
                 seconds += step.seconds
                 if seconds > 1e9:
-                    return Course(output, seconds, None, True)
+                    return CommandBehaviour(output, seconds, None, True)
             step = process.send(b"")
     except StopIteration as end:
-        return Course(output, seconds, end.value, True)
-    return Course(output, seconds, None, False)
+        return CommandBehaviour(output, seconds, end.value, True)
+    return CommandBehaviour(output, seconds, None, False)
 
 
 @lru_cache(maxsize=1024)

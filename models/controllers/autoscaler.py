@@ -20,13 +20,13 @@ from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import SCALED, selector_of
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.autoscalers import Autoscaler, autoscaler, contradict
+from kchaos.models.autoscaling.autoscalers import Autoscaler, autoscaler, contradict
+from kchaos.models.autoscaling.metrics import SCRAPE_S, Scrape
 from kchaos.models.controllers import autoscaler_decide as decide
 from kchaos.models.controllers.autoscaler_behavior import LATE_S, LONGEST_S, History
 from kchaos.models.controllers.autoscaler_decide import Decision, Reasons
 from kchaos.models.controllers.autoscaler_metrics import Observed
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.metrics import SCRAPE_S, Scrape
 from kchaos.runtime import Timer
 
 SYNC_S = 15.0

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from kchaos.models.api.pods import condition, set_condition
 from kchaos.models.api.tree import Obj, drop, get
-from kchaos.models.autoscalers import SOURCES, metrics_of
+from kchaos.models.autoscaling.autoscalers import SOURCES, metrics_of
 from kchaos.models.controllers.autoscaler_behavior import History, limit, stabilize
 from kchaos.models.controllers.autoscaler_metrics import MetricError, Observed, Proposal, propose
 

@@ -15,8 +15,8 @@ from kchaos.models.api.quantity import canonical, milli
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.autoscalers import SOURCES, counted_requests
-from kchaos.models.metrics import PodSample, Scrape
+from kchaos.models.autoscaling.autoscalers import SOURCES, counted_requests
+from kchaos.models.autoscaling.metrics import PodSample, Scrape
 
 TOLERANCE = 0.1
 """--horizontal-pod-autoscaler-tolerance."""

@@ -14,10 +14,10 @@ from kchaos.models.api.request import service_account
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
+from kchaos.models.autoscaling.metrics import Metrics
 from kchaos.models.client.client import Client, Session
 from kchaos.models.client.informer import Informer, Informers
 from kchaos.models.client.workqueue import WorkQueue
-from kchaos.models.metrics import Metrics
 from kchaos.runtime import Runtime
 
 C = TypeVar("C", bound="Controller")

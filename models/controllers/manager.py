@@ -6,11 +6,11 @@ from collections.abc import Callable, Sequence
 
 from kchaos.models.api.request import component
 from kchaos.models.api.versions import Constants
+from kchaos.models.autoscaling.metrics import Metrics
 from kchaos.models.client.client import Client
 from kchaos.models.client.informer import Informers
 from kchaos.models.client.leaderelection import LeaderElector
 from kchaos.models.controllers.base import Context, Controller, EventSink
-from kchaos.models.metrics import Metrics
 from kchaos.runtime import Runtime
 
 

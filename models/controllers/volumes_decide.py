@@ -12,9 +12,9 @@ from collections.abc import Iterable
 from kchaos.models.api.pods import annotations_of, labels, name, namespace, owner_reference, terminating, uid
 from kchaos.models.api.quantity import compare
 from kchaos.models.api.selectors import compile_selector
+from kchaos.models.api.storage_classes import VolumeType, volume_type_of_class, volume_type_of_name
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.client.informer import Informer
-from kchaos.models.storageclasses import VolumeType, volume_type_of_class, volume_type_of_name
 
 BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"

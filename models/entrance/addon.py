@@ -14,10 +14,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from kchaos.models.addon import Addon
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import Event
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.addon import Addon
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.entrance.balancer import is_local
 from kchaos.models.entrance.controllers import EXPOSED, Controller
 from kchaos.models.entrance.legs import NO_BACKEND, NO_ROUTE, Flow, Legs, add, reachable

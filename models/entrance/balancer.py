@@ -12,9 +12,9 @@ from typing import Any
 
 from kchaos.models.api.pods import annotations_of, name, namespace
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.entrance.controllers import EXPOSED
 from kchaos.models.node.assumptions import DEFAULTS
-from kchaos.models.webhookbackends import backed
 
 _CHECKS = {
     "/aws-load-balancer-": (10, 3, 2),  # aws-load-balancer-controller: pkg/service/model_builder.go

@@ -9,7 +9,7 @@ from kchaos.models.api.pods import labels, namespace, ready, terminating
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Event
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.entrance.affinity import Clients
 from kchaos.models.entrance.backends import port_of
 from kchaos.models.entrance.balancer import EXCLUDED, Balancer, notice_s, through_nodes

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.entrance.addon import Entrance
 from kchaos.models.entrance.balancer import is_local
 from kchaos.models.entrance.pod_balancers import pod_balancers

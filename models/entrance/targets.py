@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from functools import partial
 
-from kchaos.models.addon import Addon
 from kchaos.models.api.pods import is_true, labels, name, namespace, ready, set_condition, terminating, uid
 from kchaos.models.api.request import USER, Identity, Request
 from kchaos.models.api.selectors import from_map
@@ -15,7 +14,8 @@ from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.apiserver.store import Event
 from kchaos.models.client.client import Client
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.addon import Addon
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.entrance.backends import port_of
 from kchaos.models.entrance.pod_balancers import GATES, INJECT, PodBalancer
 from kchaos.models.entrance.routes import Port

@@ -6,7 +6,7 @@ number that tells one proposal from any other, and is 0 for a leader's empty ent
 
 from __future__ import annotations
 
-from kchaos.history.etcd.run_format import MarkFormat
+from kchaos.etcd.checkers.run_format import MarkFormat
 
 START = "raft-start"
 STOP = "raft-stop"

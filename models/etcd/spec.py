@@ -10,7 +10,7 @@ from collections import Counter
 import msgspec
 
 from kchaos.errors import InvalidScenario
-from kchaos.wal.versions import named_rules
+from kchaos.etcd.wal.versions import named_rules
 
 SIZES = (1, 3, 5)
 MAX_ELECTION_S = 50

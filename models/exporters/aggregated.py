@@ -7,7 +7,7 @@ from collections.abc import Callable
 from kchaos.models.api.pods import condition
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import Event
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.crd.apiservices import availability, backed_by, service_of
 
 _OF_METRICS = "metrics.k8s.io"

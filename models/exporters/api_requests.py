@@ -15,7 +15,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import AS_CONNECTED, Request
 from kchaos.models.certificates.kubeadm import BY_NAME, LIFE_S
 from kchaos.models.client.client import TIMEOUT_S
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.exporters.api_labels import NO_SPACE, UNAVAILABLE, Shape, StoreCall, labels_of, shape_of, store_call
 from kchaos.models.exporters.counting import Declared, Histogram, Histograms, Key, Numbers, counted, names
 from kchaos.models.exporters.families import Family, Wanted

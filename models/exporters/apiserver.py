@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from kchaos.models.api.resources import BY_PLURAL
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.exporters.aggregated import Aggregated
 from kchaos.models.exporters.api_labels import StoreCall, names_of
 from kchaos.models.exporters.api_requests import RequestMeter
@@ -13,7 +13,7 @@ from kchaos.models.exporters.counting import Declared, Histograms, Key, Numbers,
 from kchaos.models.exporters.families import Family, Wanted
 from kchaos.models.exporters.rest_client import RestClient
 from kchaos.models.exporters.workqueues import WorkQueues
-from kchaos.models.security.webhook_calls import Outcome
+from kchaos.models.security.webhook_calls import WebhookCallResult
 
 _HOOK = "apiserver_admission_webhook_"
 HOOK_CALLS = Declared(f"{_HOOK}request_total", "counter", "Calls of webhooks.", "code name operation rejected type")
@@ -69,7 +69,7 @@ class ApiServerExporter:
         self._stored, self._objects, self._cached = Numbers(STORED), Numbers(OBJECTS), Numbers(CACHED)
         self._unavailable, self._outages, self._health = Numbers(UNAVAILABLE), Numbers(OUTAGES), Numbers(HEALTH)
 
-    def webhook_called(self, call: Outcome) -> None:
+    def webhook_called(self, call: WebhookCallResult) -> None:
         """Count a call of an admission webhook."""
         name, kind = call.webhook["name"], "admit" if call.mutating else "validating"
         ignored = call.failed and call.webhook.get("failurePolicy") == "Ignore"

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from kchaos.models.certificates.kubeadm import ETCD
-from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER, ControlPlane
+from kchaos.models.controlplane.plane import APISERVER, MANAGER, SCHEDULER, ControlPlane
 from kchaos.models.exporters.aggregated import Aggregated
 from kchaos.models.exporters.api_labels import StoreCall
 from kchaos.models.exporters.apiserver import ApiServerExporter
@@ -17,7 +17,7 @@ from kchaos.models.exporters.process import STARTED, ProcessInfo
 from kchaos.models.exporters.rest_client import API_PORT, RestClient
 from kchaos.models.exporters.scheduler import SchedulerExporter
 from kchaos.models.exporters.workqueues import WorkQueues
-from kchaos.models.security.webhook_calls import Outcome
+from kchaos.models.security.webhook_calls import WebhookCallResult
 from kchaos.models.served.api_controllers import PROCESS as API_CONTROLLERS
 
 SLIS = "/metrics/slis"
@@ -147,7 +147,7 @@ class PlaneExporters:
         if host in self._members:
             self._members[host].called(call, times)
 
-    def _webhook_called(self, call: Outcome) -> None:
+    def _webhook_called(self, call: WebhookCallResult) -> None:
         owner = self._control.world.loop.owner
         host, _, process = (owner.name if owner is not None else "").partition("/")
         if process == APISERVER:  # else it is no request, but the setting up of a cluster

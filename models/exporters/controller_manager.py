@@ -7,7 +7,7 @@ from kchaos.models.api.request import Request
 from kchaos.models.controllers.manager import ControllerManager
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
 from kchaos.models.controllers.tainteviction import TaintEvictionController
-from kchaos.models.controlplane import MANAGER
+from kchaos.models.controlplane.plane import MANAGER
 from kchaos.models.exporters.counting import Declared, Key, Numbers, counted, names
 from kchaos.models.exporters.families import Family, Wanted
 from kchaos.models.exporters.process import LEADS

@@ -8,7 +8,7 @@ import msgspec
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event, Store
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.exporters.api_labels import UNAVAILABLE, StoreCall
 from kchaos.models.exporters.counting import Declared, Numbers, counted, names
 from kchaos.models.exporters.families import Family, Wanted

@@ -8,18 +8,18 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import partial
 
+from kchaos.models.autoscaling.metrics import PodSample
 from kchaos.models.certificates.kubeadm import LIFE_S
-from kchaos.models.cluster import KUBELET, PROXY, Cluster
+from kchaos.models.cluster.simulated import KUBELET, PROXY, Cluster
 from kchaos.models.exporters import kubelet, proxy
 from kchaos.models.exporters.etcd import said_by_faults
 from kchaos.models.exporters.families import KUBELET_PATHS, Family, Target, Wanted
 from kchaos.models.exporters.probes import PROBES, Probes
 from kchaos.models.exporters.usage import CADVISOR, Usage
-from kchaos.models.metrics import PodSample
 from kchaos.models.network.overlay import new_lease
 from kchaos.models.network.proxy import Proxy
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.topology import NodeSpec
+from kchaos.models.node.topology import NodeSpec
 
 KNOWN = kubelet.NAMES | CADVISOR | {PROBES.name} | proxy.NAMES
 SCRAPED = KUBELET_PATHS[:-1]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from kchaos.models.controlplane import SCHEDULER
+from kchaos.models.controlplane.plane import SCHEDULER
 from kchaos.models.exporters.counting import Declared, Histograms, Numbers, counted, names
 from kchaos.models.exporters.families import Family, Wanted
 from kchaos.models.exporters.process import LEADS

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from kchaos.models.cluster import Cluster
-from kchaos.models.exporters import nodes, state
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.exporters import nodes
 from kchaos.models.exporters.control_plane import PlaneExporters
 from kchaos.models.exporters.families import Target
+from kchaos.models.exporters.kube_state import exporter as state
 
 
 class Exporters:

@@ -11,16 +11,16 @@ from typing import NamedTuple
 
 from kchaos.models.api.pods import name, namespace
 from kchaos.models.api.tree import get
+from kchaos.models.autoscaling.metrics import PodSample
 from kchaos.models.containers.metrics import SYSTEM_BYTES, SYSTEM_CORES, usage_of
 from kchaos.models.exporters.counting import Declared, names
 from kchaos.models.exporters.families import Family, Labels, Sample, Wanted
+from kchaos.models.exporters.kube_state.table import amount
 from kchaos.models.exporters.per_container import PerContainer
-from kchaos.models.exporters.state_table import amount
-from kchaos.models.metrics import PodSample
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.node.pod_state import Container, PodState
+from kchaos.models.node.topology import NodeSpec
 from kchaos.models.served.pod_status import container_id
-from kchaos.models.topology import NodeSpec
 
 CPU = Declared("container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed in seconds.")
 MEMORY = Declared("container_memory_working_set_bytes", "gauge", "Current working set in bytes.")

@@ -14,7 +14,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import ROLLED
 from kchaos.models.apiserver.watchcache import Change
 from kchaos.models.client.client import Client, Session
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.targets import parse_workload_target, plural_of
 from kchaos.models.storage.users import ADMIN, DEVELOPER, Responses, binding, role_of
 from kchaos.nemesis.arguments import Argument

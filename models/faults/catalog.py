@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import cache
 
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults import (
     api_users,
     certificates,

@@ -15,7 +15,7 @@ from typing import Any
 from kchaos.models.certificates.connections import Connections
 from kchaos.models.certificates.kubeadm import BY_NAME, DAY_S, KUBELET, ORDER, RENEWABLE
 from kchaos.models.certificates.renewal import KUBELET_CONF, Renewal, Rotation
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.clocks import Skew
 from kchaos.nemesis.fault import Evidence, Kind, Trait

@@ -10,7 +10,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import active, name, namespace
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import ROLLED
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.targets import pods_of, restart, selects
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.node.pod_state import PodState

@@ -12,8 +12,8 @@ from typing import Any
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
-from kchaos.models.cluster import Cluster
-from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.controlplane.plane import APISERVER, MANAGER, SCHEDULER
 from kchaos.models.faults.requests import Refusing
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Active, Evidence, Kind, Once

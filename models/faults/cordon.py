@@ -11,7 +11,7 @@ from typing import Self
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
 
 

@@ -26,7 +26,7 @@ from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Event, Key, Store
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.volumes_decide import claims_of
 from kchaos.models.faults.targets import parse_workload_target
 from kchaos.nemesis.fault import RESUMED, Evidence, Kind

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 
 from kchaos.history.record import Entry, Mark
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.node.eviction import critical
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.disks import FullDisk

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import controller_of, ended, name, namespace, uid
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.cordon import Cordon
 from kchaos.models.faults.targets import owner_of
 from kchaos.models.node.static_pods import is_mirror, stays

@@ -6,15 +6,15 @@ from functools import partial
 from typing import Any
 
 from kchaos.errors import InvalidScenario
+from kchaos.etcd.faults.catalog import catalog_with_clients
 from kchaos.history.record import CORRUPTION
-from kchaos.models.cluster import Cluster
-from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER
-from kchaos.models.etcd_controlplane import Etcd, EtcdControlPlane
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.controlplane.on_etcd import Etcd, EtcdControlPlane
+from kchaos.models.controlplane.plane import APISERVER, MANAGER, SCHEDULER
 from kchaos.models.faults import api_users
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.symbolic_targets import resolve
-from kchaos.nemesis.etcd.catalog import catalog_with_clients
 from kchaos.nemesis.fault import Active, Catalog, Kind, Once
 from kchaos.nemesis.targets import Resolved
 

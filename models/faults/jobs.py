@@ -11,7 +11,7 @@ from typing import Any
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.targets import parse_workload_target
 from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
 

@@ -10,7 +10,7 @@ import math
 from collections.abc import Callable
 from typing import Any
 
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.clocks import Drift, Skew
 from kchaos.nemesis.fault import Active, Kind

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from kchaos.models.api.tree import get
-from kchaos.models.cluster import Cluster
+from kchaos.models.autoscaling.metrics import SCRAPE_S
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults import objects
 from kchaos.models.load.addon import UnderLoad
 from kchaos.models.load.curves import Stage, day_stages, spike_stages
 from kchaos.models.load.plan import Plan
-from kchaos.models.metrics import SCRAPE_S
 from kchaos.nemesis.fault import RESUMED, Active, Evidence, Kind, Once, Trait
 
 LOAD = "load"

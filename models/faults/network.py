@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.cordon import Setting
 from kchaos.models.network.overlay import BACKEND_DATA, MANAGED, PUBLIC_IP
 from kchaos.nemesis.fault import RESUMED, Evidence, Kind

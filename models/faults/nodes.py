@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from kchaos.models.api.workloads import workload_id
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.cordon import OutOfService
 from kchaos.nemesis.fault import RESUMED, Evidence, Kind, Once, Trait
 

@@ -15,7 +15,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.resources import Resource, by_kind
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Evidence, Kind, Trait
 

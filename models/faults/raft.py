@@ -7,13 +7,13 @@ from typing import Any
 
 import msgspec
 
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.controlplane.on_raft import RaftControlPlane
 from kchaos.models.etcd import faults
 from kchaos.models.etcd.cluster import EtcdCluster
 from kchaos.models.etcd.spec import named
 from kchaos.models.faults.etcd_names import ETCD, OF_ETCD
 from kchaos.models.faults.symbolic_targets import resolve
-from kchaos.models.raft_controlplane import RaftControlPlane
 from kchaos.nemesis.fault import Active, Catalog, Evidence, Kind
 from kchaos.nemesis.targets import Resolved
 

@@ -17,7 +17,7 @@ from fnmatch import fnmatchcase
 
 from kchaos.models.api.errors import ApiError, conflict
 from kchaos.models.api.request import AS_CONNECTED, USER, Request
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Evidence, Kind
 

@@ -10,7 +10,7 @@ from functools import partial
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.targets import parse_workload_target, plural_of, restart
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import RESUMED, Evidence, Kind, Needs, Trait

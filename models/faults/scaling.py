@@ -12,7 +12,7 @@ from typing import Any
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.workloads import SCALED
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.targets import parse_workload_target, plural_of
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import RESUMED, Evidence, Kind, Needs, Trait

@@ -13,9 +13,9 @@ from kchaos.errors import InvalidScenario
 from kchaos.hints import did_you_mean
 from kchaos.models.api.pods import active, ready
 from kchaos.models.api.resources import by_kind
-from kchaos.models.cluster import KUBELET, Cluster
+from kchaos.models.cluster.simulated import KUBELET, Cluster
 from kchaos.models.controllers.catalog import CONTROLLERS
-from kchaos.models.controlplane import MANAGER, SCHEDULER
+from kchaos.models.controlplane.plane import MANAGER, SCHEDULER
 from kchaos.models.faults.targets import owner_of, parse_workload_target, pods_of
 from kchaos.nemesis.fault import Kind
 from kchaos.nemesis.targets import Call, Resolved

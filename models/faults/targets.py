@@ -11,7 +11,7 @@ from kchaos.models.api.resources import by_kind
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import workload_id
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 
 RESTARTED = "kubectl.kubernetes.io/restartedAt"
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.apiserver.watchcache import Change, Watcher
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.nemesis.fault import Active, Evidence, Kind, Once
 
 EXPIRED = "too old resource version"

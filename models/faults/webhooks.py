@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.security.webhooks import Service
 from kchaos.nemesis.fault import Evidence, Kind
 

@@ -6,19 +6,19 @@ import math
 from collections.abc import Mapping
 from functools import partial
 
-from kchaos.models.addon import Addon
 from kchaos.models.api.pods import condition, ended, terminating, uid
 from kchaos.models.api.quantity import milli
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Event
-from kchaos.models.cluster import KUBELET, Cluster
+from kchaos.models.autoscaling.metrics import SCRAPE_S
+from kchaos.models.cluster.addon import Addon
+from kchaos.models.cluster.simulated import KUBELET, Cluster
 from kchaos.models.load.arrivals import Arrivals, Member, Members, arrivals
 from kchaos.models.load.history import State
 from kchaos.models.load.plan import Plan
 from kchaos.models.load.pool import Pool, size_of
-from kchaos.models.metrics import SCRAPE_S
 from kchaos.sim.loop import Handle
 
 START_S = 1.0

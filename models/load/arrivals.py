@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from kchaos.models.api.pods import ready, terminating
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.entrance.addon import Entrance
 from kchaos.models.load.plan import Plan, Target
 from kchaos.models.load.pool import Size

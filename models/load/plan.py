@@ -10,11 +10,11 @@ from kchaos.models.api.pods import name, namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import SCALED
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.autoscalers import autoscaler, autoscalers, metric_names, metrics_of
+from kchaos.models.autoscaling.autoscalers import autoscaler, autoscalers, metric_names, metrics_of
+from kchaos.models.autoscaling.vertical_autoscalers import resized_by
+from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.entrance.routing import routed_services
 from kchaos.models.load.stated import Load, host_and_path, is_host, merged
-from kchaos.models.vertical_autoscalers import resized_by
-from kchaos.models.webhookbackends import backed
 
 MOST_GROWN = 200
 """A higher maximum usually means "no limit"."""

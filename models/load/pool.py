@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.autoscaling.metrics import PodSample, Scrape
 from kchaos.models.load.plan import Target
 from kchaos.models.load.queue import Borne, Server, bear
-from kchaos.models.metrics import PodSample, Scrape
 
 TIMEOUT_S = 10.0
 QUEUE_TIMEOUT_S = 600.0

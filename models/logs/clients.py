@@ -9,9 +9,9 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.client import Client
+from kchaos.models.cluster.machines import KUBELET
 from kchaos.models.logs import lines
 from kchaos.models.logs.records import Writer
-from kchaos.models.machines import KUBELET
 
 LONGEST = 1000
 """Characters of a text that a client or a webhook can choose."""

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from kchaos.models.apiserver.store import Store
-from kchaos.models.cluster import Cluster
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.logs.masters import MasterLines
 from kchaos.models.logs.nodes import NodeLines
 from kchaos.models.logs.records import Past, Sink, Writer

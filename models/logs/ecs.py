@@ -11,7 +11,7 @@ from itertools import takewhile
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.containers.access import Containers, spec_of
-from kchaos.models.controlplane import APISERVER
+from kchaos.models.controlplane.plane import APISERVER
 from kchaos.models.logs.component_logs import ComponentLogs
 from kchaos.models.logs.containers import ContainerFeed
 from kchaos.models.logs.records import Record, Writer

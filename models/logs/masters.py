@@ -7,7 +7,7 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import Event, key_of
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
-from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER, ControlPlane
+from kchaos.models.controlplane.plane import APISERVER, MANAGER, SCHEDULER, ControlPlane
 from kchaos.models.logs import clients, lines
 from kchaos.models.logs.members import MemberLines
 from kchaos.models.logs.records import Begin, Writer

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.logs import lines
 from kchaos.models.logs.records import ETCD, Begin, Writer
 from kchaos.sim.world import Process

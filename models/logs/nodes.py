@@ -9,10 +9,10 @@ from itertools import islice
 from kchaos.models.api.pods import is_true, terminating
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event, key_of
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.machines import KUBELET, PROXY
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.logs import clients, lines
 from kchaos.models.logs.records import Begin, Writer
-from kchaos.models.machines import KUBELET, PROXY
 from kchaos.models.network.proxy import Proxy
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.node.pod_state import Container, PodState

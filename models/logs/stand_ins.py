@@ -14,11 +14,11 @@ from kchaos.models.api.errors import bad_request
 from kchaos.models.api.selector_text import parse_labels
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
+from kchaos.models.cluster.machines import KUBELET, PROXY
 from kchaos.models.containers.access import no_route
 from kchaos.models.containers.logs import Line, Log, LogOptions, Query, instant, log_options
 from kchaos.models.logs.component_logs import ComponentLogs
 from kchaos.models.logs.records import Writer
-from kchaos.models.machines import KUBELET, PROXY
 
 NAMESPACE = "kube-system"
 _UID = "stand-in-"

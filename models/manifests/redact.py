@@ -13,9 +13,9 @@ import re
 from typing import Any
 
 from kchaos.models.api.tree import Obj
+from kchaos.models.autoscaling.scaled_objects import is_read, is_scaled_object
 from kchaos.models.manifests.stand_ins import StandIns, is_secret
 from kchaos.models.programs.catalogue import plain_variables
-from kchaos.models.scaled_objects import is_read, is_scaled_object
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 SECRET_NAME = re.compile(r"(?i)passw|passphrase|secret|token|credential|api[-_.]?key|private[-_.]?key|authorization")

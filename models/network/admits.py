@@ -181,7 +181,7 @@ def missing_namespace_label(selector: Obj, spaces: Spaces) -> tuple[str, str] | 
     return None
 
 
-class Gate:
+class BlockedPodsCache:
     """Caches, by pod labels, which pods no simulated request may reach. It costs nothing without policies."""
 
     def __init__(self, policies: Mapping[str, Obj], pods: Mapping[str, Obj]) -> None:

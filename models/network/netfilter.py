@@ -29,7 +29,7 @@ class Hook(NamedTuple):
     """If given: (node, ``table chain: rule``) of every rule that matched."""
 
 
-class Outcome(NamedTuple):
+class ChainResult(NamedTuple):
     """One outcome: its probability, the verdict, the rule's option, the mark, and the chain that gave the verdict."""
 
     probability: float
@@ -39,19 +39,19 @@ class Outcome(NamedTuple):
     chain: str
 
 
-def evaluate_chain(tables: Mapping[str, Table], table: str, chain: str, hook: Hook, mark: int) -> list[Outcome]:
+def evaluate_chain(tables: Mapping[str, Table], table: str, chain: str, hook: Hook, mark: int) -> list[ChainResult]:
     """Return all outcomes of a built-in chain."""
     found = tables.get(table)
     if found is None:
-        return [Outcome(1.0, "ACCEPT", "", mark, chain)]
+        return [ChainResult(1.0, "ACCEPT", "", mark, chain)]
     policy = found.policy.get(chain, "ACCEPT")
     return [way if way.action else way._replace(action=policy) for way in _run(found, table, chain, hook, mark, 0)]
 
 
-def _run(found: Table, table: str, chain: str, hook: Hook, mark: int, depth: int) -> list[Outcome]:
+def _run(found: Table, table: str, chain: str, hook: Hook, mark: int, depth: int) -> list[ChainResult]:
     assert depth < 32, "chains must not be circular"
     live = {mark: 1.0}
-    out: list[Outcome] = []
+    out: list[ChainResult] = []
     for rule in found.chains.get(chain, ()):
         packet = hook.packet
         if rule.proto and rule.proto != packet.proto:
@@ -73,7 +73,7 @@ def _run(found: Table, table: str, chain: str, hook: Hook, mark: int, depth: int
         live = after
         if not live:
             break
-    out.extend(Outcome(weight, "", "", now, chain) for now, weight in live.items())
+    out.extend(ChainResult(weight, "", "", now, chain) for now, weight in live.items())
     return out
 
 
@@ -86,14 +86,14 @@ def _apply(
     mark: int,
     weight: float,
     after: dict[int, float],
-    out: list[Outcome],
+    out: list[ChainResult],
     depth: int,
 ) -> None:
     target = rule.target
     if target in FINAL:
-        out.append(Outcome(weight, target, rule.option, mark, chain))
+        out.append(ChainResult(weight, target, rule.option, mark, chain))
     elif target == "RETURN":
-        out.append(Outcome(weight, "", "", mark, chain))
+        out.append(ChainResult(weight, "", "", mark, chain))
     elif target == "MARK":
         value, mask = (int(text, 16) for text in rule.option.split("/"))
         new = (mark & ~mask) ^ value if mask else mark ^ value

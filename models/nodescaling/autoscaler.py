@@ -9,7 +9,6 @@ import math
 from collections import Counter
 from typing import Any
 
-from kchaos.models.addon import Addon
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import controller_of, name, uid
 from kchaos.models.api.request import USER, Identity
@@ -17,7 +16,9 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.client.client import Client
 from kchaos.models.client.informer import Informers
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.addon import Addon
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.node.topology import Autoscale, NodeSpec, next_names
 from kchaos.models.nodescaling.grow import needs_a_node, plan_growth
 from kchaos.models.nodescaling.idle import (
     THRESHOLD,
@@ -31,7 +32,6 @@ from kchaos.models.nodescaling.idle import (
 from kchaos.models.nodescaling.provider import NAME, Provider
 from kchaos.models.nodescaling.trial import Trial
 from kchaos.models.scheduler.engine import WATCHED
-from kchaos.models.topology import Autoscale, NodeSpec, next_names
 from kchaos.sim.loop import Handle
 
 IDENTITY = Identity(NAME, USER.groups, NAME)

@@ -10,9 +10,9 @@ import msgspec
 
 from kchaos.models.api.pods import active, condition
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.node.topology import Autoscale, NodeSpec
 from kchaos.models.nodescaling.trial import PRIORITY_CUTOFF, Trial, is_daemon, priority
 from kchaos.models.scheduler.engine import equivalence_key
-from kchaos.models.topology import Autoscale, NodeSpec
 
 AT_MAXIMUM = "max total nodes in cluster reached"
 

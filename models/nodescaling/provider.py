@@ -15,11 +15,11 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.client.client import Session
 from kchaos.models.client.informer import Informers
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.node.static_pods import is_mirror, stays
+from kchaos.models.node.topology import NodeSpec
 from kchaos.models.nodescaling.idle import obstacles
 from kchaos.models.nodescaling.trial import is_daemon
-from kchaos.models.topology import NodeSpec
 from kchaos.runtime import Runtime
 
 NAME = "cluster-autoscaler"

@@ -8,11 +8,11 @@ from kchaos.models.api.pods import controller_of, ended, name, namespace, uid
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.client.informer import Informers
 from kchaos.models.controllers.daemonset_decide import should_run, with_tolerations
-from kchaos.models.controlplane import node_object
+from kchaos.models.controlplane.plane import node_object
+from kchaos.models.node.topology import NodeSpec, capacity
 from kchaos.models.scheduler.cache import Cache
 from kchaos.models.scheduler.cycle import Cycle
 from kchaos.models.scheduler.volumefilters import Assumed
-from kchaos.models.topology import NodeSpec, capacity
 
 PRIORITY_CUTOFF = -10
 """Pods of a lower priority neither get a node nor keep one (--expendable-pods-priority-cutoff)."""

@@ -8,10 +8,10 @@ from __future__ import annotations
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import get
-from kchaos.models.cluster import SOON_S, Cluster
-from kchaos.models.metrics import Scrape
+from kchaos.models.autoscaling.metrics import Scrape
+from kchaos.models.autoscaling.scaled_objects import PAUSED_DOWN, PAUSED_UP, ScaledObject
+from kchaos.models.cluster.simulated import SOON_S, Cluster
 from kchaos.models.podscaling.polling import Poller
-from kchaos.models.scaled_objects import PAUSED_DOWN, PAUSED_UP, ScaledObject
 
 SHORTEST_POLL_S = 3 * SOON_S
 """The check for a quiet cluster would overlook a timer that is always about to fire."""

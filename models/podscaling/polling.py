@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 
-from kchaos.models.addon import Addon
 from kchaos.models.api.request import USER, Identity
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj
+from kchaos.models.autoscaling.metrics import Scrape
 from kchaos.models.client.client import Client
-from kchaos.models.cluster import Cluster
-from kchaos.models.metrics import Scrape
+from kchaos.models.cluster.addon import Addon
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.runtime import Timer
 
 HOST = "autoscalers-host"

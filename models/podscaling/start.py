@@ -7,11 +7,11 @@ from typing import Any
 
 from kchaos.models.api.custom import well_formed
 from kchaos.models.api.workloads import SCALED
-from kchaos.models.cluster import Cluster
+from kchaos.models.autoscaling.scaled_objects import ScaledObject, is_scaled_object
+from kchaos.models.autoscaling.vertical_autoscalers import in_effect
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.podscaling.keda import Keda
 from kchaos.models.podscaling.vertical import Vertical
-from kchaos.models.scaled_objects import ScaledObject, is_scaled_object
-from kchaos.models.vertical_autoscalers import in_effect
 
 
 def start_podscaling(cluster: Cluster, inputs: Mapping[str, Any]) -> None:

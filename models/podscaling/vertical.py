@@ -12,12 +12,12 @@ from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import selector_of
 from kchaos.models.apiserver.quota import pod_resources
-from kchaos.models.cluster import Cluster
+from kchaos.models.autoscaling.vertical_autoscalers import TARGET_KINDS, VerticalAutoscaler
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.podscaling import vertical_decide as decide
 from kchaos.models.podscaling.polling import Poller
 from kchaos.models.podscaling.vertical_decide import Change, Needs
 from kchaos.models.security.limitranger import limits_of
-from kchaos.models.vertical_autoscalers import TARGET_KINDS, VerticalAutoscaler
 
 INTERVAL_S = 60.0
 """--recommender-interval and --updater-interval."""

@@ -14,8 +14,8 @@ from typing import NamedTuple
 from kchaos.models.api.pods import phase
 from kchaos.models.api.quantity import canonical, milli
 from kchaos.models.api.tree import Obj, get, put
-from kchaos.models.metrics import Scrape
-from kchaos.models.vertical_autoscalers import ContainerPolicy, VerticalAutoscaler
+from kchaos.models.autoscaling.metrics import Scrape
+from kchaos.models.autoscaling.vertical_autoscalers import ContainerPolicy, VerticalAutoscaler
 
 MARGIN = 1.15
 """--recommendation-margin-fraction."""

@@ -12,7 +12,7 @@ from kchaos.models.api.errors import ApiError, conflict, forbidden, internal_err
 from kchaos.models.api.request import Request
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
-from kchaos.models.apiserver.services import ServiceAllocator
+from kchaos.models.apiserver.cluster_ips_and_node_ports import ServiceAllocator
 from kchaos.models.apiserver.store import Key, StoreView, at_version
 from kchaos.models.crd.conversion import by_webhook, converted
 from kchaos.models.crd.kinds import holds

@@ -11,7 +11,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.server import ApiServer
 from kchaos.models.apiserver.store import Event, Key, StoreView
 from kchaos.models.apiserver.watchcache import Change, Watcher
-from kchaos.models.controlplane import APISERVER, ControlPlane
+from kchaos.models.controlplane.plane import APISERVER, ControlPlane
 from kchaos.models.rest.call import new_uid
 from kchaos.models.rest.first_objects import first_objects
 from kchaos.models.rest.registry import CompleteRegistry

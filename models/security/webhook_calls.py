@@ -76,7 +76,7 @@ class Reply(NamedTuple):
     """Whether the failure lies in the clientConfig, so that no call was tried."""
 
 
-class Outcome(NamedTuple):
+class WebhookCallResult(NamedTuple):
     """How a call of an admission webhook has ended, whether real or simulated."""
 
     webhook: Obj
@@ -89,7 +89,7 @@ class Outcome(NamedTuple):
 
 
 class Caller(Protocol):
-    """Makes the calls (kchaos.engine.up.webhooks)."""
+    """Makes the calls (kchaos.up.webhooks.calls)."""
 
     @property
     def routes(self) -> Mapping[str, tuple[str, int]]:

@@ -24,7 +24,7 @@ from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.security.policies import Conditions
 from kchaos.models.security.rbac import Tables
-from kchaos.models.security.webhook_calls import Caller, Outcome, Target, host_of, target_of
+from kchaos.models.security.webhook_calls import Caller, Target, WebhookCallResult, host_of, target_of
 
 MUTATING, VALIDATING = "mutatingwebhookconfigurations", "validatingwebhookconfigurations"
 
@@ -170,7 +170,7 @@ class Webhooks:
         self.conditions: Conditions | None = None
         """Set in a simulation whose inputs have matchConditions."""
         self._call_counts: dict[str, int] = {}
-        self.on_call: Callable[[Outcome], None] | None = None
+        self.on_call: Callable[[WebhookCallResult], None] | None = None
 
     @property
     def configured(self) -> bool:
@@ -288,7 +288,7 @@ class Webhooks:
         response = None if failed else next((one for one in known.answers if one.applies_to(obj)), None)
         if self.on_call is not None:
             code = 503 if failed else 403 if response is not None and response.deny else 200
-            self.on_call(Outcome(spec, mutating, operation, known.waits_s(seconds), code, failed))
+            self.on_call(WebhookCallResult(spec, mutating, operation, known.waits_s(seconds), code, failed))
         if not failed:
             return response
         if spec.get("failurePolicy", "Fail") == "Ignore":

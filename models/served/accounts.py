@@ -12,7 +12,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.serviceaccount import RootCaPublisher
-from kchaos.models.controlplane import MANAGER
+from kchaos.models.controlplane.plane import MANAGER
 from kchaos.models.security.jwt import Signer
 from kchaos.models.security.tokens import with_legacy_token
 

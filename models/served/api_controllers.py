@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from kchaos.models.controllers.manager import ControllerManager
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.crd.controller import CONTROLLERS
 
 PROCESS = "apiserver-controllers"

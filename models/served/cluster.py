@@ -8,13 +8,15 @@ from functools import partial
 from kchaos.models.admission.type_checking import PolicyStatus
 from kchaos.models.api.pods import is_true, name
 from kchaos.models.api.request import USER, Request
+from kchaos.models.api.storage_classes import DEFAULT_CLASS
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.admission import newest_default_class
 from kchaos.models.client.client import RetryingClient
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.containers.metrics import METRICS_SERVICE
-from kchaos.models.controlplane import MANAGER, SCHEDULER
+from kchaos.models.controlplane.plane import MANAGER, SCHEDULER
 from kchaos.models.node.kubelet import Kubelet
+from kchaos.models.node.topology import NodeSpec
 from kchaos.models.security.jwt import Signer
 from kchaos.models.served.accounts import Tokens
 from kchaos.models.served.all_kinds import AllKinds
@@ -27,8 +29,6 @@ from kchaos.models.served.services import EndpointsController, LoadBalancers
 from kchaos.models.served.signing import Certificates, Issuer
 from kchaos.models.served.system_objects import HOST, SystemObjects
 from kchaos.models.served.usage import IdleScrapes
-from kchaos.models.storageclasses import DEFAULT_CLASS
-from kchaos.models.topology import NodeSpec
 
 NOT_READY = "node.kubernetes.io/not-ready"
 

@@ -11,7 +11,7 @@ from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.client import Client
 from kchaos.models.client.recorder import NEW_API, Correlator
-from kchaos.models.controlplane import MANAGER, SCHEDULER
+from kchaos.models.controlplane.plane import MANAGER, SCHEDULER
 from kchaos.runtime import Runtime
 
 MAX_QUEUED = 1000

@@ -16,7 +16,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.certificates.kubeadm import ADMINS
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.rest.call import new_uid
 from kchaos.models.security.authentication import ANONYMOUS, FRONT_PROXY
 from kchaos.models.security.bootstrap_tokens import GROUP, TYPE, expires_s, usable

@@ -15,7 +15,7 @@ from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, drop, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.client.client import Client
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.crd.controller import LOOPBACK
 from kchaos.models.rest.first_objects import recorded_objects
 from kchaos.models.rest.services import ADDRESSES

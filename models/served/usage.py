@@ -6,9 +6,9 @@ from kchaos.models.api.pods import phase
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Store
-from kchaos.models.autoscalers import autoscaler
+from kchaos.models.autoscaling.autoscalers import autoscaler
+from kchaos.models.autoscaling.metrics import SCRAPE_S, Metrics, PodSample, Scrape
 from kchaos.models.containers.metrics import idle_usage
-from kchaos.models.metrics import SCRAPE_S, Metrics, PodSample, Scrape
 from kchaos.runtime import Runtime
 
 

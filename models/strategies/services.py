@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kchaos.models.api.tree import Obj, drop, put
 from kchaos.models.api.validation.addresses import parse_ip
-from kchaos.models.apiserver.services import without_unused
+from kchaos.models.apiserver.cluster_ips_and_node_ports import without_unused
 from kchaos.models.strategies.common import BuiltinStrategy
 
 

@@ -13,7 +13,7 @@ from kchaos.models.client.client import Client
 from kchaos.models.client.leaderelection import LeaderElector
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
 from kchaos.models.controllers.podgc import PodGarbageCollector
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.node.node_status import NodeStatus
 from kchaos.models.security.webhooks import MUTATING, VALIDATING, matches_rules
 from kchaos.models.upkeep.routines import TURN_S

@@ -14,7 +14,7 @@ from kchaos.models.client.client import Client
 from kchaos.models.client.leaderelection import LeaderElector
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
 from kchaos.models.controllers.podgc import PodGarbageCollector
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.node.node_status import LEASES, NodeStatus
 from kchaos.models.upkeep.routines import (
     TURN_S,

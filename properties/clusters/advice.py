@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.clusters.hub_taints import Standing
+from kchaos.models.clusters.hub.taints import Standing
 from kchaos.models.clusters.layout import Hub, Member
 from kchaos.models.clusters.room import Room
 from kchaos.models.karmada.division import replicas_of, strategy_of
@@ -16,8 +16,8 @@ from kchaos.models.karmada.policies import SOURCE, dependencies, policy_for, tak
 from kchaos.models.karmada.schedule import Placement, affinities_of, schedule
 from kchaos.models.karmada.spread import constraints_of
 from kchaos.models.karmada.targets import Target, matches
-from kchaos.models.topology import Topology
-from kchaos.properties.clusters.course import Course, Loss
+from kchaos.models.node.topology import Topology
+from kchaos.properties.clusters.tracker import Loss, RunTracker
 
 
 def target_of(member: Member) -> Target:
@@ -35,14 +35,14 @@ def named(policy: Obj) -> str:
     return "the placement of kchaos.yaml" if is_plain(policy) else f"{policy['kind']} {given_name(policy)}"
 
 
-def with_room(course: Course, workload: str, loss: Loss) -> Placement:
+def with_room(course: RunTracker, workload: str, loss: Loss) -> Placement:
     """Return where a workload would go after a loss, if no cluster were short of room."""
     left = [target_of(one) for one in course.layout.members if one.name in loss.alive]
     had = {cluster: one.wanted for cluster, one in course.before(workload, loss).items()}
     return schedule(course.templates[workload], course.policy(workload), left, had)
 
 
-def another(course: Course, workload: str, loss: Loss) -> Member | None:
+def another(course: RunTracker, workload: str, loss: Loss) -> Member | None:
     """Return the surviving cluster that suits a workload best, among those that do not have it."""
     has, groups = course.before(workload, loss), affinities_of(course.policy(workload))
     regions = {one.region for one in course.layout.members if one.name in has}
@@ -74,7 +74,7 @@ def admit(policy: Obj, other: Member) -> list[str]:
     return edits
 
 
-def spread_advice(course: Course, workload: str, loss: Loss) -> str:
+def spread_advice(course: RunTracker, workload: str, loss: Loss) -> str:
     """Return how to have a workload run also in a cluster that a loss spares."""
     policy, other = course.policy(workload), another(course, workload, loss)
     if other is None:
@@ -100,7 +100,7 @@ def spread_advice(course: Course, workload: str, loss: Loss) -> str:
     return "; and ".join([*more, *([f"in {named(policy)}, {' and '.join(edits)}"] if edits else [])])
 
 
-def policy_advice(course: Course, workload: str, loss: Loss) -> str:
+def policy_advice(course: RunTracker, workload: str, loss: Loss) -> str:
     """Return how a policy that the surviving clusters cannot meet may be met."""
     policy, other = course.policy(workload), another(course, workload, loss)
     fewer = "lower minGroups in spreadConstraints" if constraints_of(policy) else ""
@@ -114,7 +114,7 @@ def _outweighed(policy: Obj, weights: Sequence[Obj], other: Member) -> bool:
     return any(one["weight"] > max(own, default=int(is_plain(policy))) for one in weights)
 
 
-def toleration_advice(course: Course, workload: str, loss: Loss, down_s: float) -> str:
+def toleration_advice(course: RunTracker, workload: str, loss: Loss, down_s: float) -> str:
     """Return how to have the hub move a workload sooner; empty if it did not wait for a toleration."""
     evicted = course.events(loss, "evicted", workload=workload)
     tainted = [
@@ -138,14 +138,14 @@ def toleration_advice(course: Course, workload: str, loss: Loss, down_s: float) 
     return f"{edit}, which shortens the outage to {rest_s + seconds:.0f} s{at_once * (waited_s >= 1 and not seconds)}"
 
 
-def left_behind(course: Course, needed: Iterable[Obj], cluster: str) -> list[Obj]:
+def left_behind(course: RunTracker, needed: Iterable[Obj], cluster: str) -> list[Obj]:
     """Return those of some templates that no policy lets into a cluster."""
     target = next(target_of(one) for one in course.layout.members if one.name == cluster)
     policies = ((one, policy_for(one, course.context.facts["policies"])) for one in needed)
     return [one for one, policy in policies if not (policy and any(matches(x, target) for x in affinities_of(policy)))]
 
 
-def claims_advice(course: Course, workload: str, clusters: Iterable[str]) -> str:
+def claims_advice(course: RunTracker, workload: str, clusters: Iterable[str]) -> str:
     """Return how to bring along the claims that a workload's pods wait for; empty if these clusters get them."""
     policy = course.policy(workload)
     needed = [] if takes_dependencies(policy) else dependencies(course.templates[workload], course.templates.values())

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from kchaos.check.property import BaseMonitor, Context, Violation
 from kchaos.properties.clusters import ids, moves, outages
-from kchaos.properties.clusters.course import Course
+from kchaos.properties.clusters.tracker import RunTracker
 from kchaos.properties.disruption import Handlers
 
 _FOR_EACH_LOSS = {
@@ -25,10 +25,10 @@ class RuleMonitor(BaseMonitor):
     def __init__(self, context: Context, rule: str) -> None:
         super().__init__(context)
         self._rule = rule
-        self._feeds = Course not in context.shared
+        self._feeds = RunTracker not in context.shared
         if self._feeds:
-            context.shared[Course] = Course(context)
-        self._course: Course = context.shared[Course]
+            context.shared[RunTracker] = RunTracker(context)
+        self._course: RunTracker = context.shared[RunTracker]
 
     def marks(self) -> Handlers:
         """Return the course's handlers, once."""

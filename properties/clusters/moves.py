@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from kchaos.check.property import Severity, Violation
 from kchaos.models.api.tree import get
-from kchaos.models.autoscalers import autoscalers
-from kchaos.models.clusters.hub_records import Binding
+from kchaos.models.autoscaling.autoscalers import autoscalers
+from kchaos.models.clusters.hub.records import Binding
 from kchaos.models.clusters.links import hub_reaches, hub_region
-from kchaos.models.datastores import Importance, pod_spec
+from kchaos.models.datastores.detect import Importance, pod_spec
 from kchaos.models.scheduler.podinfo import requests_of
 from kchaos.properties.clusters.advice import (
     claims_advice,
@@ -22,8 +22,8 @@ from kchaos.properties.clusters.advice import (
     policy_advice,
     with_room,
 )
-from kchaos.properties.clusters.course import Copies, Course, Loss, serving
 from kchaos.properties.clusters.outages import groups
+from kchaos.properties.clusters.tracker import Copies, Loss, RunTracker, serving
 from kchaos.properties.common import MAX_LAG_S
 
 _ROOM = re.compile(r"room for (\d+) of (?:the )?(\d+) replicas")
@@ -43,7 +43,7 @@ class Shortage(NamedTuple):
     """Empty if more nodes are what helps."""
 
 
-def shortages(course: Course, loss: Loss) -> Iterator[Shortage]:
+def shortages(course: RunTracker, loss: Loss) -> Iterator[Shortage]:
     """Yield the replicas that had no place when a loss ended. A cluster that is only cut off keeps serving."""
     if len(loss.alive) == len(course.layout.members):
         return
@@ -71,7 +71,7 @@ def shortages(course: Course, loss: Loss) -> Iterator[Shortage]:
             yield Shortage(workload, "", missing, events[0].t, what, why, policy_advice(course, workload, loss))
 
 
-def _pending(course: Course, workload: str, loss: Loss) -> Iterator[Shortage]:
+def _pending(course: RunTracker, workload: str, loss: Loss) -> Iterator[Shortage]:
     for member in course.layout.members:
         copy = course.at(workload, loss.end_s).get(member.name)
         if member.name not in loss.alive or copy is None or not copy.pending:
@@ -100,7 +100,7 @@ def _pending(course: Course, workload: str, loss: Loss) -> Iterator[Shortage]:
         )
 
 
-def room(course: Course, loss: Loss) -> Iterator[Violation]:
+def room(course: RunTracker, loss: Loss) -> Iterator[Violation]:
     """Yield the workloads that lack replicas because they have no place. The advice makes room for all of them."""
     found = list(shortages(course, loss))
     full = [one for one in found if not one.advice]
@@ -127,7 +127,7 @@ def room(course: Course, loss: Loss) -> Iterator[Violation]:
         )
 
 
-def hub(course: Course, loss: Loss) -> Iterator[Violation]:
+def hub(course: RunTracker, loss: Loss) -> Iterator[Violation]:
     """Yield the workloads whose replicas stayed lost because one loss took the hub with them."""
     layout = course.layout
     if loss.own.hub or not layout.hub.failover or hub_reaches(layout, loss.own) is not None:
@@ -154,7 +154,7 @@ def hub(course: Course, loss: Loss) -> Iterator[Violation]:
         )
 
 
-def data(course: Course, loss: Loss) -> Iterator[Violation]:
+def data(course: RunTracker, loss: Loss) -> Iterator[Violation]:
     """Yield the workloads whose disks were all lost. It is an error if a database then served without its data."""
     replicated = {workload for members, _ in groups(course) for workload in members}
     for workload in course.workloads:
@@ -176,7 +176,7 @@ def data(course: Course, loss: Loss) -> Iterator[Violation]:
         )
 
 
-def _stay(course: Course, workload: str, loss: Loss) -> str:
+def _stay(course: RunTracker, workload: str, loss: Loss) -> str:
     policy, home = course.policy(workload), ", ".join(course.before(workload, loss))
     forever = "clusterTolerations: [{operator: Exists, effect: NoExecute}]"
     if is_plain(policy):
@@ -186,7 +186,7 @@ def _stay(course: Course, workload: str, loss: Loss) -> str:
     return f"keep it from being moved: in {named(policy)}, set {forever}"
 
 
-def writers(course: Course, loss: Loss) -> Iterator[Violation]:
+def writers(course: RunTracker, loss: Loss) -> Iterator[Violation]:
     """Yield the workloads that ran in one cluster and must not run twice, but then served in two."""
     for workload in course.workloads:
         obj, before, found = course.templates[workload], course.before(workload, loss), course.data_store(workload)
@@ -220,7 +220,7 @@ def _served(copies: Copies) -> list[str]:
     return sorted(name for name, one in copies.items() if one.serving)
 
 
-def healed(course: Course) -> Iterator[Violation]:
+def healed(course: RunTracker) -> Iterator[Violation]:
     """Yield what is not as before, once all faults are healed. Replicas need not be back in the same clusters."""
     if not course.losses:
         return
@@ -246,7 +246,7 @@ def healed(course: Course) -> Iterator[Violation]:
         yield Violation(t=course.end_s, object=ident, summary=summary, root=f"{root} {ident}", advice=advice)
 
 
-def _incomplete(course: Course, workload: str, before: Copies, end: Copies, scaled: bool) -> str:
+def _incomplete(course: RunTracker, workload: str, before: Copies, end: Copies, scaled: bool) -> str:
     wanted = sum(one.wanted for one in end.values())
     if short := [f"{one.serving} of {one.wanted} in {name}" for name, one in end.items() if one.serving < one.wanted]:
         return f"too few pods serve: {', '.join(short)}"

@@ -8,17 +8,17 @@ from functools import partial
 from kchaos.check.property import Severity, Violation
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import get
+from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.clusters.clients import CLUSTER_LOST
 from kchaos.models.clusters.links import clusters_from, hub_reaches
-from kchaos.models.datastores import Importance
-from kchaos.models.webhookbackends import backed
+from kchaos.models.datastores.detect import Importance
 from kchaos.properties.clusters.advice import claims_advice, left_behind, spread_advice, toleration_advice
-from kchaos.properties.clusters.course import Copies, Course, Loss, Span, serving
+from kchaos.properties.clusters.tracker import Copies, Loss, RunTracker, Span, serving
 
 ROUNDING_S = 1e-6
 
 
-def outages(course: Course, loss: Loss) -> Iterator[Violation]:
+def outages(course: RunTracker, loss: Loss) -> Iterator[Violation]:
     """Yield the workloads that no cluster served for longer than they may be down."""
     for workload in course.workloads:
         spans = course.spans(workload, loss, lambda copies: not serving(copies))
@@ -49,30 +49,30 @@ def _length_s(spans: Sequence[Span]) -> float:
     return sum(one.end_s - one.start_s for one in spans)
 
 
-def _duration(course: Course, loss: Loss, held: bool, length_s: float) -> str:
+def _duration(course: RunTracker, loss: Loss, held: bool, length_s: float) -> str:
     return f"{course.during(loss)}, until the repair" if held else f"for {length_s:.0f} s {course.during(loss)}"
 
 
-def _keeps_data(course: Course, workload: str) -> bool:
+def _keeps_data(course: RunTracker, workload: str) -> bool:
     """Return whether a pod in another cluster would be another database."""
     if (found := course.data_store(workload)) is None:
         return bool(course.disks(workload))
     return found.worth is Importance.DATA or (found.single and serving(course.before(workload)) < 2)
 
 
-def _lost_requests(course: Course, workload: str, loss: Loss) -> dict[str, float]:
+def _lost_requests(course: RunTracker, workload: str, loss: Loss) -> dict[str, float]:
     marks = (one.data for one in course.kept["lost-requests"] if workload in one.data["workloads"])
     count = sum(one["count"] for one in marks if loss.start_s <= one["start"] < loss.next_s)
     return {"lost_requests": round(count, 1)} if count else {}
 
 
-def _moved_to(course: Course, workload: str, loss: Loss) -> list[str]:
+def _moved_to(course: RunTracker, workload: str, loss: Loss) -> list[str]:
     before = course.before(workload, loss)
     now = course.at(workload, loss.end_s)
     return [name for name, one in now.items() if one.wanted and name not in before and name in loss.alive]
 
 
-def _why(course: Course, workload: str, loss: Loss, held: bool) -> str:
+def _why(course: RunTracker, workload: str, loss: Loss, held: bool) -> str:
     if clusters := ", ".join(_moved_to(course, workload, loss)):
         return f": it did not start in {clusters}" if held else f", until it had moved to {clusters}"
     if refusals := course.events(loss, "unschedulable", workload=workload):
@@ -82,7 +82,7 @@ def _why(course: Course, workload: str, loss: Loss, held: bool) -> str:
     return ": the hub was lost too" if hub_reaches(course.layout, loss.lost) is None else ""
 
 
-def _advice(course: Course, workload: str, loss: Loss, held: bool, down_s: float) -> str:
+def _advice(course: RunTracker, workload: str, loss: Loss, held: bool, down_s: float) -> str:
     if _keeps_data(course, workload):
         return (
             "its data does not move with it: run members in other clusters that replicate it, or use a "
@@ -97,7 +97,7 @@ def _advice(course: Course, workload: str, loss: Loss, held: bool, down_s: float
     return wait + (f". To move it sooner, {sooner}" if sooner else "")
 
 
-def _out_of_reach(course: Course, loss: Loss) -> Iterator[Violation]:
+def _out_of_reach(course: RunTracker, loss: Loss) -> Iterator[Violation]:
     """Yield the workloads that serve only in clusters that lack their Service or Ingress."""
     lost = (one.data for one in course.kept["lost-requests"] if one.data["reason"] == CLUSTER_LOST)
     names = {one["name"]: one["workloads"] for one in lost if one["start"] < loss.end_s}
@@ -127,7 +127,7 @@ def _out_of_reach(course: Course, loss: Loss) -> Iterator[Violation]:
                 )
 
 
-def groups(course: Course) -> Iterator[tuple[list[str], int | None]]:
+def groups(course: RunTracker) -> Iterator[tuple[list[str], int | None]]:
     """Yield the workloads that form one group over several clusters, and its quorum if that is stated.
 
     Whole copies in each cluster are groups of their own, unless the stated quorum is more than one copy has.
@@ -152,7 +152,7 @@ def _sizes(members: Sequence[Copies]) -> dict[str, int]:
     return {name: sum(copies[name].serving for copies in members if name in copies) for name in clusters}
 
 
-def quorums(course: Course, loss: Loss) -> Iterator[Violation]:
+def quorums(course: RunTracker, loss: Loss) -> Iterator[Violation]:
     """Yield the groups of which too few members served and reached each other."""
     for members, stated in groups(course):
         before = [course.before(one) for one in members]
@@ -184,7 +184,7 @@ def quorums(course: Course, loss: Loss) -> Iterator[Violation]:
         )
 
 
-def _too_few(course: Course, loss: Loss, before: list[Copies], quorum: int, t: float, now: list[Copies]) -> bool:
+def _too_few(course: RunTracker, loss: Loss, before: list[Copies], quorum: int, t: float, now: list[Copies]) -> bool:
     """Return whether no side has the quorum. Pods that the hub added do not count: joining needs a quorum."""
     voting = _sizes(
         [

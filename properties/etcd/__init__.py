@@ -1,6 +1,6 @@
 """The properties of a real etcd, checked over the marks of a run. They are separate from the Kubernetes catalog.
 
-The checkers are in `kchaos.history.etcd`. May import the rest of `kchaos.properties` and the layers below it.
+The checkers are in `kchaos.etcd.checkers`. May import the rest of `kchaos.properties` and the layers below it.
 """
 
 from __future__ import annotations

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from kchaos.check.property import Guarantee
-from kchaos.history.etcd.anomaly import Judgement, is_write
-from kchaos.history.etcd.durability import durable, is_final_read
-from kchaos.history.etcd.linearize import linearizable
-from kchaos.history.etcd.member_lists import same_members
-from kchaos.history.etcd.members import kept_running, members_agree, recovered
-from kchaos.history.etcd.operations import Operation, Outcome
-from kchaos.history.etcd.operator_marks import MemberList
-from kchaos.history.etcd.revisions import revisions_monotonic
-from kchaos.history.etcd.serializable import past_reads
-from kchaos.history.etcd.starts import databases_exist, new_members_answer, restarts, started_again
+from kchaos.etcd.checkers.anomaly import Judgement, is_write
+from kchaos.etcd.checkers.durability import durable, is_final_read
+from kchaos.etcd.checkers.linearize import linearizable
+from kchaos.etcd.checkers.member_lists import same_members
+from kchaos.etcd.checkers.members import kept_running, members_agree, recovered
+from kchaos.etcd.checkers.operations import Operation, Outcome
+from kchaos.etcd.checkers.operator_marks import MemberList
+from kchaos.etcd.checkers.revisions import revisions_monotonic
+from kchaos.etcd.checkers.serializable import past_reads
+from kchaos.etcd.checkers.starts import databases_exist, new_members_answer, restarts, started_again
 from kchaos.properties.common import declare
 from kchaos.properties.etcd.monitor import EtcdMonitor, RunData
 

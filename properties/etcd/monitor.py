@@ -11,12 +11,12 @@ import msgspec
 
 from kchaos.check.property import BaseMonitor, Context, Severity, Violation
 from kchaos.errors import InvalidScenario
-from kchaos.history.etcd.anomaly import Anomaly, Judgement
-from kchaos.history.etcd.events import Log
-from kchaos.history.etcd.member_witnesses import MemberActivity
-from kchaos.history.etcd.run_marks import ParsedMarks, longest_like, majority_log
-from kchaos.history.etcd.watched_log import WatchedLog
-from kchaos.history.etcd.watches import LATE, WatchResults, watches
+from kchaos.etcd.checkers.anomaly import Anomaly, Judgement
+from kchaos.etcd.checkers.events import Log
+from kchaos.etcd.checkers.member_witnesses import MemberActivity
+from kchaos.etcd.checkers.run_marks import ParsedMarks, longest_like, majority_log
+from kchaos.etcd.checkers.watched_log import WatchedLog
+from kchaos.etcd.checkers.watches import LATE, WatchResults, watches
 from kchaos.history.record import Mark
 from kchaos.properties.user.declared import UNDECIDED
 

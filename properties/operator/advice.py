@@ -10,7 +10,16 @@ from kchaos.history.operator.steps import CRASHES
 from kchaos.history.operator.trace import Call
 from kchaos.models.api.tree import Obj
 from kchaos.models.security.attributes import Attributes
-from kchaos.properties.operator.course import FOREIGN, LOSSES, REFUSALS, REPEATS, RESTARTS, STALE, UNSEEN, Course
+from kchaos.properties.operator.indexed_trace import (
+    FOREIGN,
+    LOSSES,
+    REFUSALS,
+    REPEATS,
+    RESTARTS,
+    STALE,
+    UNSEEN,
+    IndexedTrace,
+)
 
 ESCALATION = "Give the controller every right that the role grants, or the verb escalate (for a binding: bind) on it."
 LEASE = (
@@ -43,7 +52,7 @@ def rule_to_add(asked: Sequence[Attributes]) -> str:
     return f"Add to {where}: {{apiGroups: {json.dumps([asked[0].group])}, resources: {resources}, verbs: {verbs}}}"
 
 
-def for_exit(course: Course) -> str:
+def for_exit(course: IndexedTrace) -> str:
     """Return the advice for a panic or an exit."""
     if course.faults & REFUSALS:
         return "Any request can fail. Check its error before its result is used, and try again with a back-off."
@@ -70,7 +79,7 @@ def for_loop(last: Call, fields: Sequence[str]) -> str:
     return "Each write causes the next reconcile. Write only what differs, and keep lists in a fixed order."
 
 
-def for_finalizer(course: Course, refused: Call | None, is_child: bool) -> str:
+def for_finalizer(course: IndexedTrace, refused: Call | None, is_child: bool) -> str:
     """Return the advice for a finalizer that stays. ``refused`` is the last write that failed since the deletion."""
     if refused is not None and refused.code == 404:
         return "Take NotFound during the clean-up as success, and go on to remove the finalizer."
@@ -83,7 +92,7 @@ def for_finalizer(course: Course, refused: Call | None, is_child: bool) -> str:
     return "Look at deletionTimestamp in every reconcile, not only on an event. Clean up, then remove the finalizer."
 
 
-def for_orphan(course: Course, obj: Obj, owner: Obj, had_finalizer: bool = False) -> str:
+def for_orphan(course: IndexedTrace, obj: Obj, owner: Obj, had_finalizer: bool = False) -> str:
     """Return the advice for an object that outlives its owner."""
     space = owner["metadata"].get("namespace")
     can_own = not space or space == obj["metadata"].get("namespace")
@@ -96,7 +105,7 @@ def for_orphan(course: Course, obj: Obj, owner: Obj, had_finalizer: bool = False
     return f"An ownerReference cannot reach out of a namespace, and an event can be missed. So {finalizer}."
 
 
-def for_duplicate(course: Course, generated: bool) -> str:
+def for_duplicate(course: IndexedTrace, generated: bool) -> str:
     """Return the advice for an object that was made twice."""
     if not generated:
         return "Record that it has run before you delete it, and read that record from the API server, not a cache."
@@ -112,7 +121,7 @@ def for_duplicate(course: Course, generated: bool) -> str:
     )
 
 
-def for_deletion(course: Course, replaced: bool) -> str:
+def for_deletion(course: IndexedTrace, replaced: bool) -> str:
     """Return the advice for a wrong deletion. ``replaced``: an earlier object of that name had been deleted."""
     if course.faults & STALE or not course.faults:
         fresh = "read the owner from the API server, not a cache, and check its uid and its spec"
@@ -126,7 +135,7 @@ def for_deletion(course: Course, replaced: bool) -> str:
     return "Delete only what the owner's present spec does not want, whatever event has caused the reconcile."
 
 
-def for_difference(course: Course, only_status: bool = False) -> str:
+def for_difference(course: IndexedTrace, only_status: bool = False) -> str:
     """Return the advice for an end state that differs."""
     faults, struck = course.faults, course.struck
     if not faults:

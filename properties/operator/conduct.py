@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from kchaos.history.operator.trace import ACTOR, WRITES, Problem
 from kchaos.models.api.tree import Obj, get
 from kchaos.properties.operator import advice
-from kchaos.properties.operator.course import LOCK, Course, is_lock
 from kchaos.properties.operator.declared import ALLOWED, KEEPS_RUNNING, ONE_LEADER
+from kchaos.properties.operator.indexed_trace import LOCK, IndexedTrace, is_lock
 
 _DENIED = re.compile(r'User ".*" cannot \w+ (?:resource|path) ')
 _ESCALATES = "is attempting to grant RBAC permissions not currently held"
@@ -24,12 +24,12 @@ _PANIC_TEXT = re.compile(r'"panic": ?"((?:[^"\\]|\\.)*)"|panic="((?:[^"\\]|\\.)*
 _SHOWN_LINES = 8
 
 
-def conduct(course: Course) -> list[Problem]:
+def conduct(course: IndexedTrace) -> list[Problem]:
     """Return the problems of a run that need no comparison and no end state."""
     return [*_forbidden(course), *_exits(course), *_without_lease(course)]
 
 
-def _forbidden(course: Course) -> Iterator[Problem]:
+def _forbidden(course: IndexedTrace) -> Iterator[Problem]:
     """Yield one problem for each rule that the roles lack."""
     calls, denied = course.trace.calls, defaultdict[str, list[int]](list)
     for index, call in enumerate(calls):
@@ -56,7 +56,7 @@ def _forbidden(course: Course) -> Iterator[Problem]:
         yield replace(problem, object=f"ServiceAccount/{account}", t=first.t, call=indexes[0], resource=first.resource)
 
 
-def _exits(course: Course) -> Iterator[Problem]:
+def _exits(course: IndexedTrace) -> Iterator[Problem]:
     """Yield the first exit, or else the first panic that the controller has recovered from."""
     trace = course.trace
     for mark in trace.marks:
@@ -111,7 +111,7 @@ def _holder(lock: Obj) -> str:
         return ""
 
 
-def _without_lease(course: Course) -> Iterator[Problem]:
+def _without_lease(course: IndexedTrace) -> Iterator[Problem]:
     """Yield the first write that a replica has sent after another had taken its Lease."""
     trace = course.trace
     leaders: dict[str, int] = {}

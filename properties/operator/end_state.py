@@ -13,9 +13,9 @@ from kchaos.models.api.tree import Obj, as_mapping, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.properties.common import begins_deletion
 from kchaos.properties.operator import advice
-from kchaos.properties.operator.course import FOREIGN, LOSSES, USER, Course, title
 from kchaos.properties.operator.declared import END_STATE, NO_ORPHANS, PROGRESS, RESTORES, REVERTS
 from kchaos.properties.operator.differences import Difference, Field
+from kchaos.properties.operator.indexed_trace import FOREIGN, LOSSES, USER, IndexedTrace, title
 from kchaos.properties.operator.progress import belongs_to, deleted_samples, subject
 from kchaos.properties.operator.reference import CLAIMS, Reference
 from kchaos.properties.operator.shapes import GONE, TERMINATING, is_built_in, is_condition, text_of
@@ -29,7 +29,7 @@ _SIZES = re.compile(r"(?i)replicas|ready|available|size|members|instances|nodes|
 """Numbers that tell how things are. Others may count what has happened."""
 
 
-def wrong_in(course: Course, reference: Reference, operation: int) -> list[Difference]:
+def wrong_in(course: IndexedTrace, reference: Reference, operation: int) -> list[Difference]:
     """Return how an end state differs, without what the faults themselves account for; the likeliest cause first."""
     found = reference.differences(operation, reference.state_of(course, operation))
     if not found:
@@ -48,7 +48,7 @@ def wrong_in(course: Course, reference: Reference, operation: int) -> list[Diffe
     return sorted(out, key=lambda one: _rank(reference, one))
 
 
-def _is_accounted_for(course: Course, reference: Reference, one: Difference, first: Write | None) -> bool:
+def _is_accounted_for(course: IndexedTrace, reference: Reference, one: Difference, first: Write | None) -> bool:
     """Return whether an object is rightly missing or left. ``first`` is the run's first commit to its key."""
     table = one.klass.table
     if course.faults & LOSSES and _has_ended(one):
@@ -63,7 +63,7 @@ def _is_accounted_for(course: Course, reference: Reference, one: Difference, fir
     return first.prev is not None or bool(course.faults & (FOREIGN | LOSSES))
 
 
-def _only_grows(course: Course, reference: Reference, one: Difference, passed: Sequence[int]) -> bool:
+def _only_grows(course: IndexedTrace, reference: Reference, one: Difference, passed: Sequence[int]) -> bool:
     """Return whether runs without faults add to a class in some operations, and never take from it."""
     runs = [run for index in passed for run in reference.tallies(range(index, index + 1), one.klass)]
     whole = reference.tallies(range(len(course.trace.stages)), one.klass)
@@ -72,7 +72,7 @@ def _only_grows(course: Course, reference: Reference, one: Difference, passed: S
     )
 
 
-def ended_by_loss(course: Course, operation: int) -> bool:
+def ended_by_loss(course: IndexedTrace, operation: int) -> bool:
     """Return whether a lost pod has ended some work for good: a Job has failed, or a status says that something has."""
     state = course.trace.stages[operation].state
     for one in course.during(range(operation + 1)) if course.faults & LOSSES else ():
@@ -115,7 +115,9 @@ def _rank(reference: Reference, one: Difference) -> tuple[bool, int, int]:
     return beneath and how != 1, how, reference.order.get(one.klass, len(reference.order))
 
 
-def unrepaired(course: Course, reference: Reference, found: Sequence[Difference], operation: int) -> Problem | None:
+def unrepaired(
+    course: IndexedTrace, reference: Reference, found: Sequence[Difference], operation: int
+) -> Problem | None:
     """Return the problem of a deletion or a change by another client that the controller has left as it is."""
     for commit in course.during(range(operation + 1)) if course.faults & FOREIGN else ():
         if commit.actor != STRANGER or commit.prev is None:
@@ -147,7 +149,7 @@ def unrepaired(course: Course, reference: Reference, found: Sequence[Difference]
     return None
 
 
-def orphan(course: Course, reference: Reference, found: Sequence[Difference], span: range) -> Problem | None:
+def orphan(course: IndexedTrace, reference: Reference, found: Sequence[Difference], span: range) -> Problem | None:
     """Return the problem of an object that is left after a deletion with which it goes in runs without faults."""
     owners, last = deleted_samples(course, span[-1]), span[-1]
     if not owners or not any(course.trace.operations[index].verb == "delete" for index in span):
@@ -178,7 +180,7 @@ def orphan(course: Course, reference: Reference, found: Sequence[Difference], sp
     return None
 
 
-def idle(course: Course, reference: Reference, found: Sequence[Difference], span: range) -> Problem | None:
+def idle(course: IndexedTrace, reference: Reference, found: Sequence[Difference], span: range) -> Problem | None:
     """Return the problem of a controller that has written nothing where it writes in each run without faults."""
     runs, last = reference.writes.get(span[-1], ()), span[-1]
     tried = course.struck is not None and course.struck.operation in span and course.struck.verb != "watch"
@@ -203,7 +205,7 @@ def idle(course: Course, reference: Reference, found: Sequence[Difference], span
     )
 
 
-def different(course: Course, found: Sequence[Difference], operation: int) -> Problem:
+def different(course: IndexedTrace, found: Sequence[Difference], operation: int) -> Problem:
     """Return the problem of an end state that differs."""
     one, severity = found[0], "error"
     kind, name = one.obj["kind"], title(one.obj)
@@ -241,7 +243,7 @@ def different(course: Course, found: Sequence[Difference], operation: int) -> Pr
     )
 
 
-def _struck_within_kopf(course: Course, one: Difference) -> bool:
+def _struck_within_kopf(course: IndexedTrace, one: Difference) -> bool:
     """Return whether the fault came between kopf's note that a handler is done and its write of the result."""
     call, where = course.struck, (ACTOR, one.klass.table, key_of(one.obj))
     if call is None or (call.verb, call.resource) != ("patch", one.klass.table):
@@ -259,7 +261,7 @@ def _is_note(field: Field) -> bool:
     return notes and not field.wanted and not is_condition(field.path)
 
 
-def _describe(course: Course, one: Difference, field: Field) -> str:
+def _describe(course: IndexedTrace, one: Difference, field: Field) -> str:
     """Return ``has spec.replicas 2 instead of 3``."""
     path = text_of(field.path)
     if field.path == TERMINATING:
@@ -281,7 +283,7 @@ def _describe(course: Course, one: Difference, field: Field) -> str:
     return f"has {path} {got} instead of {wanted}"
 
 
-def _apart(course: Course, wanted: str, got: str) -> tuple[str, str]:
+def _apart(course: IndexedTrace, wanted: str, got: str) -> tuple[str, str]:
     """Return two values for a sentence. Of texts with several lines, only the lines that the other lacks."""
     old, new = wanted.splitlines(), got.splitlines()
     if len(old) > 1 and len(new) > 1:
@@ -292,7 +294,7 @@ def _apart(course: Course, wanted: str, got: str) -> tuple[str, str]:
     return course.quote(wanted), course.quote(got)
 
 
-def _details(course: Course, found: Sequence[Difference]) -> list[str]:
+def _details(course: IndexedTrace, found: Sequence[Difference]) -> list[str]:
     def lines() -> Iterator[str]:
         for one in found:
             if one.how == "missing":

@@ -11,8 +11,8 @@ from kchaos.models.api.pods import ended
 from kchaos.models.api.tree import as_mapping, get
 from kchaos.properties.common import begins_deletion
 from kchaos.properties.operator import advice
-from kchaos.properties.operator.course import FOREIGN, LOSSES, STALE, USER, Course, title
 from kchaos.properties.operator.declared import KEPT, MADE_ONCE
+from kchaos.properties.operator.indexed_trace import FOREIGN, LOSSES, STALE, USER, IndexedTrace, title
 from kchaos.properties.operator.names import Class, Names
 from kchaos.properties.operator.reference import CLAIMS, Reference
 from kchaos.properties.operator.tally import Tallies, Tally, over
@@ -21,7 +21,7 @@ _UNAVOIDABLE = frozenset({"timeout", "old-list"})
 """After these no controller can know of an object with a generated name at once."""
 
 
-def lifecycle(course: Course, reference: Reference, tallies: Tallies, span: range) -> list[Problem]:
+def lifecycle(course: IndexedTrace, reference: Reference, tallies: Tallies, span: range) -> list[Problem]:
     """Return the problems of some operations, the earliest first."""
     found = list(_regenerated(course, reference, span))
     for klass in sorted({klass for index in span for klass in tallies[index]} - reference.timed - reference.at_start):
@@ -55,7 +55,7 @@ def _needed(runs: Sequence[Tally], names: Names) -> tuple[int, int, int]:
 
 
 def _made_twice(
-    course: Course, reference: Reference, klass: Class, got: Tally, wanted: Sequence[Tally]
+    course: IndexedTrace, reference: Reference, klass: Class, got: Tally, wanted: Sequence[Tally]
 ) -> Problem | None:
     fewest, most, left = _needed(wanted, reference.names)
     if len(got.made) <= fewest:
@@ -97,7 +97,7 @@ def _made_twice(
     )
 
 
-def _wrong_deletion(course: Course, reference: Reference, got: Tally, wanted: Sequence[Tally]) -> Write | None:
+def _wrong_deletion(course: IndexedTrace, reference: Reference, got: Tally, wanted: Sequence[Tally]) -> Write | None:
     """Return the first deletion of an object that all runs without faults keep."""
     deletions = Counter[str]()
     allowed, floor = max(len(one.deleted) for one in wanted), min(one.fewest for one in wanted)
@@ -118,14 +118,14 @@ def _wrong_deletion(course: Course, reference: Reference, got: Tally, wanted: Se
     return None
 
 
-def _is_repair(course: Course, commit: Write) -> bool:
+def _is_repair(course: IndexedTrace, commit: Write) -> bool:
     """Return whether a deletion may be the answer to what somebody else has done."""
     if course.faults & LOSSES:  # a member that is replaced may take its claim and its Service with it
         return commit.resource in ("pods", "jobs", "services", CLAIMS)
     return bool(course.faults & FOREIGN)
 
 
-def _deleted(course: Course, reference: Reference, commit: Write, span: range) -> Problem:
+def _deleted(course: IndexedTrace, reference: Reference, commit: Write, span: range) -> Problem:
     commits, kind = course.during(span), commit.obj["kind"]
     cause, text = commit, f"deleted {title(commit.obj)}, which it keeps without faults"
     if commit.actor != ACTOR:
@@ -174,7 +174,7 @@ def _replaced_keys(commit: Write) -> list[str]:
     return [key for key, value in before.items() if value and after.get(key, value) != value]
 
 
-def _regenerated(course: Course, reference: Reference, span: range) -> Iterator[Problem]:
+def _regenerated(course: IndexedTrace, reference: Reference, span: range) -> Iterator[Problem]:
     """Yield the first change of a generated value of a Secret that no run without faults changes then."""
     names = reference.names
     writes = [one for index in span for run in reference.writes.get(index, ()) for one in run]

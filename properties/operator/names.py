@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from kchaos.history.operator.trace import ACTOR
 from kchaos.models.api.tree import Obj
-from kchaos.properties.operator.course import USER, Course
+from kchaos.properties.operator.indexed_trace import USER, IndexedTrace
 
 UID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 TIME = re.compile(
@@ -44,7 +44,7 @@ class Class(NamedTuple):
 class Names:
     """What the runs without faults show of how names are made."""
 
-    def __init__(self, courses: Sequence[Course]) -> None:
+    def __init__(self, courses: Sequence[IndexedTrace]) -> None:
         commits = [one for course in courses for one in course.commits]
         self._given = {one.obj["metadata"]["name"] for one in commits if one.actor == USER and not _prefix(one.obj)}
         self._prefixes: tuple[str, ...] = ()

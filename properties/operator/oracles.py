@@ -5,10 +5,10 @@ from __future__ import annotations
 from kchaos.check.property import Severity
 from kchaos.history.operator.trace import HOUSEKEEPING, Problem, Trace
 from kchaos.properties.operator.conduct import conduct
-from kchaos.properties.operator.course import Course
 from kchaos.properties.operator.declared import KEEPS_RUNNING
 from kchaos.properties.operator.differences import Difference
 from kchaos.properties.operator.end_state import different, ended_by_loss, idle, orphan, unrepaired, wrong_in
+from kchaos.properties.operator.indexed_trace import IndexedTrace
 from kchaos.properties.operator.lifecycle import lifecycle
 from kchaos.properties.operator.progress import endless, left_behind, not_ready, stuck
 from kchaos.properties.operator.reference import Reference
@@ -20,7 +20,7 @@ def judge(trace: Trace, reference: Reference) -> list[Problem]:
 
     A run with faults has only those that came after the first had struck, and that not all runs without faults have.
     """
-    course = Course(trace)
+    course = IndexedTrace(trace)
     found = [one for one in conduct(course) if _is_new(course, reference, one)]
     causes = [one for one in found if one.severity == "error" and one.resource not in HOUSEKEEPING - {"leases"}]
     for problem in _of_operations(course, reference):
@@ -31,11 +31,11 @@ def judge(trace: Trace, reference: Reference) -> list[Problem]:
     return sorted(first.values(), key=lambda one: (Severity(one.severity).rank, one.t))
 
 
-def _is_new(course: Course, reference: Reference, problem: Problem) -> bool:
+def _is_new(course: IndexedTrace, reference: Reference, problem: Problem) -> bool:
     return not course.faults or (problem.t >= course.struck_s and (problem.id, problem.root) not in reference.known)
 
 
-def _of_operations(course: Course, reference: Reference) -> list[Problem]:
+def _of_operations(course: IndexedTrace, reference: Reference) -> list[Problem]:
     """Return the problems of the operations, up to the first that leaves a wrong state to the next."""
     tallies, out = tallies_of(course, reference.names), list[Problem]()
     for span in course.spans():
@@ -65,7 +65,7 @@ def _of_operations(course: Course, reference: Reference) -> list[Problem]:
     return out
 
 
-def _of_end_state(course: Course, reference: Reference, found: list[Difference], span: range) -> Problem | None:
+def _of_end_state(course: IndexedTrace, reference: Reference, found: list[Difference], span: range) -> Problem | None:
     """Return the problem that explains most of a wrong end state."""
     last = span[-1]
     held, unready = (

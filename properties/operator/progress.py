@@ -15,8 +15,8 @@ from kchaos.models.api.pods import terminating
 from kchaos.models.api.tree import Obj, diff, get, leaves
 from kchaos.properties.common import begins_deletion
 from kchaos.properties.operator import advice
-from kchaos.properties.operator.course import USER, Course, title
 from kchaos.properties.operator.declared import FINALIZED, NO_ORPHANS, PROGRESS, RESTS
+from kchaos.properties.operator.indexed_trace import USER, IndexedTrace, title
 from kchaos.properties.operator.shapes import is_built_in
 
 _GAP_S = 0.75
@@ -33,7 +33,7 @@ _KEPT_ON_PURPOSE = re.compile(
 _OWN_COUNTS = ("metadata.resourceVersion", "metadata.generation", "metadata.managedFields")
 
 
-def unfinished(course: Course) -> list[Problem]:
+def unfinished(course: IndexedTrace) -> list[Problem]:
     """Return for each operation the first reason why it has not ended well."""
     found = (
         endless(course, last) or stuck(course, last) or not_ready(course, last) or left_behind(course, last)
@@ -42,7 +42,7 @@ def unfinished(course: Course) -> list[Problem]:
     return [one for one in found if one is not None]
 
 
-def endless(course: Course, operation: int) -> Problem | None:
+def endless(course: IndexedTrace, operation: int) -> Problem | None:
     """Return the problem of a controller that still writes at a high rate at the end of an operation."""
     trace, stage = course.trace, course.trace.stages[operation]
     healed_s = max((one.t for one in trace.marks if one.what == "healed" and one.t <= stage.ended_s), default=0.0)
@@ -110,7 +110,7 @@ def _fields(commit: Write) -> list[str]:
     return [path for path, value in after.items() if before.get(path) != value and not path.startswith(_OWN_COUNTS)]
 
 
-def stuck(course: Course, operation: int) -> Problem | None:
+def stuck(course: IndexedTrace, operation: int) -> Problem | None:
     """Return the problem of a deleted object that still has a finalizer of the controller."""
     added = {
         finalizer
@@ -154,14 +154,14 @@ def _finalizers(obj: Obj | None) -> set[str]:
     return {one for one in get(obj, "metadata", "finalizers", default=()) if not is_built_in(one)}
 
 
-def subject(course: Course, operation: int) -> tuple[str, Obj] | None:
+def subject(course: IndexedTrace, operation: int) -> tuple[str, Obj] | None:
     """Return the object that the user has written last, up to the end of an operation, with its table."""
     given = [one for one in course.during(range(operation + 1)) if one.actor == USER]
     custom = [one for one in given if "." in one.resource] or given
     return (custom[-1].resource, custom[-1].obj) if custom else None
 
 
-def not_ready(course: Course, operation: int) -> Problem | None:
+def not_ready(course: IndexedTrace, operation: int) -> Problem | None:
     """Return the problem of samples that do not become ready."""
     stage = course.trace.stages[operation]
     if stage.ended != "not-ready":
@@ -180,7 +180,7 @@ def not_ready(course: Course, operation: int) -> Problem | None:
     )
 
 
-def deleted_samples(course: Course, operation: int) -> list[Obj]:
+def deleted_samples(course: IndexedTrace, operation: int) -> list[Obj]:
     """Return the objects that the user has deleted up to the end of an operation, and that are gone."""
     state = course.trace.stages[operation].state
     return [
@@ -200,7 +200,7 @@ def belongs_to(obj: Obj, owner: Obj) -> bool:
     return any(word.search(one) for one in texts)
 
 
-def left_behind(course: Course, operation: int) -> Problem | None:
+def left_behind(course: IndexedTrace, operation: int) -> Problem | None:
     """Return the problem of an object that the controller has made for a sample, and that has outlived all samples."""
     if course.trace.operations[operation].verb != "delete" or course.faults:
         return None
@@ -218,7 +218,7 @@ def left_behind(course: Course, operation: int) -> Problem | None:
     return None
 
 
-def _leftovers(course: Course, operation: int) -> Iterator[tuple[str, Obj, Obj]]:
+def _leftovers(course: IndexedTrace, operation: int) -> Iterator[tuple[str, Obj, Obj]]:
     state = course.trace.stages[operation].state
     kinds = {one["kind"] for objects in state.values() for one in objects.values()}
     owners = [one for one in deleted_samples(course, operation) if one["kind"] not in kinds]

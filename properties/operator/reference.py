@@ -13,7 +13,6 @@ from kchaos.models.api.pods import controller_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.properties.common import begins_deletion
 from kchaos.properties.operator.conduct import conduct
-from kchaos.properties.operator.course import USER, Course
 from kchaos.properties.operator.differences import (
     Difference,
     Field,
@@ -24,6 +23,7 @@ from kchaos.properties.operator.differences import (
     differences,
     pair,
 )
+from kchaos.properties.operator.indexed_trace import USER, IndexedTrace
 from kchaos.properties.operator.names import Class, Names
 from kchaos.properties.operator.progress import unfinished
 from kchaos.properties.operator.shapes import Path, Shape, Shaper, is_condition, text_of
@@ -50,7 +50,7 @@ class Reference:
     """The runs without faults. They may have different lengths."""
 
     def __init__(self, traces: Sequence[Trace]) -> None:
-        courses = [Course(one) for one in traces]
+        courses = [IndexedTrace(one) for one in traces]
         self.names = Names(courses)
         self.known = _in_all(courses)
         """The ids and roots of the problems that they all have."""
@@ -114,7 +114,7 @@ class Reference:
             out += [one for one in nearest if not (unneeded and one.how == "missing")]
         return out or list(self._broken_copies(operation, got))
 
-    def state_of(self, course: Course, operation: int) -> State:
+    def state_of(self, course: IndexedTrace, operation: int) -> State:
         """Return an end state, with those objects of the cluster's beginning that the controller is known to write."""
         return _with(course.trace.stages[operation].state, self._not_yet_written(course, operation))
 
@@ -136,7 +136,7 @@ class Reference:
         in_system = meta.get("namespace") == "kube-system" and table in ("deployments", "daemonsets")
         return in_system or table in _BUILT_IN or (table, meta["name"]) in _IN_EVERY_NAMESPACE
 
-    def ticking(self, course: Course) -> set[Place]:
+    def ticking(self, course: IndexedTrace) -> set[Place]:
         """Return the fields that the controller changes again and again when nothing has happened, such as a count."""
         ticks = Counter[tuple[int, str, Place]]()
         events = sorted([one.t for one in course.commits if one.actor != ACTOR] + [one.t for one in course.trace.marks])
@@ -152,7 +152,7 @@ class Reference:
         shape = Shaper(self.names, {}).shape
         return shape(commit.resource, commit.prev or commit.obj, True), shape(commit.resource, commit.obj, True)
 
-    def _learn_writers(self, course: Course) -> None:
+    def _learn_writers(self, course: IndexedTrace) -> None:
         for index in range(len(course.trace.stages)):
             self.writes[index].append([one for one in course.during(range(index, index + 1)) if one.actor == ACTOR])
         first = {(one.resource, one.key): one for one in reversed(course.commits)}
@@ -177,7 +177,7 @@ class Reference:
             if any(path[0] == "status" for path in paths):
                 self._with_status.add(table)
 
-    def _not_yet_written(self, course: Course, operation: int) -> dict[tuple[str, str], Obj]:
+    def _not_yet_written(self, course: IndexedTrace, operation: int) -> dict[tuple[str, str], Obj]:
         written = {(one.resource, one.key) for one in course.during(range(operation + 1))}
         return {identity: obj for identity, obj in self.initial.items() if identity not in written}
 
@@ -197,7 +197,7 @@ class Reference:
                 classes[klass].append(Member(obj, shape))
         return Snapshot(dict(classes), shaper.versions)
 
-    def _timed(self, courses: Sequence[Course]) -> set[Class]:
+    def _timed(self, courses: Sequence[IndexedTrace]) -> set[Class]:
         found = set()
         for index in self._snapshots:
             begins = [one.trace.stages[index].began_s for one in courses if index < len(one.trace.stages)]
@@ -259,7 +259,7 @@ class Reference:
         return tuple(sorted(found))
 
 
-def _in_all(courses: Sequence[Course]) -> set[tuple[str, str]]:
+def _in_all(courses: Sequence[IndexedTrace]) -> set[tuple[str, str]]:
     """Return the problems that each run has, as far as it has come."""
     found = [{(one.id, one.root): one.operation for one in (*conduct(run), *unfinished(run))} for run in courses]
     return {

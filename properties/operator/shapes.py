@@ -15,7 +15,7 @@ from typing import Any
 from kchaos.history.operator.trace import State
 from kchaos.models.api.pods import terminating
 from kchaos.models.api.tree import Obj, as_mapping, get
-from kchaos.properties.operator.course import decoded
+from kchaos.properties.operator.indexed_trace import decoded
 from kchaos.properties.operator.names import TIME, UID, Class, Names
 
 Path = tuple[str, ...]

@@ -9,7 +9,7 @@ from kchaos.history.operator.trace import ACTOR
 from kchaos.history.record import Write
 from kchaos.models.api.pods import terminating
 from kchaos.properties.common import begins_deletion
-from kchaos.properties.operator.course import Course
+from kchaos.properties.operator.indexed_trace import IndexedTrace
 from kchaos.properties.operator.names import Class, Names
 from kchaos.properties.operator.shapes import Shaper
 
@@ -55,7 +55,7 @@ Tallies = list[dict[Class, Tally]]
 """For each operation of a run."""
 
 
-def tallies_of(course: Course, names: Names) -> Tallies:
+def tallies_of(course: IndexedTrace, names: Names) -> Tallies:
     """Return the tallies of a run."""
     alive: dict[Class, set[str]] = defaultdict(set)
     classes: dict[tuple[str, str], Class] = {}

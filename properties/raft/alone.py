@@ -8,8 +8,8 @@ from functools import partial
 import msgspec
 
 from kchaos.check.property import Context, Guarantee, Property, Violation
-from kchaos.history.etcd.anomaly import Anomaly, Judgement, judgement
-from kchaos.history.raft import answers, leading
+from kchaos.etcd.checkers.anomaly import Anomaly, Judgement, judgement
+from kchaos.etcd.raft_checkers import answers, leading
 from kchaos.history.record import Mark
 from kchaos.properties.common import declare
 from kchaos.properties.etcd import ETCD

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 
 from kchaos.check.property import BaseMonitor, Context, Property, Violation
-from kchaos.history.raft.ledger import Ledger, Rule
+from kchaos.etcd.raft_checkers.ledger import Ledger, Rule
 from kchaos.history.record import Mark
 from kchaos.properties.common import declare
 from kchaos.properties.etcd.declared import DOCS, GUARANTEES

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
 from kchaos.engine.results.clusters_lanes import UP, Lane, LaneMoment, Lanes
-from kchaos.engine.story.load_words import amount
+from kchaos.engine.story.load.words import amount
 from kchaos.reports.load_picture import BEFORE, between_ticks_s
 
 APART = 9.0

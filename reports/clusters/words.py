@@ -14,7 +14,7 @@ from kchaos.engine.results.clusters_spare import (
     Spare,
     Takeover,
 )
-from kchaos.engine.support.words import counted, listed
+from kchaos.harness.words import counted, listed
 from kchaos.reports.workload_table import count, seconds
 
 TITLES = ("lost", "result", "outage", "requests lost", "pods moved", "ready")

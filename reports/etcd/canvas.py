@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable, Sequence
 from math import ceil, floor
 from typing import NamedTuple
 
-from kchaos.engine.etcd.result import FaultLine
 from kchaos.engine.story.members import Interval, MemberLane, Term
+from kchaos.etcd_campaigns.real.result import FaultLine
 from kchaos.reports.diagram import CHAR_WIDTH, HEAD, LEFT, RIGHT, WIDTH, Label, Line, Rect, cut, tick_interval
 from kchaos.reports.etcd.merging import Merged, between, columns, spans, times
 from kchaos.reports.etcd.words import count

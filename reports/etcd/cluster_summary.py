@@ -6,9 +6,9 @@ from collections import Counter
 from collections.abc import Iterable
 
 from kchaos.check.property import Severity
-from kchaos.engine.etcd.result import FaultLine
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.store import StoreResult
+from kchaos.etcd_campaigns.real.result import FaultLine
 from kchaos.properties.catalog import CATALOG
 from kchaos.reports.etcd.words import count
 from kchaos.reports.headline import first_few

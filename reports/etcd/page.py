@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kchaos.engine.etcd.result import EtcdFinding, EtcdResult, FaultLine
+from kchaos.etcd_campaigns.real.result import EtcdFinding, EtcdResult, FaultLine
 from kchaos.history.record import Run
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH
 from kchaos.reports.etcd.canvas import GRAIN, Timeline
@@ -110,7 +110,7 @@ def html(result: EtcdResult, run: Run) -> str:
 
 def _lanes(result: EtcdResult, run: Run, limits: Limits) -> list[str]:
     """Return the Raft views of a simulated run: of the whole, then of its first findings."""
-    from kchaos.engine.results.raft_lanes import raft_view
+    from kchaos.etcd_campaigns.simulated.raft_lanes import raft_view
     from kchaos.reports.raft.section import section
 
     views = [raft_view(run), *(raft_view(run, one.id, one.t, one.proof) for one in result.findings[: limits.lanes])]

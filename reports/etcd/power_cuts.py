@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from kchaos.engine.crash.result import CrashResult, Finding
+from kchaos.etcd_campaigns.power_cuts.real.result import CrashResult, Finding
 from kchaos.reports.etcd.words import count
 
 KNOWN = {

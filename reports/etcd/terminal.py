@@ -10,7 +10,7 @@ import msgspec
 from rich.console import Console
 from rich.text import Text
 
-from kchaos.engine.etcd.result import EtcdFinding, EtcdResult
+from kchaos.etcd_campaigns.real.result import EtcdFinding, EtcdResult
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.reports.etcd.verdict import faults_around, figures, headline, properties_with
 from kchaos.reports.etcd.words import format_values

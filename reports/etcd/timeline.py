@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from math import ceil, floor, log10
 
-from kchaos.engine.etcd.result import EtcdResult
+from kchaos.etcd_campaigns.real.result import EtcdResult
 from kchaos.reports.etcd.canvas import GRAIN, Canvas, Points, Timeline, describe_member
 from kchaos.reports.etcd.facts import Facts
 from kchaos.reports.etcd.words import count

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from kchaos.engine.etcd.result import EtcdFinding, EtcdResult, FaultLine
+from kchaos.etcd_campaigns.real.result import EtcdFinding, EtcdResult, FaultLine
 from kchaos.reports.etcd.words import count
 
 LISTED = 6

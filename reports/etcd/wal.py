@@ -5,8 +5,8 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Iterable, Iterator
 
+from kchaos.etcd.wal.result import Diagnosis, Finding
 from kchaos.models.manifests.controls import replace_controls
-from kchaos.wal.result import Diagnosis, Finding
 
 SHOWN, WIDTH = 10, 118
 _VERBS = {True: "will start", False: "will NOT start", None: "may or may not start"}

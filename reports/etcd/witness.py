@@ -12,9 +12,9 @@ from itertools import pairwise
 from math import hypot
 from typing import NamedTuple
 
-from kchaos.engine.etcd.result import EtcdFinding
-from kchaos.history.etcd.anomaly import is_write
-from kchaos.history.etcd.operations import OP, Operation, Outcome, operation_of
+from kchaos.etcd.checkers.anomaly import is_write
+from kchaos.etcd.checkers.operations import OP, Operation, Outcome, operation_of
+from kchaos.etcd_campaigns.real.result import EtcdFinding
 from kchaos.history.record import Mark
 from kchaos.reports.diagram import Label, Line, Rect, cut
 from kchaos.reports.etcd import words

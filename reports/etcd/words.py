@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kchaos.history.etcd.operations import KeyState, Operation, Outcome
+from kchaos.etcd.checkers.operations import KeyState, Operation, Outcome
 
 LONGEST = 120
 """The length at which a key, value or error is truncated. Some values are a megabyte long."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import NamedTuple
 
-from kchaos.engine.operator.view_chart import NOT_READ, NOT_RUNNING, ChartEvent, ChartLane, ViewChart
+from kchaos.operators.result.view_chart import NOT_READ, NOT_RUNNING, ChartEvent, ChartLane, ViewChart
 
 LEFT, TOP, LANE, BAR = 48, 44, 104, 30
 WIDEST, STEP = 1100, (72, 130)

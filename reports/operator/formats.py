@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.engine.operator.result import OperatorResult
 from kchaos.errors import InvalidScenario
+from kchaos.operators.result.document import OperatorResult
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.operator.junit import junit
 from kchaos.reports.operator.page import html

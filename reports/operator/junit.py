@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from xml.etree import ElementTree
 
-from kchaos.engine.operator.result import OperatorResult
+from kchaos.operators.result.document import OperatorResult
 from kchaos.properties.operator.declared import ORACLES
 from kchaos.reports.junit import NAME, add_case, add_finding, document
 from kchaos.reports.operator import words

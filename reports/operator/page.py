@@ -5,9 +5,9 @@ from __future__ import annotations
 import shlex
 from functools import partial
 
-from kchaos.engine.operator.result import NOT_RUN, OperatorResult
-from kchaos.engine.support.words import counted
+from kchaos.harness.words import counted
 from kchaos.history.operator.steps import CRASHES
+from kchaos.operators.result.document import NOT_RUN, OperatorResult
 from kchaos.reports.html_page import render_page
 from kchaos.reports.operator import words
 from kchaos.reports.operator.drawing import drawing

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import PurePath
 
-from kchaos.engine.operator.result import OperatorFinding
 from kchaos.engine.results.saved_failure import python_text
-from kchaos.engine.support.output import terminal_safe
+from kchaos.harness.system.output import terminal_safe
+from kchaos.operators.result.document import OperatorFinding
 
 VARIABLE = "KCHAOS_CONTROLLER"
 _FILE = '''"""Written by `kchaos operator`. It fails while the finding shows, and needs only kchaos and pytest.

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from kchaos.check.property import Severity
-from kchaos.engine.operator.outcome import Outcome, Proof
-from kchaos.engine.operator.result import OperatorFinding, OperatorResult, finding_of, result_of
-from kchaos.engine.operator.result_secrets import Hider
-from kchaos.engine.operator.story_views import plural
-from kchaos.engine.support.output import terminal_safe
-from kchaos.engine.support.words import counted, listed
+from kchaos.harness.system.output import terminal_safe
+from kchaos.harness.words import counted, listed
+from kchaos.operators.campaign.outcome import CampaignOutcome, Proof
+from kchaos.operators.result.document import OperatorFinding, OperatorResult, finding_of, result_of
+from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.story_views import plural
 from kchaos.reports.operator import words
 from kchaos.reports.rbac.operator_role import role_lines
 
@@ -33,7 +33,7 @@ def describe(result: OperatorResult) -> list[str]:
     return _safe(lines)
 
 
-def first_verdict(outcome: Outcome) -> list[str]:
+def first_verdict(outcome: CampaignOutcome) -> list[str]:
     """Return two or three lines on the run without faults: its writes, its end state, its rights and its problems."""
     result = result_of(outcome, Severity.ERROR, {})
     plain = result.without_faults
@@ -64,7 +64,7 @@ def first_verdict(outcome: Outcome) -> list[str]:
 def describe_replay(proof: Proof, shown: bool) -> list[str]:
     """Return the lines for a case that was run again. ``shown``: whether its finding came."""
     case, (times, runs) = proof.case, proof.repeats
-    outcome = Outcome(case.setup, proofs=[proof])
+    outcome = CampaignOutcome(case.setup, proofs=[proof])
     hider = Hider(outcome)
     if not shown:
         how = f" in {counted(runs, 'run')}" if runs else ""

@@ -7,10 +7,10 @@ from collections import Counter
 from collections.abc import Iterable
 
 from kchaos.check.property import Severity
-from kchaos.engine.operator.result import NOT_RUN, OperationResult, OperatorFinding, OperatorResult, WithoutFaults
-from kchaos.engine.operator.story import subject
-from kchaos.engine.support.words import counted, listed
+from kchaos.harness.words import counted, listed
 from kchaos.history.operator.steps import CRASHES
+from kchaos.operators.result.document import NOT_RUN, OperationResult, OperatorFinding, OperatorResult, WithoutFaults
+from kchaos.operators.result.story import subject
 
 
 def open_findings(result: OperatorResult) -> list[OperatorFinding]:

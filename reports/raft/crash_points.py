@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from kchaos.engine.crash.result import Finding
-from kchaos.engine.raft_crash.result import SimulatedResult
-from kchaos.engine.results.raft import RaftView
+from kchaos.etcd_campaigns.power_cuts.real.result import Finding
+from kchaos.etcd_campaigns.power_cuts.simulated.result import SimulatedResult
+from kchaos.etcd_campaigns.simulated.raft_view import RaftView
 from kchaos.reports.etcd.power_cuts import finding_lines, finding_rows
 from kchaos.reports.etcd.words import count
 from kchaos.reports.html_page import render_page

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from kchaos.engine.results.raft import RaftCrash, RaftLane, RaftStretch, RaftView
+from kchaos.etcd_campaigns.simulated.raft_view import RaftCrash, RaftLane, RaftStretch, RaftView
 from kchaos.reports.diagram import CHAR_WIDTH, LEFT, RIGHT, Label, Rect
 from kchaos.reports.etcd.canvas import GRAIN, Canvas, Timeline
 from kchaos.reports.raft.words import (

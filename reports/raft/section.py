@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from markupsafe import Markup
 
-from kchaos.engine.results.raft import RaftView
+from kchaos.etcd_campaigns.simulated.raft_view import RaftView
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH
 from kchaos.reports.html_page import render_page
 from kchaos.reports.raft import words

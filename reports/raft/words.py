@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kchaos.engine.results.raft import RaftCrash, RaftElection, RaftStretch, RaftSyncs
+from kchaos.etcd_campaigns.simulated.raft_view import RaftCrash, RaftElection, RaftStretch, RaftSyncs
 from kchaos.reports.etcd.words import count
 
 COLOURS = 6

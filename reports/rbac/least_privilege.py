@@ -9,14 +9,14 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from kchaos.engine.rbac.least_privilege import Proposal, Surplus
-from kchaos.engine.rbac.policy import Policy, title
-from kchaos.engine.rbac.smallest import Line, rule_of
-from kchaos.engine.rbac.words import merged, rule_text, rules_text
-from kchaos.engine.support.words import counted, listed
+from kchaos.harness.words import counted, listed
 from kchaos.models.api.ids import given_namespace
 from kchaos.models.api.tree import Obj
 from kchaos.reports.rbac.common import about, at, rule_place, source_json, subject_json
+from kchaos.security.rbac.least_privilege import Proposal, Surplus
+from kchaos.security.rbac.policy import Policy, title
+from kchaos.security.rbac.smallest import Line, rule_of
+from kchaos.security.rbac.words import merged, rule_text, rules_text
 
 MAX_LINES = 30
 WIDTH = 118

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from kchaos.engine.operator.role import RoleResult, Unused
-from kchaos.engine.support.words import counted, listed
+from kchaos.harness.words import counted, listed
 from kchaos.models.api.ids import given_namespace
+from kchaos.operators.checks.role import RoleResult, Unused
 from kchaos.reports.rbac.common import fitted
 from kchaos.reports.rbac.least_privilege import comment, object_lines
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from kchaos.engine.rbac.policy import Policy, Subject, title
-from kchaos.engine.rbac.resources import Question
-from kchaos.engine.rbac.who_can import Allowed, Permit
-from kchaos.engine.rbac.words import rule_text
-from kchaos.engine.support.words import counted, listed
+from kchaos.harness.words import counted, listed
 from kchaos.reports.rbac.common import about, at, rule_place, source_json, subject_json
+from kchaos.security.rbac.policy import Policy, Subject, title
+from kchaos.security.rbac.resources import Question
+from kchaos.security.rbac.who_can import Allowed, Permit
+from kchaos.security.rbac.words import rule_text
 
 MAX_MEMBERS = 8
 

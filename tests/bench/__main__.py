@@ -9,7 +9,7 @@ import platform
 import sys
 from pathlib import Path
 
-from kchaos.engine.support.workers import seldom_collect
+from kchaos.harness.pools.workers import seldom_collect
 from kchaos.hints import did_you_mean
 from tests.bench.command import APPLICATIONS
 from tests.bench.compare import FROM_OUTSIDE, compare

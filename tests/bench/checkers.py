@@ -12,11 +12,11 @@ import json
 import sys
 import time
 
-from kchaos.engine.support.workers import seldom_collect
-from kchaos.history.etcd.linearize import linearizable
+from kchaos.etcd.checkers.linearize import linearizable
+from kchaos.harness.pools.workers import seldom_collect
 from kchaos.properties.etcd import ETCD, judge
 from tests.bench.memory import peak_mb
-from tests.history.etcd.long_histories import long_history, long_run
+from tests.etcd.checkers.long_histories import long_history, long_run
 
 TIMES = 2
 

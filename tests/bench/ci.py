@@ -12,7 +12,7 @@ from contextlib import nullcontext
 from pathlib import Path
 from statistics import median
 
-from kchaos.engine.support.cpu_count import processors
+from kchaos.harness.pools.cpu_count import processors
 from tests.bench.command import Measured
 from tests.bench.compare import COMMAND, checked_out, commit_of, compile_all, findings, git, heading, measure, rows
 

@@ -11,14 +11,14 @@ import time
 import msgspec
 
 from kchaos.check.verdict import Verdict
-from kchaos.engine.etcd.driver import Load, drive
-from kchaos.engine.etcd.judge import result_of
-from kchaos.real.backends import cluster_of
+from kchaos.etcd.cluster.backends import cluster_of
+from kchaos.etcd_campaigns.real.driver import Load, drive
+from kchaos.etcd_campaigns.real.judge import result_of
 from kchaos.reports.etcd.page import html
 from kchaos.scenario import Budget, Scenario
 from tests.bench.figure import Figure
 from tests.conftest import tool
-from tests.on_etcd.support import guestbook, run_on_etcd
+from tests.engine.modes.on_etcd.support import guestbook, run_on_etcd
 from tests.reports.etcdrun import MEMBERS, etcd_result, etcd_run, killed_often
 from tests.support import ROOT
 

@@ -12,7 +12,7 @@ from collections.abc import Generator
 from contextlib import contextmanager
 
 from kchaos.engine.inputs.size_limit import NODES, PODS
-from kchaos.engine.support.workers import Worker
+from kchaos.harness.pools.workers import Worker
 from tests.bench.figure import Figure
 from tests.bench.memory import peak_mb
 from tests.bench.simulation import started, until_ready

@@ -11,7 +11,7 @@ from tests.engine.campaign.wide_applications import plain, text_of
 from tests.support import ROOT
 
 _MEASURED = """
-from kchaos.options.run import run
+from kchaos.commands.run.options import run
 from tests.bench.memory import peak_mb
 run(standalone_mode=False)
 print(peak_mb())

@@ -21,9 +21,9 @@ from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.models.api.request import USER, Request
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.manifests.load import Text, load
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.properties.user.declared import Declared
 from kchaos.scenario import At, Budget, Nth, Scenario, Step
 from kchaos.sim.world import World

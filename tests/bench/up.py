@@ -21,7 +21,7 @@ from unittest.mock import patch
 import psutil
 
 from kchaos.models.api.tree import Obj
-from kchaos.server.serve import new_loop
+from kchaos.up.http.serve import new_loop
 from tests.bench.figure import Figure
 from tests.bench.load import Client, Clients, request
 from tests.up.running import running

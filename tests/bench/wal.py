@@ -8,12 +8,12 @@ import tempfile
 import time
 from pathlib import Path
 
-from kchaos.commands.wal_workers import scan_all
-from kchaos.wal.directory import examine
-from kchaos.wal.frames import SEGMENT_BYTES
+from kchaos.commands.etcd.wal_workers import scan_all
+from kchaos.etcd.wal.directory import examine
+from kchaos.etcd.wal.frames import SEGMENT_BYTES
 from tests.bench.figure import Figure
 from tests.bench.memory import peak_mb
-from tests.wal import made
+from tests.etcd.wal import made
 
 
 def wal() -> list[Figure]:

@@ -11,7 +11,7 @@ from pathlib import Path
 from kchaos.engine.campaign.rounds import campaign
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.simulation.boot import boot
-from kchaos.engine.support.workers import seldom_collect
+from kchaos.harness.pools.workers import seldom_collect
 from tests.bench.command import python
 from tests.bench.figure import Figure
 from tests.bench.memory import peak_mb

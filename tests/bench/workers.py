@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from kchaos.commands.run_files import add_to_corpus, write_result
+from kchaos.commands.run.files import add_to_corpus, write_result
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.pipeline import execute

@@ -9,7 +9,7 @@ from contextlib import ExitStack, closing
 import pytest
 import yaml
 
-from kchaos.real.ports import Ports
+from kchaos.etcd.cluster.ports import Ports
 from tests.clients.shared import HERE, WITHIN_S
 from tests.conftest import tool
 from tests.docs.pages import assert_printed

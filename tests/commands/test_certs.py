@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kchaos.cli import run_cli
-from tests.engine.certs.folders import cluster
+from tests.security.certs.folders import cluster
 
 
 def _check(capfd: pytest.CaptureFixture[str], *words: object) -> tuple[int, str]:
@@ -53,7 +53,7 @@ def test_wrong_usage(
 def test_what_is_wrong_now_is_said_in_lines_that_fit(
     tmp_path: Path, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, width: int
 ) -> None:
-    monkeypatch.setattr("kchaos.engine.support.words.WIDTH", width)
+    monkeypatch.setattr("kchaos.harness.words.WIDTH", width)
     monkeypatch.chdir(cluster(tmp_path))
     (tmp_path / "pki/apiserver.key").unlink()
     table, _, steps = _check(capfd, ".", "--at", "2030-01-02")[1].partition("What to do")

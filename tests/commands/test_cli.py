@@ -323,7 +323,7 @@ def test_a_killed_run_leaves_its_result(cli: Cli, tmp_path: Path, monkeypatch: p
 def test_ctrl_c_in_the_search_for_a_change(cli: Cli, monkeypatch: pytest.MonkeyPatch) -> None:
     """The exit code is 130, and the findings are still printed."""
     stopped = ChangeResult(passes=False, stopped="interrupted")
-    monkeypatch.setattr("kchaos.commands.fix.change", lambda *_: stopped)
+    monkeypatch.setattr("kchaos.commands.run.fix.change", lambda *_: stopped)
     code, out, err = cli("run", BAD, *ROLLOUT, "--fix")
     assert code == 130 and out.startswith("FAIL") and "interrupted: this is the best fix found so far" in err
 

@@ -6,11 +6,11 @@ from contextlib import closing
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.commands.story_client import StoryClient
-from kchaos.engine.up.api_only import api_only
+from kchaos.commands.conform.story_client import StoryClient
+from kchaos.etcd.cluster.ports import HOST, Ports
 from kchaos.models.conform.api.story import Exchange
 from kchaos.models.conform.api.users import TOKENS, USERS
-from kchaos.real.ports import HOST, Ports
+from kchaos.up.cluster.api_only import api_only
 from tests.up.running import running
 
 STORY = [

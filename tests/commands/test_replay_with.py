@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.results.replay_command import read, replay_options
+from kchaos.harness.replay_command import read, replay_options
 from kchaos.scenario import load
 from tests.support import SITUATIONS
 

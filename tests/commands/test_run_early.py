@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from rich.console import Console
 
-from kchaos.commands.run_progress import LINE, ProgressListener
+from kchaos.commands.run.progress import LINE, ProgressListener
 from tests.commands.test_cli import WARNS, Cli, cli
 from tests.reports.hostile import NASTY, finding, result
 

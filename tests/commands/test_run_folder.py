@@ -15,7 +15,7 @@ from rich.console import Console
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import Part, RunRequest
-from kchaos.engine.results.replay_command import read, replay_options
+from kchaos.harness.replay_command import read, replay_options
 from kchaos.models.manifests.source import Deployed, Text
 from kchaos.reports.html import html
 from kchaos.reports.terminal import show

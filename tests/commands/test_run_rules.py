@@ -145,7 +145,7 @@ def test_without_promtool(cli, monkeypatch):
 
 @pytest.mark.needs("promtool")
 def test_too_much_is_refused_before_the_campaign(cli, monkeypatch):
-    monkeypatch.setattr("kchaos.engine.alerts.campaign.MOST_SAMPLES", 10_000)
+    monkeypatch.setattr("kchaos.engine.modes.alerts.campaign.MOST_SAMPLES", 10_000)
     code, out, err = cli("run", GUESTBOOK, "--rules", SAMPLE)
     assert (code, out) == (2, "") and "too much for --rules" in err and "--faults" in err and "found" not in err
 

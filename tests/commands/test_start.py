@@ -14,10 +14,10 @@ from tests.support import ROOT, SITUATIONS
 
 NEVER = (
     *("cel_expr_python", "cryptography", "dask", "grpc", "pytest", "re2", "uvicorn", "uvloop", "websockets", "xml"),
-    *("rich.live", "rich.progress", "kchaos.fix", "kchaos.pki", "kchaos.real", "kchaos.server", "kchaos.testing"),
+    *("rich.live", "rich.progress", "kchaos.fix", "kchaos.pki", "kchaos.real", "kchaos.up.http", "kchaos.testing"),
     *(f"kchaos.engine.{name}" for name in ("certs", "operator", "rbac", "remote", "security", "statemachine", "up")),
     *(f"kchaos.models.{name}" for name in ("cel", "crd", "fields", "rest", "served", "tables")),
-    *("kchaos.history.etcd", "kchaos.properties.user.reads", "kchaos.reports.etcd", "kchaos.wal"),
+    *("kchaos.etcd.checkers", "kchaos.properties.user.reads", "kchaos.reports.etcd", "kchaos.etcd.wal"),
 )
 """Slow to load, and of no use to a plain simulation."""
 LISTING = "import atexit, sys; atexit.register(lambda: print('\\nloaded:', *sys.modules))"
@@ -60,7 +60,9 @@ def test_commands_load_only_what_they_use(tmp_path: Path) -> None:
     scenario = next(tmp_path.glob("out/*.scenario.json"))
     by_shrink = loaded(tmp_path, "shrink", str(scenario), "--tries=1")
     assert not by_shrink.intersection((*NEVER, "hypothesis", "jinja2", "rich"))
-    assert not loaded(tmp_path, "--help").intersection(("asyncio", "kchaos.models.cluster", "msgspec", "rich", "yaml"))
+    assert not loaded(tmp_path, "--help").intersection(
+        ("asyncio", "kchaos.models.cluster.simulated", "msgspec", "rich", "yaml")
+    )
 
 
 @posix

@@ -8,7 +8,7 @@ import uuid
 from contextlib import closing
 from pathlib import Path
 
-from kchaos.commands.story_client import StoryClient
+from kchaos.commands.conform.story_client import StoryClient
 from kchaos.models.conform.api.users import TOKENS
 from tests.differential.record import record
 from tests.differential.stories import story

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import msgspec
 
-from kchaos.commands.story_client import StoryClient
+from kchaos.commands.conform.story_client import StoryClient
 from kchaos.models.conform.api.compare import SHAPES, in_recorded_order
 from kchaos.models.conform.api.story import Answer, Exchange
 from tests.differential.objects import places

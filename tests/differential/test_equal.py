@@ -6,12 +6,12 @@ import random
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.real.ports import HOST
-from kchaos.real.single import Member
+from kchaos.etcd.cluster.ports import HOST
+from kchaos.etcd.cluster.single import Member
 from tests.differential.__main__ import record_new
-from tests.on_etcd.real_apiserver import real_apiserver
+from tests.engine.modes.on_etcd.real_apiserver import real_apiserver
+from tests.etcd.wal.real import put, workspace
 from tests.support import ROOT
-from tests.wal.real import put, workspace
 
 AS_RECORDED = ("--enable-admission-plugins=NodeRestriction", "--allow-privileged=true")
 GOLDEN = ROOT.parent / "shared" / "golden" / "api"

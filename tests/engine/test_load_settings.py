@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from kchaos.engine.inputs.settings import load_settings
+from kchaos.engine.inputs.settings.read import load_settings
 from kchaos.engine.pipeline import execute_verdict_only, prepare
 from kchaos.errors import InvalidScenario
 from tests.properties.test_load import FIXED, INGRESS

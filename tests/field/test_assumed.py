@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import fingerprint
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.pipeline import execute
 from kchaos.fix.suggest import FixLocations, suggest
 from tests.field.answers import alarms, answer, request

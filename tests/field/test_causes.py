@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from kchaos.check.verdict import fingerprint, with_consequences
 from kchaos.engine.campaign.shard import Shard
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.pipeline import execute_verdict_only
 from kchaos.engine.results.baseline import apply_baseline
 from kchaos.engine.results.merge_shards import merge

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.lint.programs import program_notes
 from kchaos.engine.pipeline import prepare
 from kchaos.engine.request import Listener

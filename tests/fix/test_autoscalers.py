@@ -17,7 +17,7 @@ from kchaos.fix.kustomize import kustomization
 from kchaos.fix.recipes.autoscalers import lower_target
 from kchaos.fix.recipes.quotas import room_for
 from kchaos.fix.recipes.replicas import may_grow, with_replicas
-from kchaos.fix.weakness import Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Weakness
 from kchaos.models.manifests.load import Text, load
 from tests.fix.test_candidates import budget, workload
 
@@ -46,7 +46,7 @@ def draft_of(text: str, rendered: bool = False) -> Draft:
 
 def first_option(draft: Draft, rule: str, **figures: Any) -> tuple[Edit, ...]:
     weakness = Weakness(rule, W, W, Severity.ERROR, "", ("drain",), (), figures=figures)
-    return options(weakness, Scene(draft.objects, {}))[0].edits
+    return options(weakness, EditedObjects(draft.objects, {}))[0].edits
 
 
 def specs(draft: Draft, edits: Any) -> list[dict[str, Any]]:
@@ -65,14 +65,14 @@ def test_a_merge_keeps_the_default_metric_and_the_highest_bounds() -> None:
 
 def test_targets_are_lowered_except_for_memory() -> None:
     draft = draft_of(workload() + hpa("a", "maxReplicas: 9", "v1") + hpa("b", f"maxReplicas: 5, {MEMORY}") + keda())
-    old, memory, scaled = specs(draft, lower_target(W, 50, Scene(draft.objects, {})).edits)
+    old, memory, scaled = specs(draft, lower_target(W, 50, EditedObjects(draft.objects, {})).edits)
     assert old["targetCPUUtilizationPercentage"] == 40 and memory == specs(draft, [])[1]
     assert scaled["triggers"][0]["metadata"] == {"query": "up", "threshold": "0.25", "activationThreshold": "0.5"}
 
 
 def test_a_scaled_object_gets_its_own_fields() -> None:
     draft = draft_of(workload() + keda("idleReplicaCount: 0, minReplicaCount: 1, maxReplicaCount: 3"))
-    (spec,) = specs(draft, with_replicas(W, 4, Scene(draft.objects, {})))
+    (spec,) = specs(draft, with_replicas(W, 4, EditedObjects(draft.objects, {})))
     assert (spec["minReplicaCount"], spec["maxReplicaCount"]) == (4, 4) and "idleReplicaCount" not in spec
     assert specs(draft, first_option(draft, "KC220", cause="maximum", pods_needed=5))[0]["maxReplicaCount"] == 10
 
@@ -102,7 +102,7 @@ def test_a_quota_holds_the_surge_and_other_workloads() -> None:
     quota = document("v1", "ResourceQuota", "q", "hard: {pods: 50, requests.memory: 4Gi}")
     draft = draft_of(workload(container="        resources: {requests: {memory: 512Mi}}\n") + quota)
     running = {"resourcequotas": {"default/q": {"status": {"used": {"requests.memory": "3Gi"}}}}}
-    edits = list(room_for(W, 8, Scene(draft.objects, {}, running=running)))
+    edits = list(room_for(W, 8, EditedObjects(draft.objects, {}, running=running)))
     assert specs(draft, edits) == [{"hard": {"pods": 50, "requests.memory": "8Gi"}}]
 
 
@@ -112,8 +112,8 @@ def test_replicas_are_left_to_the_autoscaler() -> None:
 
 
 def test_a_database_gets_no_more_pods() -> None:
-    assert may_grow(W, Scene(draft_of(workload()).objects, {}))
-    assert not may_grow(W, Scene(draft_of(workload(image="mysql:8")).objects, {}))
+    assert may_grow(W, EditedObjects(draft_of(workload()).objects, {}))
+    assert not may_grow(W, EditedObjects(draft_of(workload(image="mysql:8")).objects, {}))
 
 
 A, B = (f"apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}}}\ndata: {{k: old}}\n" for name in "ab")

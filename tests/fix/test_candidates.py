@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.fix.candidates import TABLE, USER_RULE, options
-from kchaos.fix.weakness import Option, Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.models.manifests.load import Text, load
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.properties.catalog import CATALOG
@@ -36,7 +36,7 @@ def offered(
     """Return what is offered for a weakness of a workload in a text."""
     objects = {one.id: one for one in load([Text("a.yaml", text.encode())]).manifests}
     assert subject in objects or subject.startswith("Service/")
-    scene = Scene(objects, {"default/w": ("Deployment/default/w",)}, version)
+    scene = EditedObjects(objects, {"default/w": ("Deployment/default/w",)}, version)
     return options(Weakness(rule, root, subject, Severity.ERROR, summary, faults, ()), scene)
 
 

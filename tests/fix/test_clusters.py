@@ -7,17 +7,17 @@ import pytest
 import yaml
 
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.clusters.inputs import spread_of
-from kchaos.engine.clusters.layout_file import read_clusters
-from kchaos.engine.clusters.pipeline import execute, execute_verdict_only
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.inputs.settings import settings_for
+from kchaos.engine.inputs.settings.read import settings_for
+from kchaos.engine.modes.clusters.inputs.layout_file import read_clusters
+from kchaos.engine.modes.clusters.inputs.read import spread_of
+from kchaos.engine.modes.clusters.pipeline import execute, execute_verdict_only
 from kchaos.engine.request import RunRequest
 from kchaos.fix.clusters.files import draft_of, request_of, settings_texts
 from kchaos.fix.clusters.recipes import obstacle, options
 from kchaos.fix.clusters.suggest import suggest
 from kchaos.fix.suggest import FixLocations, describe_edits
-from kchaos.fix.weakness import Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Weakness
 from kchaos.models.manifests.load import Text
 from tests.models.karmada.objects import AGGREGATED, STATIC, policy
 from tests.support import SITUATIONS
@@ -68,7 +68,7 @@ def offered(rule):
     spread = spread_of(question, question.clusters)
     draft = draft_of(question, spread, list(settings_texts(question)))
     files = {ident: one.obj for ident, one in draft.objects.items() if "kind" not in one.obj}
-    scene = Scene({ident: one for ident, one in draft.objects.items() if ident not in files}, {})
+    scene = EditedObjects({ident: one for ident, one in draft.objects.items() if ident not in files}, {})
     found = {}
     for one in options(Weakness(rule, "", "Deployment/default/nginx", "error", "", (), ()), scene, spread, files):
         after = draft.with_edits(one.edits)

@@ -11,7 +11,7 @@ import pytest
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.inputs.settings import Accept, Settings
+from kchaos.engine.inputs.settings.read import Accept, Settings
 from kchaos.engine.pipeline import execute, prepare
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult

@@ -7,7 +7,7 @@ import pytest
 from kchaos.check.property import Severity
 from kchaos.fix.files import Draft
 from kchaos.fix.recipes.volumes import persistent_volume
-from kchaos.fix.weakness import Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Weakness
 from kchaos.models.manifests.load import Text, load
 from tests.support import one, step, system_of
 
@@ -32,7 +32,7 @@ def fixed(text: str, ident: str) -> str:
     texts = [Text("a.yaml", text.encode())]
     draft = Draft.of(load(texts).manifests, texts, ())
     weakness = Weakness("KC213", f"data {ident}", ident, Severity.WARNING, "", ("drain",), ())
-    (option,) = persistent_volume(ident, weakness, Scene(draft.objects, {}))
+    (option,) = persistent_volume(ident, weakness, EditedObjects(draft.objects, {}))
     assert ("StorageClass" in option.needs) == any(edit.op != "set" for edit in option.edits)
     return draft.with_edits(option.edits).texts["a.yaml"]
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.files import HelmOptions, read_paths
-from kchaos.engine.inputs.settings import FILE, Settings, load_settings
+from kchaos.engine.inputs.settings.read import FILE, Settings, load_settings
 from kchaos.engine.pipeline import execute_verdict_only
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.result import Result

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
+from tests.engine.campaign.races.planted import RACES
 from tests.mutants.registry import MUTANTS
 from tests.mutants.targets import TARGETS
-from tests.races.planted import RACES
 from tests.support import ROOT
 
 PAGE = (ROOT / "docs/trust/mutants.md").read_text(encoding="utf-8")

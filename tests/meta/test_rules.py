@@ -158,4 +158,4 @@ def test_no_import_cycles() -> None:
     """Imports inside functions count; imports for type checking do not. A cycle raises CycleError and is named."""
     graph = grimp.build_graph("kchaos", exclude_type_checking_imports=True, cache_dir=None)
     imported = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
-    assert "kchaos.models.cluster" in TopologicalSorter(imported).static_order()
+    assert "kchaos.models.cluster.simulated" in TopologicalSorter(imported).static_order()

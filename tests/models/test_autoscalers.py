@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.models.autoscalers import autoscaler_of, autoscalers, contradict, keda_autoscalers, replicas_of
+from kchaos.models.autoscaling.autoscalers import autoscaler_of, autoscalers, contradict, keda_autoscalers, replicas_of
 
 WEB = "Deployment/default/web"
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kchaos.commands import conform as command
+from kchaos.commands.conform import command
 from kchaos.errors import InvalidScenario
 from kchaos.models.conform.judge import judge
 from kchaos.models.conform.stories import run_story

@@ -2,8 +2,8 @@
 
 import pytest
 
-from kchaos.models.datastores import Importance, Lifetime, store, stores
-from kchaos.models.datavolume import volume_advice
+from kchaos.models.datastores.data_volume import volume_advice
+from kchaos.models.datastores.detect import Importance, Lifetime, store, stores
 from kchaos.models.manifests.redact import hashed
 from kchaos.models.programs.images import programs_in
 

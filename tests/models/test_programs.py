@@ -3,11 +3,11 @@
 import pytest
 import yaml
 
-from kchaos.engine.inputs.settings import load_settings
-from kchaos.engine.inputs.settings_programs import check_programs
+from kchaos.engine.inputs.settings.programs import check_programs
+from kchaos.engine.inputs.settings.read import load_settings
 from kchaos.errors import InvalidScenario
-from kchaos.models.datastores import Importance, store
-from kchaos.models.datavolume import plan, volume_advice
+from kchaos.models.datastores.data_volume import plan, volume_advice
+from kchaos.models.datastores.detect import Importance, store
 from kchaos.models.manifests.redact import redact
 from kchaos.models.programs.catalogue import Program, built_in, own_programs
 from kchaos.models.programs.voters import ensembles

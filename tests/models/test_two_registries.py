@@ -11,7 +11,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.patch import merge_patch
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import by_kind
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.sim.world import World
 from tests.models.rest.api import Api
 

@@ -14,7 +14,7 @@ from kchaos.engine.simulation.session import Session, run
 from kchaos.engine.simulation.system import build
 from kchaos.models.api.tree import put
 from kchaos.models.apiserver.store import Store
-from kchaos.models.cluster import STEP_S
+from kchaos.models.cluster.simulated import STEP_S
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
 from kchaos.models.controllers.nodelifecycle_decide import UNREACHABLE
 from kchaos.models.upkeep.stretch import Stretch

@@ -10,12 +10,12 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator, Sequence
 
+from tests.engine.campaign.races.planted import RACES
 from tests.mutants.hunt import Killed, hunt, planted
 from tests.mutants.mechanical import Verdict, judge
 from tests.mutants.mutant import Mutant
 from tests.mutants.registry import MODULES
 from tests.mutants.targets import EQUIVALENT, TARGETS
-from tests.races.planted import RACES
 from tests.support import ROOT
 
 PAGE = ROOT / "docs/trust/mutants.md"
@@ -30,7 +30,7 @@ the mutant. *Example* is the one that found it. *Steps* are counted after shrink
 """
 RACING = """## Races
 
-These show only when a fault fires at the right event (`tests/races/`). `--sweep triggers` finds them and shrinks
+These show only when a fault fires at the right event (`tests/engine/campaign/races/`). `--sweep triggers` finds them and shrinks
 them to at most eight steps; the plain sweep misses them.
 """
 MECHANICAL = """## Mechanical

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
-from kchaos.engine.inputs.settings import Settings
-from kchaos.models.topology import Topology, spread_over_zones
+from kchaos.engine.inputs.settings.read import Settings
+from kchaos.models.node.topology import Topology, spread_over_zones
+from tests.engine.campaign.races import world
 from tests.mutants.mutant import Application
-from tests.races import world
 
 WEB = Application("web", world.WEB)
 """A Deployment of three behind a Service."""

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 import pytest
 
-from kchaos.engine.inputs.settings import Settings
-from kchaos.models.topology import Topology, spread_over_zones
+from kchaos.engine.inputs.settings.read import Settings
+from kchaos.models.node.topology import Topology, spread_over_zones
 from kchaos.scenario import Step
 
 Patch = pytest.MonkeyPatch

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kchaos.models import machines
+from kchaos.models.cluster import machines
 from kchaos.models.network import audit, compiler, hops, records
 from kchaos.models.network.overlay import Lease
 from kchaos.models.network.proxy import Proxy

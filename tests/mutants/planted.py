@@ -16,9 +16,9 @@ from contextlib import contextmanager
 from types import CodeType
 from typing import NamedTuple
 
-from kchaos.engine.security.machine import SecurityMachine
-from kchaos.engine.security.search import explore
-from kchaos.engine.support.workers import seldom_collect
+from kchaos.harness.pools.workers import seldom_collect
+from kchaos.security.machine.machine import SecurityMachine
+from kchaos.security.machine.search import explore
 from tests.mutants.hunt import forget_caches
 from tests.mutants.mechanical import code_of, function_of, functions, make, sample, sites
 from tests.mutants.planted_faults import FAULTS, Fault

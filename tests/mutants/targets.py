@@ -9,7 +9,7 @@ CONTROLLERS, SCHEDULER, SECURITY, NETWORK = (
     f"{HERE}{one}/" for one in ("controllers", "scheduler", "security", "network")
 )
 RECORDED = f"{HERE}test_conform.py"
-MACHINE = "tests/engine/security/test_machine.py::test_two_thousand_steps"
+MACHINE = "tests/security/machine/test_machine.py::test_two_thousand_steps"
 
 
 def _of(module: str, *tests: str, only: tuple[str, ...] = (), count: int = 12) -> Target:

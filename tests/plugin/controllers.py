@@ -14,8 +14,8 @@ from http.client import HTTPResponse, HTTPSConnection
 from pathlib import Path
 from typing import Any
 
-from kchaos.engine.up.client_settings import own_entries
 from kchaos.models.api.tree import Obj
+from kchaos.up.clients.settings import own_entries
 
 CRD = """
 apiVersion: apiextensions.k8s.io/v1

@@ -6,11 +6,11 @@ import json
 
 import pytest
 
-from kchaos.engine.operator.options import Options
-from kchaos.engine.operator.outcome import Outcome, Proof
-from kchaos.engine.operator.setup import Case, Setup
 from kchaos.history.operator.steps import Fault
 from kchaos.history.operator.trace import Problem, Trace
+from kchaos.operators.campaign.options import Options
+from kchaos.operators.campaign.outcome import CampaignOutcome, Proof
+from kchaos.operators.setup import Case, Setup
 from kchaos.reports import session  # noqa: F401  # or each session in this process would import it anew
 from kchaos.testing.operator_campaigns import campaign
 from tests.plugin.conftest import Project
@@ -50,11 +50,11 @@ class Campaigns:
         )
         return Proof(problem, case, Trace(operations=case.setup.operations), (2 * self.broken, 2))
 
-    def run_campaign(self, setup: Setup, options: Options, _: object, launcher: object) -> Outcome:
+    def run_campaign(self, setup: Setup, options: Options, _: object, launcher: object) -> CampaignOutcome:
         self.searches.append((setup, options, launcher))
         faults = (Fault(kind="crash-answered", operation=1),)
         proof = self._proof(Case(setup=setup, faults=faults, id="KC502", root="twice", summary="twice", patience_s=3))
-        return Outcome(setup, proof.trace, proofs=[proof] * self.broken, interrupted=self.interrupted)
+        return CampaignOutcome(setup, proof.trace, proofs=[proof] * self.broken, interrupted=self.interrupted)
 
     def replay(self, case: Case, times: int, launcher: object) -> Proof:
         self.replays.append(case)

@@ -26,7 +26,7 @@ from kchaos import ChaosRun, ClusterMachine, SimulatedCluster, chaos, invariant
 
 
 def test_installed(kube_api):
-    from kchaos.server import serve
+    from kchaos.up.http import serve
 
     assert "site-packages" in kchaos.__file__
     assert type(serve.__loader__).__name__ == "SourceFileLoader"  # rewriting its asserts would take seconds

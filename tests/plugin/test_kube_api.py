@@ -16,10 +16,10 @@ from typing import Any
 import pytest
 
 from kchaos import KubeApi
-from kchaos.engine.up.background import Address
-from kchaos.engine.up.remote import connect
 from kchaos.errors import InvalidScenario
 from kchaos.testing.cluster import Refused
+from kchaos.up.clients.remote import connect
+from kchaos.up.cluster.background import Address
 from tests.plugin.conftest import Project
 from tests.plugin.controllers import CRD, MAPS, NOTE, ask, opened
 

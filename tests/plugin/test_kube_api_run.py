@@ -17,11 +17,11 @@ from typing import Any
 import pytest
 
 from kchaos import KubeApi
-from kchaos.engine.operator import in_process
-from kchaos.engine.operator.in_process import InProcess, function_of
-from kchaos.engine.operator.in_process_kopf import _of_file, _of_module
-from kchaos.engine.operator.process import Start
 from kchaos.errors import InvalidScenario
+from kchaos.operators.trial import in_process
+from kchaos.operators.trial.in_process import InProcess, function_of
+from kchaos.operators.trial.in_process_kopf import _of_file, _of_module
+from kchaos.operators.trial.process import Start
 from kchaos.pki.served import make_pki
 from kchaos.testing import kube_api_runs
 from tests.plugin.controllers import CRD, NOTE, polling, until, watching

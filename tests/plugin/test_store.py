@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from kchaos.real.leases import home
+from kchaos.etcd.client.leases import home
 from kchaos.scenario import load
 from tests.plugin.conftest import Project
 
@@ -214,7 +214,7 @@ def test_the_users_own_flakiness_and_failures_under_xdist(project: Project) -> N
 @pytest.mark.soak
 def test_an_unknown_verdict_of_etcd_does_not_pass(project: Project) -> None:
     no_reads = (
-        "from kchaos.engine.on_etcd.etcd import RealEtcd\nasync def skip(self): pass\nRealEtcd.final_reads = skip"
+        "from kchaos.engine.modes.on_etcd.etcd import RealEtcd\nasync def skip(self): pass\nRealEtcd.final_reads = skip"
     )
     project.test(no_reads, "conftest.py")
     project.test(machine(SMALL + "    examples = 1") + "def test(cluster): cluster.judge()")

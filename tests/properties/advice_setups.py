@@ -9,10 +9,10 @@ import msgspec
 
 from kchaos.check.property import Violation
 from kchaos.engine.environment.volume_claims import FROM_TOPOLOGY
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.system import build, inputs_of
-from kchaos.models.topology import NodeSpec, Topology
+from kchaos.models.node.topology import NodeSpec, Topology
 from kchaos.scenario import At, Step
 from tests.support import SITUATIONS, loaded, one, step
 

@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.check.property import Context
 from kchaos.history.view import View
-from kchaos.models.autoscalers import keda_autoscalers
+from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.properties.advice import (
     Spread,
     drain_advice,

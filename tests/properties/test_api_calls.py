@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from kchaos.check.property import Context, Severity
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.history.view import View
 from kchaos.properties.api_calls import ApiCall, cause, rules_for

@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.check.property import Context, Monitors
 from kchaos.history.view import View
-from kchaos.models.autoscalers import metrics_of
+from kchaos.models.autoscaling.autoscalers import metrics_of
 from kchaos.models.controllers import autoscaler, autoscaler_behavior, autoscaler_decide, autoscaler_metrics
 from kchaos.properties.autoscalers import PROPERTIES
 from tests.models.podscaling.shop import hpa, running, web

@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.models.certificates import holders, renewal
+from kchaos.models.certificates import issued as holders
+from kchaos.models.certificates import renewal
 from kchaos.models.certificates.kubeadm import CLIENT, KUBELET, ORDER
 from kchaos.models.security.authentication import Certificate, of_certificate
 from tests.models.certificates.runs import under

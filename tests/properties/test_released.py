@@ -9,8 +9,8 @@ import pytest
 
 from kchaos.models.controllers import podgc, replicaset_victims
 from kchaos.properties.released import digests, edited, replaced, unaltered
+from tests.engine.campaign.races.planted import RACES
 from tests.mutants.registry import MUTANTS
-from tests.races.planted import RACES
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.inputs.settings import Accept, Settings
+from kchaos.engine.inputs.settings.read import Accept, Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.system import build
 from kchaos.engine.story.sentences import story

@@ -1,11 +1,11 @@
-"""The API servers' answers against a small history. Whole runs with planted bugs are in tests/on_etcd."""
+"""The API servers' answers against a small history. Whole runs with planted bugs are in tests/engine/modes/on_etcd."""
 
 import pytest
 
 from kchaos.check.property import Context, Monitors
 from kchaos.history.record import Mark, Write
 from kchaos.properties.store import PROPERTIES
-from tests.on_etcd.planted import PLANTED
+from tests.engine.modes.on_etcd.planted import PLANTED
 
 HISTORY = [
     Write(0, type_, "secrets", "default/a", revision, "user", {}, None)

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Request
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from tests.engine.lint.test_manifests import APP, result_of
 from tests.properties.objects import pod, replica_set
 from tests.properties.planted import Case, Cases, Found, History, about

@@ -7,8 +7,8 @@ from typing import Any
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict
-from kchaos.engine.etcd.result import Coverage, EtcdFinding, EtcdResult, FaultLine
-from kchaos.history.etcd.operations import KeyState, Operation, Outcome, mark_data
+from kchaos.etcd.checkers.operations import KeyState, Operation, Outcome, mark_data
+from kchaos.etcd_campaigns.real.result import Coverage, EtcdFinding, EtcdResult, FaultLine
 from kchaos.history.record import Header, Mark, Run
 
 MEMBERS = ("m1", "m2", "m3")

@@ -17,10 +17,10 @@ from rich.console import Console
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.cli import run_cli
-from kchaos.commands.file_types import MARKDOWN, PAGE, type_of
-from kchaos.commands.report import read_result
-from kchaos.engine.results.replay_command import replay_options
+from kchaos.commands.saved.file_types import MARKDOWN, PAGE, type_of
+from kchaos.commands.saved.report import read_result
 from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, Result, WorkloadResult
+from kchaos.harness.replay_command import replay_options
 from kchaos.reports import session
 from kchaos.reports.headline import application_name, entries, headline, tone
 from kchaos.reports.html import html

@@ -14,7 +14,7 @@ import pytest
 from rich.console import Console
 
 from kchaos.cli import run_cli
-from kchaos.engine.results.replay_command import replay_options
+from kchaos.harness.replay_command import replay_options
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.pytest_snippet import pytest_file
 from kchaos.reports.terminal import show

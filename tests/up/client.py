@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
-from kchaos.engine.support.kubeconfig import entries, read
-from kchaos.engine.up.kubeconfig import NAME
-from kchaos.engine.up.remote import tls_context
+from kchaos.harness.clients.kubeconfig import entries, read
+from kchaos.up.clients.kubeconfig import NAME
+from kchaos.up.clients.remote import tls_context
 
 T = TypeVar("T")
 PODS = "/api/v1/namespaces/default/pods"

@@ -8,12 +8,12 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from kchaos.engine.up.application import Application
-from kchaos.engine.up.boot import Booted, boot_in_memory
-from kchaos.engine.up.live import Live, Trust
 from kchaos.models.api.request import Identity
+from kchaos.models.node.topology import Topology, spread_over_zones
 from kchaos.models.served.cluster import ServedCluster
-from kchaos.models.topology import Topology, spread_over_zones
+from kchaos.up.cluster.application import Application
+from kchaos.up.cluster.boot import Booted, boot_in_memory
+from kchaos.up.cluster.live import Live, Trust
 
 TOKENS = {"root": Identity("root", ("system:masters",)), "alice": Identity("alice")}
 Start = Callable[..., tuple[Live, Booted]]

@@ -10,13 +10,13 @@ from http.client import HTTPResponse
 from pathlib import Path
 from typing import Any
 
-from kchaos.engine.up.application import Application
-from kchaos.engine.up.options import Listener, UpOptions
-from kchaos.engine.up.serving import Run
-from kchaos.engine.up.stage import Stage
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
+from kchaos.up.cluster.application import Application
+from kchaos.up.cluster.supervisor import Supervisor
+from kchaos.up.options import Listener, UpOptions
+from kchaos.up.serving import Run
 from tests.up.client import Api
 
 THREE_NODES = Application(spread_over_zones(3, 3))
@@ -25,7 +25,7 @@ THREE_NODES = Application(spread_over_zones(3, 3))
 class Staged:
     """Each method runs the loop until it is done."""
 
-    def __init__(self, stage: Stage, warnings: list[str]) -> None:
+    def __init__(self, stage: Supervisor, warnings: list[str]) -> None:
         self.stage, self.warnings = stage, warnings
         self.api = Api(stage.kubeconfig)
 

@@ -21,6 +21,8 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from kchaos.etcd.cluster.ports import HOST
+from kchaos.etcd.cluster.single import Member
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.certificates.kubeadm import DAY_S, LIFE_S
@@ -30,14 +32,12 @@ from kchaos.models.security.signing_requests import CLIENT, NODE_CLIENT, NODE_SE
 from kchaos.pki.authority import Authority, Pair, load_certificates, load_key, new_key
 from kchaos.pki.make import kubeconfig, make_files, token_files, write_files
 from kchaos.pki.token_key import TokenKey
-from kchaos.real.ports import HOST
-from kchaos.real.single import Member
 from tests.conftest import tool
-from tests.on_etcd.real_apiserver import real_apiserver
+from tests.engine.modes.on_etcd.real_apiserver import real_apiserver
+from tests.etcd.wal.real import put, workspace
 from tests.pki.clients import issued, signing_request, tls
 from tests.up.client import eventually
 from tests.up.running import running
-from tests.wal.real import put, workspace
 
 REQUESTS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 SECRETS = "/api/v1/namespaces/kube-system/secrets"

@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.up.api_only import api_only
 from kchaos.models.api.pods import is_true, ready
 from kchaos.models.api.request import Identity
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import leaves
+from kchaos.up.cluster.api_only import api_only
 from tests.models.served.harness import WIDGETS, deployment, pod
 from tests.support import ROOT
 from tests.up.client import CONFIGMAPS, PODS, Api, eventually

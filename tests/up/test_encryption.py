@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.up.encryption_file import read_providers
 from kchaos.errors import InvalidScenario
 from kchaos.models.storage.encryption import AesKey
+from kchaos.up.encryption.config import read_providers
 from tests.support import ROOT
 from tests.up.client import Api, eventually
 from tests.up.running import running

@@ -8,15 +8,15 @@ from typing import Any
 
 import pytest
 
-from kchaos.commands.inject import _injected, _order
-from kchaos.engine.on_etcd.faults import SELF_ENDING
-from kchaos.engine.up.fault_needs import check_needs, is_one_shot
-from kchaos.engine.up.live import Live
-from kchaos.engine.up.remote import PATH
+from kchaos.commands.up.inject import _injected, _order
+from kchaos.engine.modes.on_etcd.faults import SELF_ENDING
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Impersonation, Request
 from kchaos.models.faults.etcd import PREFIX, etcd_catalog
+from kchaos.up.clients.remote import PATH
+from kchaos.up.cluster.live import Live
+from kchaos.up.faults.needs import check_needs, is_one_shot
 from tests.models.served.harness import deployment
 from tests.up.conftest import Start
 from tests.up.test_faults import ROOT, Endpoint, _pass

@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.up.boot import Booted
-from kchaos.engine.up.fault_needs import is_one_shot
-from kchaos.engine.up.faults import Faults
-from kchaos.engine.up.live import Live
-from kchaos.engine.up.remote import PATH
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import is_true
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.security.authentication import Bearer
+from kchaos.up.clients.remote import PATH
+from kchaos.up.cluster.boot import Booted
+from kchaos.up.cluster.live import Live
+from kchaos.up.faults.endpoint import Faults
+from kchaos.up.faults.needs import is_one_shot
 from tests.models.served.harness import deployment, pod
 from tests.up.conftest import Start
 

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from kchaos.engine.up.gates import parse_gates
 from kchaos.errors import InvalidScenario
 from kchaos.models.openapi.builtin import gate_warnings
+from kchaos.up.cluster.feature_gates import parse_gates
 from tests.models.admission.policy_objects import GROUP, bound, mutating, validating
 from tests.up.client import Api, eventually
 from tests.up.running import running

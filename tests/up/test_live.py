@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.up import backend
-from kchaos.engine.up.live import Live
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.workqueue import WorkQueue
-from kchaos.models.controlplane import APISERVER, MANAGER, RESTART_S
+from kchaos.models.controlplane.plane import APISERVER, MANAGER, RESTART_S
+from kchaos.up.cluster import backend
+from kchaos.up.cluster.live import Live
 from tests.up.conftest import Start
 
 

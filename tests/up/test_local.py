@@ -11,13 +11,13 @@ from typing import TypeVar
 import pytest
 import yaml
 
-from kchaos.engine.up.application import Application
-from kchaos.engine.up.local import LocalCluster, start_local
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.crd import definition_checks
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.pki.served import make_pki
+from kchaos.up.cluster.application import Application
+from kchaos.up.cluster.local import LocalCluster, start_local
 from tests.plugin.controllers import CRD, NOTE
 
 T = TypeVar("T")

@@ -13,10 +13,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kchaos.engine.up.faults import PATH as FAULTS
-from kchaos.engine.up.metrics import PATH, attached
-from kchaos.models.exporters import nodes, state
+from kchaos.models.exporters import nodes
 from kchaos.models.exporters.families import KUBELET_PATHS
+from kchaos.models.exporters.kube_state import exporter as state
+from kchaos.up.faults.endpoint import PATH as FAULTS
+from kchaos.up.metrics.endpoint import PATH, attached
 from tests.conftest import tool
 from tests.up.client import PODS, Api, eventually
 from tests.up.prometheus import filled, scraping, unknown

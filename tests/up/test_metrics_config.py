@@ -5,7 +5,7 @@ import tempfile
 
 import yaml
 
-from kchaos.engine.up import metrics_config
+from kchaos.up.metrics import config as metrics_config
 
 
 def test_only_what_a_killed_cluster_has_left_is_removed(tmp_path, monkeypatch):

@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.up import kubeconfig, state
+from kchaos.up.clients import kubeconfig
+from kchaos.up.state import folder as state
 
 REAL = "clusters: [{name: production, cluster: {server: 'https://127.0.0.1:1'}}]\n"
 SAVED = {"format": "kchaos-state", "version": 1, "port": 0, "signing_key": "", "layout": {}, "inputs": None}

@@ -12,18 +12,18 @@ from http.client import IncompleteRead
 import msgspec
 import pytest
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.system import build, inputs_of
-from kchaos.engine.up import stage as stage_module
-from kchaos.engine.up.application import Application
-from kchaos.engine.up.backend import HOST
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.pods import is_true
 from kchaos.models.api.tree import get
 from kchaos.models.api.versions import DEFAULT
 from kchaos.models.apiserver.store import at_version
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.topology import Autoscale, Topology
+from kchaos.models.node.topology import Autoscale, Topology
+from kchaos.up.cluster import supervisor as stage_module
+from kchaos.up.cluster.application import Application
+from kchaos.up.cluster.backend import HOST
 from tests.up.client import CONFIGMAPS, PODS
 from tests.up.staged import THREE_NODES, staged
 from tests.up.test_faults import ARGUMENTS, TARGETS, UNFIT

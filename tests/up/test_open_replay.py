@@ -7,9 +7,9 @@ from contextlib import ExitStack
 
 import pytest
 
-from kchaos.engine.up.replay import boot_replay
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.pods import uid
+from kchaos.up.state.replay import boot_replay
 from tests.up.client import CONFIGMAPS, PODS
 from tests.up.staged import staged
 from tests.up.test_command import SCENARIO

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from kchaos.engine.on_etcd.options import EtcdOptions
+from kchaos.engine.modes.on_etcd.options import EtcdOptions
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import is_true
@@ -194,8 +194,8 @@ def test_on_etcd_time_obeys_and_moments_are_refused(tmp_path):
 
 
 def test_a_pause_leaves_a_busy_second_to_later_turns(up, monkeypatch):
-    monkeypatch.setattr("kchaos.engine.up.pump.RUSH_S", 0.0)
-    monkeypatch.setattr("kchaos.engine.up.pump.LONGEST_TURN_S", -1.0)
+    monkeypatch.setattr("kchaos.up.cluster.real_time.RUSH_S", 0.0)
+    monkeypatch.setattr("kchaos.up.cluster.real_time.LONGEST_TURN_S", -1.0)
     live, done = up.stage.live, []
     live.pause()
     live.clock.step(time.time() - 1, 1)

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from kchaos.engine.up import kubeconfig
-from kchaos.engine.up.leftovers import remove_leftovers
-from kchaos.real import leases
+from kchaos.etcd.client import leases
+from kchaos.up.clients import kubeconfig
+from kchaos.up.leftovers import remove_leftovers
 from tests.models.served.harness import pod
 from tests.up.client import CONFIGMAPS, PODS, Api, eventually
 from tests.up.running import running

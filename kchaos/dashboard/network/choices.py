@@ -13,7 +13,7 @@ from kchaos.engine.story.lanes import natural
 from kchaos.models.api.pods import controller_uid, labels, namespace, ready
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.network.admits import Port, blocks, subject
 
 MAX_OPTIONS = 200

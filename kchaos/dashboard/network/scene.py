@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from kchaos.dashboard.story.hosts import servers_down
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.entrance.legs import reachable
 from kchaos.models.network.addresses import number
 from kchaos.models.network.base_chains import with_masquerade

@@ -9,7 +9,7 @@ from kchaos.dashboard.story.lines import Phrase, Ref
 from kchaos.dashboard.story.requests import percent, reason_words
 from kchaos.dashboard.viewer import Viewer
 from kchaos.models.api.tree import get
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.entrance.addon import Entrance
 from kchaos.models.entrance.legs import DEAD_NODE, NO_LOCAL_POD
 from kchaos.models.entrance.routes import EXACT, PREFIX, Route

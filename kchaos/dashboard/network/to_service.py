@@ -13,11 +13,11 @@ from kchaos.dashboard.story.lines import Phrase, Ref
 from kchaos.dashboard.story.marks import linked
 from kchaos.dashboard.story.writes import service_of
 from kchaos.engine.story.packets import ANSWER
-from kchaos.engine.support.words import counted, listed
+from kchaos.harness.words import counted, listed
 from kchaos.models.api.pods import labels, name, namespace
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.network.addresses import net, number, text_of
 from kchaos.models.network.admits import policies_blocking_dns, selecting_policies, subject
 from kchaos.models.network.compiler import Options, assemble, chain_name, fragment, in_use

@@ -14,7 +14,7 @@ from kchaos.engine.story.packets import ANSWER, describe_nodes, sides
 from kchaos.engine.story.timeline import CONTROL
 from kchaos.models.api.pods import is_true, phase
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.sim.network import Link
 
 APART = 12

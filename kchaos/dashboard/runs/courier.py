@@ -15,8 +15,8 @@ from urllib.parse import quote
 
 from kchaos.dashboard.runs import PATH
 from kchaos.dashboard.runs.news import HEARTBEAT_S, KILLED, MAX_FILE_BYTES, MAX_PACKED_BYTES
-from kchaos.engine.up.remote import Remote, connect
 from kchaos.errors import InvalidScenario, KchaosError
+from kchaos.up.clients.remote import Remote, connect
 
 PATIENCE_S = 60.0
 """A cluster that opens a large replay answers nobody meanwhile."""

@@ -12,13 +12,13 @@ from kchaos.dashboard.runs.news import MAX_ROWS, Found, Moment, Row, Table
 from kchaos.dashboard.runs.of_run import show_result, show_verdict
 from kchaos.dashboard.runs.publisher import Publisher
 from kchaos.engine.results.result import Result
-from kchaos.history.etcd.operations import OP, operation_of
+from kchaos.etcd.checkers.operations import OP, operation_of
 from kchaos.history.record import Entry, Mark
 from kchaos.reports.etcd.verdict import headline
 from kchaos.reports.etcd.words import describe_request, describe_response, shortened
 
 if TYPE_CHECKING:
-    from kchaos.engine.etcd.result import EtcdResult
+    from kchaos.etcd_campaigns.real.result import EtcdResult
 
 OPERATIONS = 5
 CELL = 100

@@ -10,15 +10,15 @@ from kchaos.check.verdict import fingerprint
 from kchaos.dashboard.runs.news import MAX_ROWS, REPORT, Found, Moment, Row, Table
 from kchaos.dashboard.runs.of_run import NOT_YET, Rate, found_of, up_command
 from kchaos.dashboard.runs.publisher import Publisher
-from kchaos.engine.operator.options import Listener
-from kchaos.engine.operator.outcome import Outcome, Tried
-from kchaos.engine.operator.result import OperatorFinding, OperatorResult
-from kchaos.engine.operator.result_secrets import Hider
-from kchaos.engine.up.objects_file import DIFFERS, moment_beside
 from kchaos.history.operator.steps import Fault
 from kchaos.history.operator.trace import Problem
+from kchaos.operators.campaign.options import Listener
+from kchaos.operators.campaign.outcome import CampaignOutcome, Tried
+from kchaos.operators.result.document import OperatorFinding, OperatorResult
+from kchaos.operators.result.secrets import Hider
 from kchaos.reports.operator import words
 from kchaos.reports.operator.page import html
+from kchaos.up.state.objects_file import DIFFERS, moment_beside
 
 _TONES = {"held": "pass", "problem": "fail", "healed late": "warning"}
 
@@ -34,7 +34,7 @@ class OperatorNews:
         self._findings: list[Found] = []
         self.listener = Listener(self._learnt, self._found, self._progress, self._began, self._tried)
 
-    def _learnt(self, outcome: Outcome) -> None:
+    def _learnt(self, outcome: CampaignOutcome) -> None:
         self._inner.learnt(outcome)
         self._outcome, self._hider, self._rate = outcome, Hider(outcome), Rate()
         for proof in outcome.proofs:

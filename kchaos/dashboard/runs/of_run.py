@@ -16,8 +16,8 @@ from kchaos.engine.campaign.examples import CaseKind, Example
 from kchaos.engine.findings.replays import MAX_STORIES
 from kchaos.engine.inputs.property_rules import merge_properties
 from kchaos.engine.request import RunRequest
-from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
+from kchaos.harness.replay_command import replay_command
 from kchaos.properties.user.declared import Declared
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.headline import headline, object_label, open_findings, tone

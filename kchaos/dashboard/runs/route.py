@@ -14,8 +14,8 @@ from kchaos.models.security.escalation import MASTERS
 
 if TYPE_CHECKING:
     from kchaos.dashboard.server import Dashboard
-    from kchaos.engine.up.stage import Stage
-    from kchaos.server.caller import Caller
+    from kchaos.up.cluster.supervisor import Supervisor
+    from kchaos.up.http.caller import Caller
 
 _TARGET = re.compile(rf"{PATH}/([0-9a-f-]{{1,40}})(?:/(\w[\w.-]{{0,99}}))?")
 
@@ -26,7 +26,7 @@ def board_of(dashboard: Dashboard) -> Board:
     return board
 
 
-async def take(dashboard: Dashboard, stage: Stage, caller: Caller) -> None:
+async def take(dashboard: Dashboard, stage: Supervisor, caller: Caller) -> None:
     """Answer an administrator's request. Raises ApiError."""
     live, exchange = stage.live, caller.exchange
     identity = live.control.security.authenticator.authenticate(caller.credential, live.wall_s())

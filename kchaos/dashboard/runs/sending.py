@@ -21,8 +21,8 @@ from pathlib import Path
 from kchaos.dashboard.runs import PATH
 from kchaos.dashboard.runs.courier import Load, merge
 from kchaos.dashboard.runs.publisher import Parcel, Publisher, plain
-from kchaos.engine.up.remote import connect
 from kchaos.errors import KchaosError
+from kchaos.up.clients.remote import connect
 
 FIRST_S, LAST_S = 2.0, 5.0
 """The longest wait for a cluster that hangs, before the run and after it."""

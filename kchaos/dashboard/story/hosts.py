@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from kchaos.dashboard.story.lines import FAULTS, Fact, Sort
-from kchaos.models.cluster import Cluster
-from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER, ControlPlane
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.controlplane.plane import APISERVER, MANAGER, SCHEDULER, ControlPlane
 
 OFF, FROZEN, CUT = "off", "frozen", "cut off"
 LEADERS = {MANAGER: "controller manager", SCHEDULER: "scheduler"}

@@ -19,12 +19,12 @@ from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.eviction import matching_pdbs
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.cluster import Cluster
-from kchaos.models.served.scene import LEAD_S
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.served.runtime_state import LEAD_S
 
 if TYPE_CHECKING:
-    from kchaos.engine.up.live import Live
-    from kchaos.engine.up.stage import Stage
+    from kchaos.up.cluster.live import Live
+    from kchaos.up.cluster.supervisor import Supervisor
 
 TOGETHER_S = 1.0
 """Real seconds. What a user writes with shorter pauses, as one kubectl command does, is one cause."""
@@ -53,7 +53,7 @@ class Kept(NamedTuple):
 class Story:
     """The narrator of a stage's cluster of now; None while that is an API server alone."""
 
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, stage: Supervisor) -> None:
         self.narrator: Narrator | None = None
         stage.each_life(self._follow)
         stage.keep(_KEPT, lambda: self.narrator and self.narrator.kept())

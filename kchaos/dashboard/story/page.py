@@ -15,9 +15,9 @@ from kchaos.dashboard.story.requests import MAX_ENDPOINTS, MAX_SERVICES, failure
 from kchaos.dashboard.story.waits import Wait, waits
 from kchaos.dashboard.story.wording import BREAK, Words, may_see, plain, sentence
 from kchaos.dashboard.viewer import Viewer
-from kchaos.engine.up.stage import LONGEST_STEP_S
-from kchaos.models.cluster import Cluster
-from kchaos.models.machines import MAX_WITH_PROXIES
+from kchaos.models.cluster.machines import MAX_WITH_PROXIES
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.up.cluster.supervisor import LONGEST_STEP_S
 
 LINES = 60
 """A longer story is shown without its middle, unless the viewer asks for all."""

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from kchaos.dashboard.story.lines import Fact, Sort
 from kchaos.engine.story.packets import REASONS
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.network.services import service_ports
 
 MAX_SERVICES = 200

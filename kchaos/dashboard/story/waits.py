@@ -11,11 +11,11 @@ from kchaos.models.api.pods import condition, controller_of, ended, terminating
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.attachdetach import AttachDetachController
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController
 from kchaos.models.controllers.tainteviction import TaintEvictionController
-from kchaos.models.controlplane import MANAGER, ControlPlane
+from kchaos.models.controlplane.plane import MANAGER, ControlPlane
 from kchaos.models.node.runtime import ContainerRuntime
 
 

@@ -19,7 +19,7 @@ from kchaos.engine.campaign.coverage import transitions
 from kchaos.engine.campaign.trigger_sweep import EventPattern, event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.figures import Figures, measure
-from kchaos.engine.simulation.session import ClusterCheck, Outcome, run
+from kchaos.engine.simulation.session import ClusterCheck, FinishedRun, run
 from kchaos.engine.simulation.system import build
 from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.scenario import At, Scenario, Step
@@ -153,7 +153,7 @@ class Variants:
             self._booted[key] = boot(system, key.seed)
         return system, self._booted[key]
 
-    def run(self, case: Case, look: ClusterCheck | None = None) -> Outcome:
+    def run(self, case: Case, look: ClusterCheck | None = None) -> FinishedRun:
         """Run a case."""
         return run(*self.of(case), case.scenario, look=look)
 
@@ -169,7 +169,7 @@ class Variants:
         return self.whole(one.case)
 
 
-def example(variants: Variants, number: int, case: Case) -> tuple[Example, Outcome]:
+def example(variants: Variants, number: int, case: Case) -> tuple[Example, FinishedRun]:
     """Run one example."""
     system, booted = variants.of(case)
     try:
@@ -182,7 +182,7 @@ def example(variants: Variants, number: int, case: Case) -> tuple[Example, Outco
     return summarised(system, number, case, outcome), outcome
 
 
-def summarised(system: System, number: int, case: Case, outcome: Outcome) -> Example:
+def summarised(system: System, number: int, case: Case, outcome: FinishedRun) -> Example:
     """Return what a campaign keeps of a run."""
     figures = measure(outcome.run, system.settings.get("rates", {}), charts=case.sort is CaseKind.LEVEL1)
     found = tuple(

@@ -10,16 +10,16 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from kchaos.engine.simulation.boot import Boot, System
-from kchaos.models.apart import Key
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import controller_of, labels, namespace, ready, terminating
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.selectors import Predicate, compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED, pod_template, selector_of
-from kchaos.models.datastores import store
+from kchaos.models.cluster.apart import Key
+from kchaos.models.cluster.machines import MAX_WITH_PROXIES
+from kchaos.models.datastores.detect import store
 from kchaos.models.entrance.routing import controller_workloads
-from kchaos.models.machines import MAX_WITH_PROXIES
 
 WORKLOADS = ("cronjobs", "deployments", "statefulsets", "daemonsets", "replicationcontrollers")
 WORKLOADS_OR_OWNED = ("jobs", "replicasets", "pods")

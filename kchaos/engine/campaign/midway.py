@@ -17,8 +17,8 @@ import msgspec
 from kchaos.check.property import Property
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.campaign.trigger_sweep import commit, commits
-from kchaos.engine.simulation.session import Outcome, Session
-from kchaos.engine.support.workers import collected_after
+from kchaos.engine.simulation.session import FinishedRun, Session
+from kchaos.harness.pools.workers import collected_after
 from kchaos.history.record import Run
 from kchaos.scenario import Nth, Step
 from kchaos.sim.snapshot import NotCopyable, Objects, Snapshot, reachable
@@ -85,14 +85,14 @@ class Midway:
     def __reduce__(self) -> tuple[type[Midway], tuple[Variants]]:
         return Midway, (self.variants,)  # a copy refers to the objects of this process
 
-    def run(self, plain: Case, properties: Sequence[Property], steps: Sequence[Step], pause: Pause) -> Outcome:
+    def run(self, plain: Case, properties: Sequence[Property], steps: Sequence[Step], pause: Pause) -> FinishedRun:
         """Run ``plain`` with more steps, which fire after ``pause``. The outcome's scenario is that of ``plain``."""
         if self._of != (of := (plain, [one.id for one in properties])):
             self._of, self._copy, self._noted, self._refused = of, None, None, None
         with collected_after():
             return self._run(plain, properties, steps, pause)
 
-    def _run(self, plain: Case, properties: Sequence[Property], steps: Sequence[Step], pause: Pause) -> Outcome:
+    def _run(self, plain: Case, properties: Sequence[Property], steps: Sequence[Step], pause: Pause) -> FinishedRun:
         system, booted = self.variants.of(plain)
         copy = self._copy
         left = _still_to_come(steps, copy.seen) if copy is not None else None

@@ -14,7 +14,7 @@ from kchaos.history.record import Entry, Mark, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import ready, terminating
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.cluster import SOON_S, STEP_S
+from kchaos.models.cluster.simulated import SOON_S, STEP_S
 from kchaos.scenario import Budget
 
 LOOP_S = 400.0

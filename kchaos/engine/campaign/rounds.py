@@ -21,10 +21,10 @@ from kchaos.engine.campaign.sweep import Sweep
 from kchaos.engine.campaign.trigger_sweep import EventPattern
 from kchaos.engine.campaign.trigger_sweep import scenarios as trigger_sweep
 from kchaos.engine.simulation.boot import Boot, System
-from kchaos.engine.support.pool import AHEAD, IN_PROCESS, Pool
-from kchaos.engine.support.signals import Terminated
-from kchaos.engine.support.workers import here_to_stay
 from kchaos.errors import InvalidScenario
+from kchaos.harness.pools.pool import AHEAD, IN_PROCESS, Pool
+from kchaos.harness.pools.workers import here_to_stay
+from kchaos.harness.system.signals import Terminated
 from kchaos.scenario import Scenario, Step
 
 DEFAULT_PAIRS = 40

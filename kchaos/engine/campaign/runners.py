@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants
 from kchaos.engine.campaign.shared_runs import Job, examples
 from kchaos.engine.campaign.sharing import jobs
-from kchaos.engine.support.pool import Pending, Pool
+from kchaos.harness.pools.pool import Pending, Pool
 
 
 def _random_steps(job: Job) -> int:

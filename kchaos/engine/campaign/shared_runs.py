@@ -19,11 +19,11 @@ from kchaos.engine.campaign.independence import Groups, key_of_id, owner_key
 from kchaos.engine.campaign.own_history import own_history
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.judging import settings_of
-from kchaos.engine.simulation.session import Outcome, Session
+from kchaos.engine.simulation.session import FinishedRun, Session
 from kchaos.history.record import Entry, Mark, Run, Write
 from kchaos.history.view import View
-from kchaos.models.apart import Key, keep_apart
 from kchaos.models.api.tree import Obj
+from kchaos.models.cluster.apart import Key, keep_apart
 from kchaos.models.controllers.deployment import DeploymentController
 from kchaos.models.node.pod_state import Container, PodState
 from kchaos.nemesis.fault import had_effect
@@ -69,7 +69,7 @@ def _told_apart(variants: Variants, work: Sequence[Work], groups: Groups) -> dic
         violations = judge.violations(group, entries, session.facts)
         if not any(_is_new_pod(one.object, groups) for _, one in violations):
             run = Run(shared.run.header, entries, digest([shared.run.digest, line["step"]]))
-            alone = Outcome(case.scenario, run, violations, [parts.report(group, line)], shared.virtual_s)
+            alone = FinishedRun(case.scenario, run, violations, [parts.report(group, line)], shared.virtual_s)
             out[number] = summarised(system, number, case, alone)._replace(shared=True)
     return out
 

@@ -21,8 +21,8 @@ import msgspec
 from kchaos.engine.campaign.write_sweep import Case, WritePoint
 from kchaos.engine.simulation.boot import Boot
 from kchaos.models.api.tree import get
-from kchaos.models.controlplane import RESTART_S
-from kchaos.models.topology import Topology
+from kchaos.models.controlplane.plane import RESTART_S
+from kchaos.models.node.topology import Topology
 from kchaos.scenario import Step
 
 MASTERS = 3

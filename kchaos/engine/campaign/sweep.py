@@ -17,8 +17,8 @@ from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.targets import targets_of
 from kchaos.errors import InvalidScenario
-from kchaos.models.cluster import Cluster
-from kchaos.models.controlplane import MANAGER, SCHEDULER
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.controlplane.plane import MANAGER, SCHEDULER
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd_names import ETCD
 from kchaos.models.faults.load import DAY

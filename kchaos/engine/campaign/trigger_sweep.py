@@ -10,7 +10,7 @@ from itertools import zip_longest
 from typing import Any, NamedTuple
 
 from kchaos.history.record import Run, Write
-from kchaos.models.controlplane import MANAGER, SCHEDULER
+from kchaos.models.controlplane.plane import MANAGER, SCHEDULER
 from kchaos.scenario import Nth, Step
 
 EXTERNAL_ACTORS = ("user", "")

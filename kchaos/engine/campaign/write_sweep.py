@@ -20,10 +20,10 @@ from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.campaign.trigger_sweep import commit, commits
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.judging import built_in
-from kchaos.engine.simulation.session import Outcome, run
-from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
+from kchaos.engine.simulation.session import FinishedRun, run
+from kchaos.harness.pools.pool import IN_PROCESS, Pool, in_order
 from kchaos.history.record import Run
-from kchaos.models.controlplane import MANAGER, SCHEDULER
+from kchaos.models.controlplane.plane import MANAGER, SCHEDULER
 from kchaos.properties.common import begins_deletion
 from kchaos.properties.user.declared import UNDECIDED
 from kchaos.scenario import Nth, Scenario, Step
@@ -195,7 +195,7 @@ def _disturbed(midway: Midway, job: tuple[examples.Case, Case, Pause, _Ending]) 
     return CaseResult(case, fired, different(wanted.state, state), gone, bad, freed)
 
 
-def _safety_violations(outcome: Outcome) -> dict[tuple[str, str, str], str]:
+def _safety_violations(outcome: FinishedRun) -> dict[tuple[str, str, str], str]:
     """Return the safety violations by property, object and root. Availability rules (KC2xx) are left out."""
     return {
         (prop.id, v.object, v.root): f"{prop.id} {v.object}: {v.summary}"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from kchaos.models.anti_affinity import anti_affinity_selectors, uses_host_port
 from kchaos.models.api.tree import Obj
+from kchaos.models.scheduler.anti_affinity import anti_affinity_selectors, uses_host_port
 
 
 def separate_nodes_needed(pods: Sequence[tuple[int, Obj, Obj]]) -> int:

@@ -18,9 +18,9 @@ from kchaos.engine.environment.volume_claims import (
     topology_lists,
     wanted_class,
 )
+from kchaos.models.api.storage_classes import DEFAULT_CLASS, assumed_class
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.admission import ASSUMED, SYSTEM_PRIORITIES, newest_default_class
-from kchaos.models.storageclasses import DEFAULT_CLASS, assumed_class
 
 
 def objects_to_assume(objects: Sequence[Obj], context: Sequence[Obj]) -> list[Obj]:

@@ -23,7 +23,7 @@ from kchaos.engine.inputs.size_limit import NODES
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.controllers.volumes_decide import HOSTNAME
-from kchaos.models.topology import MAX_NODE_DELAY_S, NODE_DELAY_S, Autoscale, NodeSpec, spread_over_zones
+from kchaos.models.node.topology import MAX_NODE_DELAY_S, NODE_DELAY_S, Autoscale, NodeSpec, spread_over_zones
 
 
 class NodeOptions(NamedTuple):

@@ -14,8 +14,8 @@ from kchaos.models.api.ids import label
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.names import dns_subdomain
 from kchaos.models.controllers.volumes_decide import HOSTNAME, ZONE
+from kchaos.models.node.topology import NodeSpec, default_labels, zone_name
 from kchaos.models.scheduler.nodefilters import node_terms
-from kchaos.models.topology import NodeSpec, default_labels, zone_name
 
 REGION = "topology.kubernetes.io/region"
 KUBELET_LABELS = ("kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch")

@@ -21,12 +21,12 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import annotations_of
 from kchaos.models.api.quantity import exact as quantity
 from kchaos.models.api.tree import Obj, get, put
-from kchaos.models.autoscalers import autoscalers, replicas_of
+from kchaos.models.autoscaling.autoscalers import autoscalers, replicas_of
 from kchaos.models.controllers.volumes_decide import ZONE
 from kchaos.models.manifests.load import Manifest, Text, load
 from kchaos.models.manifests.yamltree import Document, Problem, line_of, parse
+from kchaos.models.node.topology import NodeSpec, Topology, spread_over_zones
 from kchaos.models.nodescaling.idle import KEEP_NODE
-from kchaos.models.topology import NodeSpec, Topology, spread_over_zones
 
 ZONES = 3
 SIZES = ((8, 32), (16, 64), (32, 128), (64, 256))

@@ -18,8 +18,9 @@ from kchaos.engine.environment.volume_claims import (
 )
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import annotations_of, labels
+from kchaos.models.api.storage_classes import ASSUMED_DOMAIN, VolumeType, volume_type_of_name
 from kchaos.models.api.tree import Obj, get, put
-from kchaos.models.autoscalers import autoscalers, replicas_of
+from kchaos.models.autoscaling.autoscalers import autoscalers, replicas_of
 from kchaos.models.controllers.volumes_decide import (
     HOSTNAME,
     NO_PROVISIONER,
@@ -34,7 +35,6 @@ from kchaos.models.controllers.volumes_decide import (
     reserved_for,
     size_of,
 )
-from kchaos.models.storageclasses import ASSUMED_DOMAIN, VolumeType, volume_type_of_name
 
 SIZE = "10Gi"
 """The size for a claim that requests none."""

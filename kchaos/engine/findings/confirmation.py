@@ -9,8 +9,8 @@ from kchaos.engine.campaign.examples import Example, Variants
 from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.campaign.shared_runs import Job, examples
 from kchaos.engine.findings.grouping import findings_from_examples
-from kchaos.engine.support.pool import Pool, in_order
-from kchaos.engine.support.signals import Terminated
+from kchaos.harness.pools.pool import Pool, in_order
+from kchaos.harness.system.signals import Terminated
 
 
 def confirmed(

@@ -16,7 +16,7 @@ from kchaos.engine.findings.grouping import (
 )
 from kchaos.engine.findings.made_up import hedged
 from kchaos.engine.findings.order import order
-from kchaos.engine.inputs.settings import Accept
+from kchaos.engine.inputs.settings.read import Accept
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
 

@@ -15,7 +15,7 @@ from kchaos.engine.campaign.examples import Example
 from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.findings.advised_fields import set_by
 from kchaos.engine.findings.outages import FIGURE, describe_other_outages, other_outages, outage
-from kchaos.engine.inputs.settings import Accept
+from kchaos.engine.inputs.settings.read import Accept
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import BY_ID, Note
 from kchaos.properties.catalog import CATALOG

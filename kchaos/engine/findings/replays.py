@@ -22,11 +22,11 @@ from kchaos.engine.campaign.examples import Case, Example, Variants, label_of
 from kchaos.engine.findings.grouping import FindingWithExample
 from kchaos.engine.findings.known_runs import KnownRun
 from kchaos.engine.findings.reruns import Rerun, Reruns
-from kchaos.engine.findings.shrink import TRIES
 from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
-from kchaos.engine.simulation.session import Outcome
+from kchaos.engine.simulation.session import FinishedRun
 from kchaos.engine.story.sentences import Sentence, numbered, sentences
-from kchaos.engine.support.pool import IN_PROCESS, Pool
+from kchaos.harness.pools.pool import IN_PROCESS, Pool
+from kchaos.harness.shrink import TRIES
 from kchaos.history.record import Run
 from kchaos.scenario import Scenario
 
@@ -105,7 +105,7 @@ class _Explainer:
         found = Replay(name_of(finding), named(scenario, finding), outcome.run, story, known)
         return msgspec.structs.replace(finding, story=tuple(numbered(found.sentences))), found
 
-    def _smallest(self, finding: Finding, one: Example, rerun: Rerun) -> tuple[Finding, Scenario, Outcome]:
+    def _smallest(self, finding: Finding, one: Example, rerun: Rerun) -> tuple[Finding, Scenario, FinishedRun]:
         """Return the finding, scenario and outcome after shrinking; unchanged if nothing smaller reproduces it."""
         scenario, outcome = self._reruns.variants.whole(one.case), rerun.whole()
         wanted = self._wanted(finding, outcome)
@@ -141,7 +141,7 @@ class _Explainer:
         return shrunk, found.scenario, again
 
     @staticmethod
-    def _wanted(finding: Finding, outcome: Outcome) -> ShrinkGoal | None:
+    def _wanted(finding: Finding, outcome: FinishedRun) -> ShrinkGoal | None:
         """Return the violation that a smaller scenario must reproduce. None for info, which is not shrunk."""
         if finding.severity is Severity.INFO:
             return None

@@ -11,9 +11,9 @@ from kchaos.check.property import Property, Violation
 from kchaos.engine.campaign.best_runs import with_initial
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.simulation.judging import built_in
-from kchaos.engine.simulation.session import ClusterCheck, Outcome
-from kchaos.engine.support.pool import IN_PROCESS, Deferred, Pending, Pool, in_order
-from kchaos.models.image import initial_objects
+from kchaos.engine.simulation.session import ClusterCheck, FinishedRun
+from kchaos.harness.pools.pool import IN_PROCESS, Deferred, Pending, Pool, in_order
+from kchaos.models.cluster.boot_image import initial_objects
 
 KEPT = 50
 """Enough for all stories and the candidates of the latest ones."""
@@ -21,7 +21,7 @@ MOST_ASKED = 8
 """With more workers than this, a question for each costs more than the runs that it saves."""
 
 _Key = tuple[bytes, int]
-_Packed = tuple[Outcome, list[tuple[Property | str, Violation]]]
+_Packed = tuple[FinishedRun, list[tuple[Property | str, Violation]]]
 """An outcome without what the receiver has too: the objects at the start, and the properties that it knows by id."""
 
 
@@ -46,7 +46,7 @@ def _key(case: Case) -> _Key:
     return encode(case.scenario), case.masters
 
 
-def _packed(variants: Variants, case: Case, outcome: Outcome) -> _Packed:
+def _packed(variants: Variants, case: Case, outcome: FinishedRun) -> _Packed:
     known = _properties(variants, case)
     violations = [(prop.id if prop.id in known else prop, one) for prop, one in outcome.violations]
     return with_initial(outcome, {})._replace(violations=[]), violations
@@ -60,13 +60,13 @@ class Rerun:
         self._case = case
         self._pending = pending
 
-    def result(self) -> Outcome:
+    def result(self) -> FinishedRun:
         """Wait for the outcome. Its run lacks the objects at the start."""
         outcome, violations = self._pending.result()
         known = _properties(self._variants, self._case)
         return outcome._replace(violations=[(known[p] if isinstance(p, str) else p, one) for p, one in violations])
 
-    def whole(self) -> Outcome:
+    def whole(self) -> FinishedRun:
         """Wait for the outcome, with a run that can be told and saved."""
         return with_initial(self.result(), initial_objects(self._variants.of(self._case)[1].image))
 

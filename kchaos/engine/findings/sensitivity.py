@@ -18,14 +18,14 @@ from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.findings.known_runs import KnownRun
-from kchaos.engine.inputs.settings import Accept
+from kchaos.engine.inputs.settings.read import Accept
 from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.judging import judged_again
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build
-from kchaos.engine.support.pool import IN_PROCESS, Pool, in_order
+from kchaos.harness.pools.pool import IN_PROCESS, Pool, in_order
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.image import assumed_anew
+from kchaos.models.cluster.boot_image import assumed_anew
 from kchaos.models.load.curves import DAY_S
 
 TRIES = 24

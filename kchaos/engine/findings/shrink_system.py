@@ -18,12 +18,12 @@ import msgspec
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings.reruns import Rerun, Reruns
-from kchaos.engine.findings.shrink import STEPS, TRIES, Pass, Shrunk, TrialResult, shrink, without_chunks
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import validated_system
-from kchaos.engine.simulation.session import ClusterCheck, Outcome, run
-from kchaos.engine.support.pool import Deferred, Pending, in_turn
+from kchaos.engine.simulation.session import ClusterCheck, FinishedRun, run
 from kchaos.errors import InvalidScenario
+from kchaos.harness.pools.pool import Deferred, Pending, in_turn
+from kchaos.harness.shrink import STEPS, TRIES, Pass, Shrunk, TrialResult, shrink, without_chunks
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import SCALED
@@ -107,7 +107,7 @@ def _try(_: Variants, job: tuple[Scenario, ShrinkGoal, ClusterCheck | None]) -> 
         return _INVALID
 
 
-def _judged(outcome: Outcome, wanted: ShrinkGoal) -> _Answer:
+def _judged(outcome: FinishedRun, wanted: ShrinkGoal) -> _Answer:
     return TrialResult(wanted.best(outcome.violations) is not None, outcome.deviations), outcome.virtual_s
 
 

@@ -10,10 +10,10 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from kchaos.engine.inputs.applications import as_applied, each_once, find_applications
-from kchaos.engine.inputs.deploy import helmfile
 from kchaos.engine.inputs.deploy.bounds import join, real_path
 from kchaos.engine.inputs.deploy.documents import NO_FILE, read
 from kchaos.engine.inputs.deploy.documents import SUFFIXES as SUFFIXES
+from kchaos.engine.inputs.deploy.helmfile import releases as helmfile
 from kchaos.engine.inputs.deploy.inventory import holds_releases
 from kchaos.engine.inputs.deploy.kustomizations import KUSTOMIZATION as KUSTOMIZATION
 from kchaos.engine.inputs.deploy.render import in_order, own_texts, read_files, with_deployed

@@ -5,14 +5,14 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.autoscalers import autoscalers
+from kchaos.models.autoscaling.autoscalers import autoscalers
 from kchaos.models.load.plan import Plan
 from kchaos.models.load.pool import Pool, size_of
 from kchaos.models.manifests.load import Manifest
-from kchaos.models.topology import NodeSpec, default_labels
+from kchaos.models.node.topology import NodeSpec, default_labels
 
 PODS = 150_000
 NODES = 5_000

@@ -14,13 +14,13 @@ from kchaos.models.api.resources import BY_PLURAL, by_kind, plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import SCALED, selector_of
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.autoscalers import SOURCES, autoscaler, counted_requests, hpa_for, metrics_of
+from kchaos.models.autoscaling.autoscalers import SOURCES, autoscaler, counted_requests, hpa_for, metrics_of
+from kchaos.models.autoscaling.scaled_objects import ScaledObject, is_scaled_object
+from kchaos.models.autoscaling.vertical_autoscalers import TARGET_KINDS, VerticalAutoscaler, is_vertical_autoscaler
 from kchaos.models.manifests.custom_resources import is_custom
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
-from kchaos.models.scaled_objects import ScaledObject, is_scaled_object
 from kchaos.models.security.limitranger import with_defaults
-from kchaos.models.vertical_autoscalers import TARGET_KINDS, VerticalAutoscaler, is_vertical_autoscaler
 
 RULE = "KC325"
 Tables = Mapping[str, Mapping[str, Obj]]

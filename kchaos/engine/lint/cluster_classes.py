@@ -10,12 +10,12 @@ from kchaos.engine.environment.volume_claims import claims_in, pod_spec, topolog
 from kchaos.engine.simulation.boot import Boot
 from kchaos.hints import closest
 from kchaos.models.api.pods import annotations_of, name, uid
+from kchaos.models.api.storage_classes import ASSUMED_DOMAIN, volume_type_of_class
 from kchaos.models.api.tree import Obj, drop, get
 from kchaos.models.apiserver.admission import ASSUMED
 from kchaos.models.controllers.volumes_decide import BIND_COMPLETED, BOUND_BY_CONTROLLER, claim_key, claims_of
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
-from kchaos.models.storageclasses import ASSUMED_DOMAIN, volume_type_of_class
 
 PLURALS = {
     "StorageClass": "storageclasses",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from kchaos.engine.simulation.boot import Boot, System
-from kchaos.models.machines import MAX_WITH_PROXIES
+from kchaos.models.cluster.machines import MAX_WITH_PROXIES
 
 NO_REQUESTS = "requests to Services ("
 """How the sentence begins. Reports find it by that, also in stored results."""

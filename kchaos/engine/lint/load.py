@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.hints import did_you_mean
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.autoscalers import autoscaler, metric_names
+from kchaos.models.autoscaling.autoscalers import autoscaler, metric_names
 from kchaos.models.entrance.routing import controller_workloads, hosts
 from kchaos.models.load.plan import Target, loadable, unstated_metrics
 from kchaos.models.load.pool import size_of

@@ -22,7 +22,7 @@ from kchaos.hints import closest
 from kchaos.models.api.ids import given_namespace, object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.autoscalers import keda_autoscalers
+from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.manifests.custom_resources import pod_creator, simulated_as
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.simulation.boot import Boot
-from kchaos.engine.support.words import listed
+from kchaos.harness.words import listed
 from kchaos.models.api.ids import label
 from kchaos.models.api.pods import active, labels, name, namespace
 from kchaos.models.api.selectors import compile_selector

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.lint.references import Pods, pods_of
 from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.tree import Obj, get

@@ -10,7 +10,7 @@ from kchaos.hints import closest
 from kchaos.models.api.errors import aggregate
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
-from kchaos.models.apiserver.services import stated_values
+from kchaos.models.apiserver.cluster_ips_and_node_ports import stated_values
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.placeholders import placeholder

@@ -12,6 +12,7 @@ from kchaos.engine.simulation.boot import Boot, System
 from kchaos.hints import closest
 from kchaos.models.api.ids import given_namespace, object_id
 from kchaos.models.api.tree import Obj
+from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.entrance.backends import NOT_IN_FILES, port_of
 from kchaos.models.entrance.balancer import is_local, notice_s
 from kchaos.models.entrance.controllers import PROXIES
@@ -24,7 +25,6 @@ from kchaos.models.manifests.load import Loaded
 from kchaos.models.manifests.notes import Note
 from kchaos.models.network.admits import admits, blocks, selecting_policies
 from kchaos.models.network.policy import Subject
-from kchaos.models.webhookbackends import backed
 
 RULE = "KC326"
 _MAY_BE_A_PROXY = re.compile("|".join(("ipBlock", "namespaceSelector", "ingress", "gateway", "envoy", *PROXIES)))

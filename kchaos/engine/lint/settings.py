@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import Boot
 from kchaos.hints import did_you_mean
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import SCALED
-from kchaos.models.cluster import SYSTEM_NAMESPACES
+from kchaos.models.cluster.simulated import SYSTEM_NAMESPACES
 from kchaos.models.faults.jobs import SUFFIX
 from kchaos.models.manifests.load import Loaded
 from kchaos.models.manifests.notes import Note

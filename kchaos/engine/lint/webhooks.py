@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import SERVING_KINDS, WEBHOOK_KINDS
 from kchaos.hints import did_you_mean
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.security.webhooks import webhook_address
-from kchaos.models.webhookbackends import backed
 
 WebhookSettings = Mapping[str, Mapping[str, Any]]
 """The entries of kchaos.yaml, by the name of a webhook or of its configuration."""

@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Sequence
 from typing import Any
 
-from kchaos.engine.inputs.settings import Settings, SettingsFile
+from kchaos.engine.inputs.settings.read import Settings, SettingsFile
 from kchaos.engine.results.result import DeployedResult
 from kchaos.models.manifests.source import Deployed, Text
 

@@ -9,7 +9,7 @@ import msgspec
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import NO_FAULT, CaseKind, Example
 from kchaos.engine.findings.replays import Replay
-from kchaos.engine.story.load_figures import LoadFigures, measure_load
+from kchaos.engine.story.load.figures import LoadFigures, measure_load
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.properties import load, scaling_conflicts

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from kchaos.engine.campaign.examples import Example, Variants
 from kchaos.engine.findings.replays import Stories
-from kchaos.engine.results.raft import RaftView
-from kchaos.engine.results.raft_lanes import raft_view
+from kchaos.etcd_campaigns.simulated.raft_lanes import raft_view
+from kchaos.etcd_campaigns.simulated.raft_view import RaftView
 from kchaos.models.faults.etcd_names import OF_ETCD
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.on_raft import WITH_CATALOG

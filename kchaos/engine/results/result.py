@@ -18,12 +18,12 @@ from kchaos.engine.results.alerts import AlertsResult
 from kchaos.engine.results.clusters import ClustersResult
 from kchaos.engine.results.load import LoadResult
 from kchaos.engine.results.matrix import Matrix
-from kchaos.engine.results.raft import RaftView
 from kchaos.engine.results.recovery import Recovery
 from kchaos.engine.results.store import StoreResult
 from kchaos.engine.results.suggested_change import ChangeResult
-from kchaos.engine.story.load_figures import LoadFigures
+from kchaos.engine.story.load.figures import LoadFigures
 from kchaos.engine.story.timeline import Timeline
+from kchaos.etcd_campaigns.simulated.raft_view import RaftView
 
 SCHEMA_VERSION = 1
 

@@ -13,8 +13,8 @@ from kchaos import __version__
 from kchaos.check.property import Severity
 from kchaos.check.verdict import fingerprint
 from kchaos.engine.campaign.examples import describe_step
-from kchaos.engine.results.replay_command import replay_command, replay_options
-from kchaos.engine.support.output import terminal_safe, write_all
+from kchaos.harness.replay_command import replay_command, replay_options
+from kchaos.harness.system.output import terminal_safe, write_all
 from kchaos.scenario import Scenario
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from kchaos.engine.etcd.result import EtcdResult, FaultLine
 from kchaos.engine.story.members import Interval, MemberLane, Term
+from kchaos.etcd_campaigns.real.result import EtcdResult, FaultLine
 
 
 class StoreTimeline(msgspec.Struct, frozen=True, kw_only=True):

@@ -18,8 +18,8 @@ from kchaos.history.record import Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import condition, terminating
 from kchaos.models.api.resources import plural_of
+from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.faults.catalog import faults_with
-from kchaos.models.webhookbackends import backed
 from kchaos.nemesis.fault import Trait
 
 TIMELINES = 5

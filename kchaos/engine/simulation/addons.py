@@ -7,7 +7,7 @@ from typing import Any
 
 from kchaos.engine.simulation.policies import start_policies
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.entrance.start import start_entrance
 from kchaos.models.load.addon import UnderLoad
 from kchaos.models.load.plan import Plan

@@ -8,9 +8,9 @@ from typing import Any, NamedTuple
 from kchaos.check.property import Property
 from kchaos.engine.environment.static_volumes import pinned_volumes
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
-from kchaos.engine.simulation.beginnings import Beginnings
 from kchaos.engine.simulation.policies import bindings_last, start_policies
-from kchaos.engine.support.workers import collected_after
+from kchaos.engine.simulation.start_snapshots import StartSnapshots
+from kchaos.harness.pools.workers import collected_after
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, namespace, ready, terminating
@@ -20,15 +20,15 @@ from kchaos.models.api.selector_index import SelectorIndex, service_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import Constants
 from kchaos.models.api.workloads import workload_id
-from kchaos.models.apiserver.services import stated_values
+from kchaos.models.apiserver.cluster_ips_and_node_ports import stated_values
 from kchaos.models.apiserver.store import Store
-from kchaos.models.cluster import AssumptionTable, Cluster, Image
+from kchaos.models.cluster.simulated import AssumptionTable, Cluster, Image
+from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.entrance.routing import controller_workloads
 from kchaos.models.load.plan import Plan
 from kchaos.models.node.static_pods import is_static, mirror
+from kchaos.models.node.topology import Topology
 from kchaos.models.security.webhooks import WebhookTable, webhook_address
-from kchaos.models.topology import Topology
-from kchaos.models.webhookbackends import backed
 
 QUIET_S = 30.0
 """A cluster has settled after this long with only routine activity (a silent node is noticed within 25 s)."""
@@ -131,7 +131,7 @@ class Boot(NamedTuple):
     pods_behind: dict[str, int]
     forbidden_calls: tuple[Mapping[str, Any], ...] = ()
     """The calls that were forbidden to pods that have ended since, so that no run repeats them."""
-    beginnings: Beginnings | None = None
+    beginnings: StartSnapshots | None = None
     """What runs from this image share; without it, each starts its components itself."""
     refused_pods: Mapping[str, str] = {}
     """Job -> why the API server last refused one of its pods."""
@@ -183,7 +183,7 @@ def _boot(system: System, seed: int) -> Boot:
         system.topology, seed=seed, constants=system.constants, assumptions=system.assumptions, webhooks=system.webhooks
     )
     try:
-        return deploy(cluster, system)._replace(beginnings=Beginnings())
+        return deploy(cluster, system)._replace(beginnings=StartSnapshots())
     finally:
         cluster.close()
 

@@ -9,7 +9,7 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import ready, terminating
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.objects import parse_object_target
 from kchaos.models.faults.targets import parse_workload_target, pods_of
 from kchaos.models.manifests.stand_ins import StandIns, is_secret

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from itertools import pairwise
 from typing import NamedTuple
 
-from kchaos.engine.story.load_figures import LoadFigures, measure_load
+from kchaos.engine.story.load.figures import LoadFigures, measure_load
 from kchaos.history.record import Mark, Run
 
 DEFAULT_RATE = 10.0

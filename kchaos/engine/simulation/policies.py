@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 
 BINDING_KINDS = ("ValidatingAdmissionPolicyBinding", "MutatingAdmissionPolicyBinding")
 _KEY, _CONDITIONS = "admission_policies", "match_conditions"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from kchaos.history.record import Entry, Mark
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 

@@ -21,14 +21,14 @@ from kchaos.models.api.resources import RESOURCES, by_kind
 from kchaos.models.api.schema import schema_errors
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Store
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.catalog import catalog, catalog_with
 from kchaos.models.faults.etcd_names import ETCD
 from kchaos.models.faults.jobs import job_of
 from kchaos.models.faults.load import LOAD, SPIKE, load_targets
 from kchaos.models.faults.objects import as_target, parse_object_target
 from kchaos.models.faults.symbolic_targets import OWNERS, Scope, check
-from kchaos.models.topology import NodeSpec
+from kchaos.models.node.topology import NodeSpec
 from kchaos.nemesis.fault import Kind
 from kchaos.scenario import CLUSTERS, Nth, Scenario, Step, load, wrong
 from kchaos.sim.noise import Noise

@@ -17,17 +17,17 @@ import msgspec
 
 from kchaos.check.property import Context, Monitors, Property, Violation
 from kchaos.engine.simulation.addons import settle_under_load, start_addons
-from kchaos.engine.simulation.beginnings import Same
 from kchaos.engine.simulation.boot import QUIET_S, Boot, System, ready_counts
 from kchaos.engine.simulation.judging import before_fork, blamed, built_in, new_monitors
+from kchaos.engine.simulation.start_snapshots import Same
 from kchaos.engine.simulation.wiring import check_store, control_plane, pass_events, start_traffic
-from kchaos.engine.support.workers import collected_after
 from kchaos.errors import HarnessError
+from kchaos.harness.pools.workers import collected_after
 from kchaos.history.record import Run
 from kchaos.history.view import View
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import is_true
-from kchaos.models.cluster import SOON_S, STEP_S, Cluster
+from kchaos.models.cluster.simulated import SOON_S, STEP_S, Cluster
 from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.jobs import job_of, rerunnable_jobs
 from kchaos.models.faults.load import DAY, SPIKE
@@ -47,7 +47,7 @@ CHECK_INTERVAL_S = 1.0
 """How often the ``look`` callback checks the cluster while it changes."""
 
 
-class Outcome(NamedTuple):
+class FinishedRun(NamedTuple):
     """One finished example: its run, its violations and the outcome of each step."""
 
     scenario: Scenario
@@ -313,7 +313,7 @@ class Session:
             self.advance(at)
             self._now(partial(self._nemesis.undo if over else self._nemesis.fire, index))
 
-    def finish(self) -> Outcome:
+    def finish(self) -> FinishedRun:
         """Wait for chaos to end, heal, let the cluster settle, and check the whole run."""
         scenario = self.scenario
         self.advance(scenario.budget.chaos_at_least_s)
@@ -345,7 +345,7 @@ class Session:
         cluster.finish_traffic()
         cluster.audit_network()
 
-    def _conclude(self, scenario: Scenario) -> Outcome:
+    def _conclude(self, scenario: Scenario) -> FinishedRun:
         cluster = self.cluster
         steps = self._nemesis.report()
         self._facts["rollback_targets"] = self._targets("rollback")
@@ -362,7 +362,9 @@ class Session:
         violations = before_fork(violations, finished) if self._system.members else violations
         found = blamed(violations, finished, bool(cluster.topology.scaling))
         virtual_s = self._loop.time() - self._began_s
-        return Outcome(scenario, finished, found, steps, virtual_s, self._monitors.exercised(), deviations, self._facts)
+        return FinishedRun(
+            scenario, finished, found, steps, virtual_s, self._monitors.exercised(), deviations, self._facts
+        )
 
     def _recovered(self) -> bool:
         """Return whether all workloads that were not scaled have their pods back, and new Jobs ended or are running."""
@@ -439,13 +441,13 @@ def run(
     scenario: Scenario,
     properties: Sequence[Property] | None = None,
     look: ClusterCheck | None = None,
-) -> Outcome:
+) -> FinishedRun:
     """Run one scenario from the booted image and judge it."""
     with collected_after():
         return _run(Session(system, booted, scenario, properties, look))
 
 
-def _run(session: Session) -> Outcome:
+def _run(session: Session) -> FinishedRun:
     session.closes_at_end = True
     try:
         session.follow()

@@ -10,19 +10,19 @@ import msgspec
 
 from kchaos.canonical import digest, encode
 from kchaos.engine.environment.assumed_objects import objects_to_assume
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.addons import read_by_addons
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.policies import policy_inputs
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import constants
-from kchaos.models.cluster import AssumptionTable
+from kchaos.models.cluster.simulated import AssumptionTable
 from kchaos.models.load.plan import plan_of
 from kchaos.models.node.assumptions import Assumptions, assume
+from kchaos.models.node.topology import Topology
 from kchaos.models.programs.catalogue import Program, own_programs
 from kchaos.models.programs.voters import ensembles
-from kchaos.models.topology import Topology
 from kchaos.properties.user.declared import Declared, property_of
 from kchaos.scenario import Scenario, wrong
 

@@ -8,7 +8,7 @@ from kchaos.engine.simulation.boot import WEBHOOK_KINDS, Boot, System
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Store
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.certificates import TARGETS as CERTIFICATES
 from kchaos.models.faults.controlplane import COMPONENTS
 from kchaos.models.faults.corruption import applies

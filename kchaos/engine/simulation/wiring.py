@@ -11,7 +11,7 @@ from kchaos.engine.simulation.recovery import POLL_S, RecoveryCheck
 from kchaos.models.api.pods import phase
 from kchaos.models.api.request import Request
 from kchaos.models.apiserver.store import Event
-from kchaos.models.cluster import Cluster, ControlPlaneFactory
+from kchaos.models.cluster.simulated import Cluster, ControlPlaneFactory
 from kchaos.models.network.traffic import RATE
 from kchaos.nemesis.schedule import Nemesis
 
@@ -20,8 +20,8 @@ def control_plane(system: System, booted: Boot) -> ControlPlaneFactory | None:
     """Return what builds the masters and a simulated etcd that holds the image's objects; None in memory."""
     if not system.members:
         return None
+    from kchaos.models.controlplane.on_raft import RaftControlPlane
     from kchaos.models.etcd.spec import Spec, named  # a run in memory need not load them
-    from kchaos.models.raft_controlplane import RaftControlPlane
 
     return partial(RaftControlPlane, Spec(members=named(system.members)), booted.image.store)
 

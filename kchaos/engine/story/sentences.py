@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from kchaos.check.property import Context, Violation
 from kchaos.engine.story import changes
 from kchaos.engine.story.certificates import certificate_lines
-from kchaos.engine.story.load import LoadStory
+from kchaos.engine.story.load.sentences import LoadStory
 from kchaos.engine.story.packets import Losses, failed_lookups, lost_paths
 from kchaos.engine.story.related_objects import WORKLOADS
 from kchaos.engine.story.sites import Sites

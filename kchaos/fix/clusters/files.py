@@ -8,9 +8,9 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from kchaos.engine.clusters.inputs import Spread
-from kchaos.engine.clusters.layout_file import clusters_from
-from kchaos.engine.inputs.settings import SettingsFile, settings_from
+from kchaos.engine.inputs.settings.read import SettingsFile, settings_from
+from kchaos.engine.modes.clusters.inputs.layout_file import clusters_from
+from kchaos.engine.modes.clusters.inputs.read import Spread
 from kchaos.engine.request import RunRequest
 from kchaos.fix.files import Draft, editable
 from kchaos.models.manifests.load import Manifest, Text

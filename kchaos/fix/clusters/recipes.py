@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.clusters.inputs import Spread
-from kchaos.engine.clusters.reach import companions, is_workload
-from kchaos.engine.inputs.settings import SettingsFile
+from kchaos.engine.inputs.settings.read import SettingsFile
+from kchaos.engine.modes.clusters.inputs.read import Spread
+from kchaos.engine.modes.clusters.reach import companions, is_workload
 from kchaos.fix.clusters.files import file_id
 from kchaos.fix.edits import Edit, Op, at
 from kchaos.fix.recipes.common import set_field
 from kchaos.fix.recipes.replicas import may_grow, minimum_of, with_replicas
-from kchaos.fix.weakness import Option, Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, get
@@ -38,7 +38,7 @@ class Subject(NamedTuple):
     """A workload in the files as edited so far."""
 
     ident: str
-    scene: Scene
+    scene: EditedObjects
     spread: Spread
     files: Mapping[str, Obj]
     """The clusters file and kchaos.yaml, by `file_id`."""
@@ -80,14 +80,14 @@ class Subject(NamedTuple):
         return ident, path, at(tree, path) or {}
 
 
-def options(weakness: Weakness, scene: Scene, spread: Spread, files: Mapping[str, Obj]) -> Iterator[Option]:
+def options(weakness: Weakness, scene: EditedObjects, spread: Spread, files: Mapping[str, Obj]) -> Iterator[Option]:
     """Yield the possible fixes of a weakness of all clusters together."""
     for ident in scene.subjects(weakness):
         for recipe in _RECIPES.get(weakness.rule, ()):
             yield from (one for one in recipe(Subject(ident, scene, spread, files)) if one.edits)
 
 
-def obstacle(option: Option, scene: Scene, spread: Spread, files: Mapping[str, Obj]) -> str:
+def obstacle(option: Option, scene: EditedObjects, spread: Spread, files: Mapping[str, Obj]) -> str:
     """Return why an option must not be suggested although it may pass: a run does not see that two copies differ."""
     for one in spread.loaded.manifests if option.name in _COPYING else ():
         other = Subject(one.id, scene, spread, files)

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Sequence
 
 from kchaos.engine.campaign.sweep import parse_faults
-from kchaos.engine.clusters.campaign import all_kinds
-from kchaos.engine.clusters.inputs import Spread
-from kchaos.engine.clusters.reach import companions
+from kchaos.engine.modes.clusters.campaign.run import all_kinds
+from kchaos.engine.modes.clusters.inputs.read import Spread
+from kchaos.engine.modes.clusters.reach import companions
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.errors import InvalidScenario
 from kchaos.fix import candidates
@@ -21,7 +21,7 @@ from kchaos.fix.files import Draft
 from kchaos.fix.kustomize import refuse_unpatchable
 from kchaos.fix.search import net_edits
 from kchaos.fix.trial import Meter
-from kchaos.fix.weakness import Option, Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.fix.yaml_edits import EditRefused
 from kchaos.models.api.ids import object_id
 from kchaos.models.clusters.faults import KINDS
@@ -107,7 +107,7 @@ class Search:
         assert now is not None
         files = {ident: one.obj for ident, one in now.draft.objects.items() if "kind" not in one.obj}
         objects = {ident: one for ident, one in now.draft.objects.items() if ident not in files}
-        scene = Scene(
+        scene = EditedObjects(
             objects, _backing(now.spread), self._question.kubernetes, self._answer.prepared.booted.image.store.tables
         )
         for option in (

@@ -6,15 +6,15 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from kchaos.check.verdict import Finding, Verdict
-from kchaos.engine.clusters.inputs import spread_of
+from kchaos.engine.modes.clusters.inputs.read import spread_of
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
-from kchaos.engine.support.signals import Terminated
 from kchaos.fix.clusters.files import draft_of, settings_texts
 from kchaos.fix.clusters.search import Search
 from kchaos.fix.clusters.trial import Trial, counting, score, weaknesses
 from kchaos.fix.suggest import SECONDS, SWEEPS, TRIALS, FixLocations, by_hand, listed, written_change
 from kchaos.fix.trial import BudgetSpent, Meter
+from kchaos.harness.system.signals import Terminated
 
 
 def suggest(

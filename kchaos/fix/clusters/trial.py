@@ -11,8 +11,8 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict, known_from
 from kchaos.engine.campaign.examples import CaseKind, Example
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.clusters.inputs import Spread, spread_of
-from kchaos.engine.clusters.pipeline import execute_verdict_only
+from kchaos.engine.modes.clusters.inputs.read import Spread, spread_of
+from kchaos.engine.modes.clusters.pipeline import execute_verdict_only
 from kchaos.engine.request import Listener, RunRequest
 from kchaos.engine.results.result import Result
 from kchaos.fix.clusters.files import request_of

@@ -7,14 +7,14 @@ from collections.abc import Iterator, Sequence
 from kchaos.fix.edits import Edit, Op, at
 from kchaos.fix.recipes.common import bound, set_field
 from kchaos.fix.recipes.quotas import room_for
-from kchaos.fix.weakness import Option, Scene, Weakness, containers
+from kchaos.fix.weakness import EditedObjects, Option, Weakness, containers
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.custom import well_formed
 from kchaos.models.api.quantity import canonical, is_binary, milli
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.autoscalers import SOURCES, autoscaler, metrics_of
-from kchaos.models.scaled_objects import ScaledObject, is_read, is_scaled_object
-from kchaos.models.vertical_autoscalers import VerticalAutoscaler, is_vertical_autoscaler
+from kchaos.models.autoscaling.autoscalers import SOURCES, autoscaler, metrics_of
+from kchaos.models.autoscaling.scaled_objects import ScaledObject, is_read, is_scaled_object
+from kchaos.models.autoscaling.vertical_autoscalers import VerticalAutoscaler, is_vertical_autoscaler
 
 HEADROOM = 2
 """A new maximum is this many times the pods that must serve: autoscalers aim below full pods, and zones fail."""
@@ -22,7 +22,7 @@ V1_TARGET = ("spec", "targetCPUUtilizationPercentage")
 POLICIES = ("spec", "resourcePolicy", "containerPolicies")
 
 
-def raise_maximum(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def raise_maximum(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Let the autoscaler start the pods that the load needs, and the quotas admit them."""
     count = HEADROOM * weakness.pods_needed
     for ident, hpa in scene.scalers(subject):
@@ -31,7 +31,7 @@ def raise_maximum(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Op
             yield Option(f"at most {count} pods", (edit, *room_for(subject, count, scene)))
 
 
-def scale_up_freely(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def scale_up_freely(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Remove ``behavior.scaleUp``, whose default is to double the pods every 15 s."""
     for ident, _ in scene.scalers(subject):
         obj = scene.obj(ident) or {}
@@ -43,7 +43,7 @@ def scale_up_freely(subject: str, weakness: Weakness, scene: Scene) -> Iterator[
             yield Option("no limits on scaling up", (Edit(Op.REMOVE, ident, path),), "the limits in behavior.scaleUp")
 
 
-def remove_replicas(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def remove_replicas(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Leave the number of pods to the autoscaler."""
     if scene.scaler(subject) and get(scene.obj(subject), "spec", "replicas"):
         kind, space, name = subject.split("/")
@@ -55,7 +55,7 @@ def remove_replicas(subject: str, weakness: Weakness, scene: Scene) -> Iterator[
         )
 
 
-def lower_target(subject: str, percent: int, scene: Scene) -> Option:
+def lower_target(subject: str, percent: int, scene: EditedObjects) -> Option:
     """Return the option that lowers an autoscaler's targets to ``percent`` of what they are.
 
     A target for memory stays: idle pods may be above a lower one, and would never be scaled down.
@@ -99,7 +99,7 @@ def _is_v1(obj: Obj) -> bool:
     return bool(obj["apiVersion"] == "autoscaling/v1")
 
 
-def merge(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def merge(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Keep one autoscaler, with the metrics and the highest bounds of all."""
     found = sorted(scene.scalers(subject), key=lambda one: (not one[0].startswith("ScaledObject/"), _is_v1(one[1])))
     if len(found) < 2 or found[1][0].startswith("ScaledObject/"):  # triggers hold hidden secrets, so can't be copied
@@ -149,7 +149,7 @@ def _trigger(metric: Obj) -> Obj | None:
     return {"type": source["name"], "metricType": target["type"], "metadata": metadata}
 
 
-def separate_resources(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def separate_resources(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Keep a VerticalPodAutoscaler away from the requests that the horizontal one measures against."""
     shared = weakness.figures.get("resources", ())
     names = [one["name"] for _, one in containers(scene.objects[subject].obj)]

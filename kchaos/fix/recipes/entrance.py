@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import set_field
 from kchaos.fix.recipes.probes import GRACE_S, NEEDS_SLEEP, sleep_hook
-from kchaos.fix.weakness import Option, Scene, Weakness, containers, pod_path
+from kchaos.fix.weakness import EditedObjects, Option, Weakness, containers, pod_path
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.entrance.balancer import safe_wait_s
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s
@@ -19,14 +19,14 @@ from kchaos.properties.sites import EXIT_S
 _SLEEP = re.compile(r"\bsleep [\d.]+s?\b")
 
 
-def outlast_balancer(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def outlast_balancer(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Delay the end of a pod until the load balancer has dropped its node."""
     obj, notice = scene.obj(subject), re.search(r"takes ([\d.]+) s to notice", weakness.summary)
     if obj is not None and notice is not None:
         yield _serve_on(subject, obj, safe_wait_s(float(notice[1])), scene)
 
 
-def wait_for_balancer(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def wait_for_balancer(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Make old pods outlast a balancer that sends requests straight to them, and rollouts wait until it uses new ones.
 
     A missing Namespace is not added for the sake of its label: deleting the files would then delete all that is in it.
@@ -46,7 +46,7 @@ def wait_for_balancer(subject: str, weakness: Weakness, scene: Scene) -> Iterato
         yield Option(" and ".join(one.name for one in parts), edits, "", parts[0].needs)
 
 
-def _serve_on(subject: str, obj: Obj, seconds: int, scene: Scene) -> Option:
+def _serve_on(subject: str, obj: Obj, seconds: int, scene: EditedObjects) -> Option:
     """Return a preStop sleep, and a grace period that holds it. An existing command still runs."""
     edits, needs = [], ""
     for path, container in containers(obj):
@@ -76,7 +76,7 @@ def _after_sleep(command: list[str], seconds: int) -> list[str]:
     return ["sh", "-c", f"sleep {seconds}; exec {shlex.join(command)}"]
 
 
-def use_all_nodes(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def use_all_nodes(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Let every node pass requests on to the pods of other nodes."""
     service = scene.obj(weakness.object)
     if service is None or subject != scene.subjects(weakness)[0]:  # one edit, however many workloads it selects

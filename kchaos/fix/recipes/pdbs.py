@@ -9,8 +9,8 @@ from kchaos.fix.recipes.common import busy_count, set_field
 from kchaos.fix.recipes.replicas import second_replica
 from kchaos.fix.weakness import (
     WORKLOADS,
+    EditedObjects,
     Option,
-    Scene,
     Weakness,
     label_selector,
 )
@@ -24,14 +24,14 @@ def _allow_one_edit(ident: str, budget: Obj) -> Edit | None:
     return set_field(ident, ("spec", "maxUnavailable"), 1) if spec.get("maxUnavailable") in (0, "0%", "0") else None
 
 
-def allow_one_unavailable(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def allow_one_unavailable(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Let the PDB allow one unavailable pod."""
     for ident, budget in scene.budgets(subject):
         if edit := _allow_one_edit(ident, budget):
             yield Option("the PDB allows one eviction", (edit,))
 
 
-def one_at_a_time(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def one_at_a_time(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Tighten a PDB that allows several evictions at once."""
     for ident, budget in scene.budgets(subject):
         if get(budget, "spec", "maxUnavailable") != 1:
@@ -39,14 +39,14 @@ def one_at_a_time(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Op
             yield Option("the PDB allows one eviction", (edit,))
 
 
-def allow_one_of_two(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def allow_one_of_two(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Add a second replica, and let the PDB allow one unavailable pod."""
     for more in second_replica(subject, weakness, scene):
         for one in allow_one_unavailable(subject, weakness, scene):
             yield Option(f"{one.name}, of {more.name}", (*more.edits, *one.edits), more.gives_up, more.needs)
 
 
-def evict_unhealthy_pods(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def evict_unhealthy_pods(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Let the PDB always allow the eviction of pods that are not ready."""
     for ident, budget in scene.budgets(subject):
         if get(budget, "spec", "unhealthyPodEvictionPolicy") != "AlwaysAllow":
@@ -56,7 +56,7 @@ def evict_unhealthy_pods(subject: str, weakness: Weakness, scene: Scene) -> Iter
             )
 
 
-def add_pdb(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def add_pdb(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Add a PDB, so that two drains can't evict pods at the same time."""
     obj = scene.obj(subject)
     if (

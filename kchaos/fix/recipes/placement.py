@@ -8,8 +8,8 @@ from kchaos.fix.edits import Edit, Op, at
 from kchaos.fix.recipes.common import busy_count, set_field
 from kchaos.fix.weakness import (
     WORKLOADS,
+    EditedObjects,
     Option,
-    Scene,
     Weakness,
     label_selector,
     labels_of,
@@ -37,7 +37,7 @@ def _selects_itself(obj: Obj, term: Obj) -> bool:
     return bool(labels_of(obj)) and compile_selector(get(term, "labelSelector", default={}) or {})(labels_of(obj))
 
 
-def affinity_to_anti_affinity(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def affinity_to_anti_affinity(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Turn the affinity of pods to each other into anti-affinity."""
     obj = scene.obj(subject)
     if obj is None or not set(weakness.faults) & faults_with(Trait.TAKES_NODE) or obj["kind"] not in WORKLOADS:
@@ -51,7 +51,7 @@ def affinity_to_anti_affinity(subject: str, weakness: Weakness, scene: Scene) ->
         yield Option("pods keep apart instead of together", (edit,), "running the pods together")
 
 
-def unpin(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def unpin(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Remove the nodeName or hostname selector that pins pods to one node."""
     obj = scene.obj(subject)
     if obj is None or not set(weakness.faults) & faults_with(Trait.TAKES_NODE):
@@ -67,7 +67,7 @@ def unpin(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
         yield Option("any node may take it", (Edit(Op.REMOVE, subject, path),), "the pinning to one node")
 
 
-def spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def spread(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Spread pods over nodes or zones; zones come first if the loss of a zone showed the weakness."""
     obj = scene.obj(subject)
     if (
@@ -87,7 +87,7 @@ def spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
             yield Option(f"pods spread over {domains}", (edit,), "", ZONE_LABELS if key == ZONE else "")
 
 
-def spread_evenly(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def spread_evenly(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Spread pods over what was lost, so that no loss takes more than its share. Lost pods may start elsewhere."""
     domains = "zones" if "zone-power-loss" in weakness.faults else "nodes"
     for option in spread(subject, weakness, scene):
@@ -124,7 +124,7 @@ def spread_edit(subject: str, obj: Obj, key: str) -> Edit | None:
     return Edit(Op.APPEND, subject, path, constraint)
 
 
-def keep_spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def keep_spread(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Make spread constraints hold: they select the workload's own pods, of one revision, and allow no pile."""
     obj, edits = scene.obj(subject), []
     if obj is None:
@@ -144,7 +144,7 @@ def keep_spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Opti
     yield Option("a spread constraint that holds", tuple(edits))
 
 
-def relax_anti_affinity(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def relax_anti_affinity(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Make required anti-affinity preferred if it keeps pods from being scheduled."""
     obj = scene.obj(subject)
     if obj is None or "anti-affinity" not in weakness.summary:
@@ -156,7 +156,7 @@ def relax_anti_affinity(subject: str, weakness: Weakness, scene: Scene) -> Itera
         yield Option("preferred anti-affinity", (edit,), "the guarantee that pods never share a node")
 
 
-def relax_spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def relax_spread(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Use ScheduleAnyway if a spread constraint keeps pods from being scheduled."""
     obj = scene.obj(subject)
     if obj is None or "topology spread" not in weakness.summary:
@@ -170,7 +170,7 @@ def relax_spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Opt
     yield Option("preferred spread", tuple(edits), "the guarantee that pods are spread evenly")
 
 
-def make_room(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def make_room(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Relax each rule that may keep the pods that a load needs from being scheduled."""
     either = weakness._replace(summary="anti-affinity or topology spread")
     yield from relax_anti_affinity(subject, either, scene)

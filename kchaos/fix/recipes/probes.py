@@ -8,8 +8,8 @@ from kchaos.fix.edits import Edit
 from kchaos.fix.recipes.common import set_field
 from kchaos.fix.recipes.rollouts import start_new_pod_first
 from kchaos.fix.weakness import (
+    EditedObjects,
     Option,
-    Scene,
     Weakness,
     containers,
     pod_path,
@@ -30,7 +30,7 @@ SLEEP_SINCE = (1, 30)
 NEEDS_SLEEP = "a `sleep` in the image"
 
 
-def readiness(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def readiness(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Add readiness probes that copy a container's other probes, or else connect to its port."""
     obj = scene.obj(subject)
     if obj is None or (
@@ -43,7 +43,7 @@ def readiness(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option
         yield from _with_rollout(Option("a readiness probe", tuple(edits)), subject, weakness, scene)
 
 
-def _with_rollout(option: Option, subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def _with_rollout(option: Option, subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     for more in start_new_pod_first(subject, weakness, scene):
         yield Option(f"{option.name}; {more.name}", (*option.edits, *more.edits), more.gives_up, option.needs)
 
@@ -64,7 +64,7 @@ def _readiness(subject: str, obj: Obj) -> list[Edit]:
     return out
 
 
-def startup(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def startup(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Add a startup probe, so that the liveness probe does not kill a slow-starting container."""
     obj = scene.obj(subject)
     if obj is None or "slow-start" not in weakness.faults:
@@ -91,7 +91,7 @@ def _hook_needs(edits: Sequence[Edit]) -> str:
     )
 
 
-def _prestop_edits(subject: str, weakness: Weakness, scene: Scene) -> Iterator[tuple[str, list[Edit]]]:
+def _prestop_edits(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[tuple[str, list[Edit]]]:
     """Yield (option name, edits) for each length of a preStop sleep."""
     obj = scene.obj(subject)
     if obj is None:
@@ -111,13 +111,13 @@ def _prestop_edits(subject: str, weakness: Weakness, scene: Scene) -> Iterator[t
             yield f"a preStop hook that waits {seconds} s", edits
 
 
-def prestop_sleep(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def prestop_sleep(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Add a preStop sleep, so that containers keep serving while their endpoints are removed."""
     for name, edits in _prestop_edits(subject, weakness, scene):
         yield Option(name, tuple(edits), "", _hook_needs(edits))
 
 
-def prestop_sleep_and_readiness(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def prestop_sleep_and_readiness(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Add both a preStop sleep and readiness probes."""
     obj = scene.obj(subject)
     for name, edits in _prestop_edits(subject, weakness, scene):

@@ -6,23 +6,23 @@ from collections.abc import Iterator
 
 from kchaos.fix.edits import Edit
 from kchaos.fix.recipes.common import STRATEGY, replica_count, set_field
-from kchaos.fix.weakness import Option, Scene, Weakness, pod_path
+from kchaos.fix.weakness import EditedObjects, Option, Weakness, pod_path
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.quantity import canonical, is_binary, milli
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import matches_scopes, usage_of
-from kchaos.models.autoscalers import autoscaler
+from kchaos.models.autoscaling.autoscalers import autoscaler
 
 
-def room_for_maximum(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def room_for_maximum(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Raise the quotas to hold all pods that the autoscaler may ask for: at a full quota, rollouts hang."""
     found = scene.scaler(subject)
     count = autoscaler(found[1]).maximum if found else replica_count(subject, scene)
     yield Option(f"the quota has room for {count} pods", tuple(room_for(subject, count, scene)))
 
 
-def room_for(subject: str, count: int, scene: Scene) -> Iterator[Edit]:
+def room_for(subject: str, count: int, scene: EditedObjects) -> Iterator[Edit]:
     """Yield the edits that let the quotas hold ``count`` pods and a rollout's surge, beside what else runs."""
     obj, pods = scene.objects[subject].obj, scene.pods(subject)
     if obj["kind"] == "Deployment":

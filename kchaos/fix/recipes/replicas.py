@@ -8,13 +8,13 @@ from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import STRATEGY, bound, replica_count, set_field
 from kchaos.fix.recipes.placement import HOSTNAME, ZONE, ZONE_LABELS, spread_edit
 from kchaos.fix.weakness import (
+    EditedObjects,
     Option,
-    Scene,
     Weakness,
 )
 from kchaos.models.api.tree import get
-from kchaos.models.autoscalers import autoscaler
-from kchaos.models.datastores import stores
+from kchaos.models.autoscaling.autoscalers import autoscaler
+from kchaos.models.datastores.detect import stores
 from kchaos.properties.disruption import TOO_EARLY
 
 NEEDS_SHARED = (
@@ -28,7 +28,7 @@ def _join(*parts: str) -> str:
     return "; ".join(one for one in parts if one)
 
 
-def with_replicas(subject: str, count: int, scene: Scene) -> tuple[Edit, ...]:
+def with_replicas(subject: str, count: int, scene: EditedObjects) -> tuple[Edit, ...]:
     """Return the edits that scale a workload to ``count`` pods; none if no editable object sets that number.
 
     With an autoscaler `replicas` is never set: each later apply would undo the autoscaler's work.
@@ -46,7 +46,7 @@ def with_replicas(subject: str, count: int, scene: Scene) -> tuple[Edit, ...]:
     return tuple(edits)
 
 
-def minimum_of(subject: str, scene: Scene) -> int:
+def minimum_of(subject: str, scene: EditedObjects) -> int:
     """Return the fewest pods that a workload is ever meant to have."""
     if (found := scene.scaler(subject)) is None:
         return replica_count(subject, scene)
@@ -54,7 +54,7 @@ def minimum_of(subject: str, scene: Scene) -> int:
     return 0 if one.scales_to_zero else one.minimum
 
 
-def may_grow(subject: str, scene: Scene) -> bool:
+def may_grow(subject: str, scene: EditedObjects) -> bool:
     """Return whether the files can give a workload more pods that do the same work."""
     if (found := scene.scaler(subject)) is not None and (
         found[0] not in scene.objects or autoscaler(found[1]).maximum > 1
@@ -64,14 +64,14 @@ def may_grow(subject: str, scene: Scene) -> bool:
     return subject.startswith(("Deployment/", "ReplicaSet/", "ReplicationController/")) and not keeps_data
 
 
-def _is_database(subject: str, scene: Scene) -> bool:
+def _is_database(subject: str, scene: EditedObjects) -> bool:
     """Return whether a second pod of a workload would be a separate database with its own data."""
     obj = scene.obj(subject)
     found = stores(obj, scene.config_maps(subject), scene.programs, unknown=True) if obj is not None else ()
     return any(one.single and (not one.plain_files or scene.claim(subject)) for one in found)
 
 
-def second_replica(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def second_replica(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Add a second replica, unless it would have different data than the first."""
     obj = scene.obj(subject)
     if (
@@ -101,7 +101,7 @@ def second_replica(subject: str, weakness: Weakness, scene: Scene) -> Iterator[O
             )
 
 
-def spare_replicas(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def spare_replicas(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Add one or two replicas to a stateless workload that already has several."""
     obj = scene.obj(subject)
     if (
@@ -116,7 +116,7 @@ def spare_replicas(subject: str, weakness: Weakness, scene: Scene) -> Iterator[O
         yield Option(f"{count} replicas", with_replicas(subject, count, scene))
 
 
-def shared_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def shared_volume(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Make a volume ReadWriteMany, so that two pods in different zones can use it."""
     obj, claim = scene.obj(subject), scene.claim(subject)
     if obj is None or claim is None or obj["kind"] != "Deployment" or _is_database(subject, scene):

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import STRATEGY, busy_count, set_field
 from kchaos.fix.weakness import (
+    EditedObjects,
     Option,
-    Scene,
     Weakness,
 )
 from kchaos.models.api.intstr import scaled
@@ -19,7 +19,7 @@ from kchaos.nemesis.fault import Trait
 ROLLING = (*STRATEGY, "rollingUpdate")
 
 
-def start_new_pod_first(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def start_new_pod_first(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Make a rollout start a new pod before it stops an old one."""
     obj = scene.obj(subject)
     if obj is None or not set(weakness.faults) & faults_with(Trait.ROLLS):
@@ -50,7 +50,7 @@ def start_new_pod_first(subject: str, weakness: Weakness, scene: Scene) -> Itera
         yield Option("a rollout starts new pods first", tuple(edits))
 
 
-def stop_old_pod_first(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def stop_old_pod_first(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Make a rollout stop one pod before it starts a new one, for when both do not fit."""
     obj = scene.obj(subject)
     if (
@@ -62,14 +62,14 @@ def stop_old_pod_first(subject: str, weakness: Weakness, scene: Scene) -> Iterat
         yield Option("a rollout stops one pod first", edits, "one pod of capacity during a rollout")
 
 
-def need_no_spare_node(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def need_no_spare_node(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Let a rollout free a node for the new pod, if another pod serves meanwhile."""
     if busy_count(subject, weakness, scene) > 1:
         edit = set_field(subject, (*ROLLING, "maxUnavailable"), 1)
         yield Option("a rollout may stop one pod first", (edit,), "one pod of capacity during a rollout")
 
 
-def recreate(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def recreate(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Use the Recreate strategy if the old and the new pod need a volume that only one can have."""
     obj = scene.obj(subject)
     if (
@@ -88,7 +88,7 @@ def recreate(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]
         yield Option("the old pod goes first", (*without, set_field(subject, (*STRATEGY, "type"), "Recreate")))
 
 
-def raise_quota(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def raise_quota(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Raise a quota on the number of pods by one."""
     if "exceeded quota" not in weakness.summary:
         return

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from kchaos.engine.lint.selectors import Workloads, wide_selectors
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import set_field
-from kchaos.fix.weakness import Option, Scene, Weakness, pod_path
+from kchaos.fix.weakness import EditedObjects, Option, Weakness, pod_path
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
 from kchaos.properties.foreign_pods import exclusion, job_label, new_label, own_label, serves_another_port
 
 
-def narrow(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def narrow(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Narrow the selectors of an object or, for a blocked drain, of its budgets. Else change the labels of pods."""
     holders = scene.budgets(subject) if weakness.rule == "KC203" else [(subject, scene.objects[subject].obj)]
     workloads = Workloads([one.obj for one in scene.objects.values()])

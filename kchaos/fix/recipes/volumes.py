@@ -1,6 +1,6 @@
 """The recipe for data that is lost with its pod: a PVC, its mount, and the settings needed to find the data again.
 
-:mod:`kchaos.models.datavolume` decides what is needed; this module turns that into edits.
+:mod:`kchaos.models.datastores.data_volume` decides what is needed; this module turns that into edits.
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from typing import Any
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.weakness import Option, Scene, Weakness, pod_path
+from kchaos.fix.weakness import EditedObjects, Option, Weakness, pod_path
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.datastores import Importance, Store, store
-from kchaos.models.datavolume import SIZE, Plan, needs_statefulset, plan
+from kchaos.models.datastores.data_volume import SIZE, Plan, needs_statefulset, plan
+from kchaos.models.datastores.detect import Importance, Store, store
 
 NEEDS_DUMP = "a dump of the existing data: the change recreates the pods"
 NEEDS = f"a default StorageClass that provisions disks, and {NEEDS_DUMP}"
@@ -24,7 +24,7 @@ NEEDS_RECREATION = (
 CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": SIZE}}}
 
 
-def persistent_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def persistent_volume(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Give a database a persistent volume where it writes."""
     obj = scene.obj(subject)
     found = store(obj, scene.config_maps(subject), scene.programs) if obj is not None else None
@@ -104,7 +104,7 @@ def _templates(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[E
     )
 
 
-def _claim(subject: str, obj: Obj, found: Store, wanted: Plan, scene: Scene) -> Iterator[Edit]:
+def _claim(subject: str, obj: Obj, found: Store, wanted: Plan, scene: EditedObjects) -> Iterator[Edit]:
     space = {"namespace": subject.split("/")[1]} if scene.states_namespace(subject) else {}
     claim = {
         "apiVersion": "v1",

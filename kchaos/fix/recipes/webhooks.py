@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import set_field
 from kchaos.fix.weakness import (
+    EditedObjects,
     Option,
-    Scene,
     Weakness,
 )
 from kchaos.models.api.tree import Obj, get
@@ -25,7 +25,7 @@ def _fail_closed_hooks(obj: Obj, weakness: Weakness) -> Iterator[tuple[int, Obj]
             yield index, hook
 
 
-def exclude_own_namespace(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def exclude_own_namespace(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Exclude a webhook's own namespace from its scope."""
     obj = scene.obj(subject)
     for index, hook in _fail_closed_hooks(obj, weakness) if obj is not None else ():
@@ -41,7 +41,7 @@ def exclude_own_namespace(subject: str, weakness: Weakness, scene: Scene) -> Ite
             yield Option("exclude its own namespace", (edit,), gives_up)
 
 
-def fail_open(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def fail_open(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Admit requests while the webhook is down."""
     obj = scene.obj(subject)
     for index, _ in _fail_closed_hooks(obj, weakness) if obj is not None else ():

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from kchaos.content import Tree
 from kchaos.errors import ExitCode
+from kchaos.etcd.wal.messages import NORMAL
 from kchaos.models.etcd.files.reading import Refused
 from kchaos.models.etcd.files.writing import Files
 from kchaos.models.etcd.server import Image, Settings, State
 from kchaos.sim.power.drive import Drive
-from kchaos.wal.messages import NORMAL
 
 
 def committed(tree: Tree, version: str) -> Image:

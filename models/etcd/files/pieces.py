@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from kchaos.etcd.wal.bolt import write_buckets
+from kchaos.etcd.wal.frames import CRC, ENTRY, METADATA, SNAPSHOT, STATE, Record
+from kchaos.etcd.wal.messages import Entry, HardState, Snapshot
+from kchaos.etcd.wal.wire import message
 from kchaos.models.etcd.files import backend, requests
 from kchaos.models.etcd.server import Image
-from kchaos.wal.bolt import write_buckets
-from kchaos.wal.frames import CRC, ENTRY, METADATA, SNAPSHOT, STATE, Record
-from kchaos.wal.messages import Entry, HardState, Snapshot
-from kchaos.wal.wire import message
 
 WAL, SNAP, DATABASE = "member/wal", "member/snap", "member/snap/db"
 RECORD_BYTES, SNAP_FILE_BYTES = 32, 2048

@@ -1,4 +1,4 @@
-"""Starts from a member's files. kchaos.wal.recovery decides; pieces that are still whole need no bytes for that."""
+"""Starts from a member's files. kchaos.etcd.wal.recovery decides; pieces that are still whole need no bytes for that."""
 
 from __future__ import annotations
 
@@ -9,6 +9,15 @@ from typing import NamedTuple, TypeVar
 from msgspec.structs import replace
 
 from kchaos.errors import ExitCode, KchaosError, Unknown
+from kchaos.etcd.wal import events
+from kchaos.etcd.wal.bolt import Database, read_buckets, read_database
+from kchaos.etcd.wal.events import SEGMENT_NAME, Segment
+from kchaos.etcd.wal.frames import ENTRY, METADATA, SNAPSHOT, STATE, records
+from kchaos.etcd.wal.messages import JOINT_CHANGE, MEMBER_CHANGE, Entry, HardState, Snapshot
+from kchaos.etcd.wal.recovery import Recovery, first_needed, recover
+from kchaos.etcd.wal.scan import scan
+from kchaos.etcd.wal.versions import Rules
+from kchaos.etcd.wal.wire import Malformed, parse
 from kchaos.models.etcd.files import backend, requests
 from kchaos.models.etcd.files.pieces import SNAP, WAL, Backend, Item, Owner, Records, SnapFile
 from kchaos.models.etcd.raft import messages as raft
@@ -16,15 +25,6 @@ from kchaos.models.etcd.raft.config import Config
 from kchaos.models.etcd.server import Image
 from kchaos.sim.power.disk import AT_END
 from kchaos.sim.power.drive import Drive
-from kchaos.wal import events
-from kchaos.wal.bolt import Database, read_buckets, read_database
-from kchaos.wal.events import SEGMENT_NAME, Segment
-from kchaos.wal.frames import ENTRY, METADATA, SNAPSHOT, STATE, records
-from kchaos.wal.messages import JOINT_CHANGE, MEMBER_CHANGE, Entry, HardState, Snapshot
-from kchaos.wal.recovery import Recovery, first_needed, recover
-from kchaos.wal.scan import scan
-from kchaos.wal.versions import Rules
-from kchaos.wal.wire import Malformed, parse
 
 P = TypeVar("P", Backend, SnapFile)
 

@@ -6,6 +6,10 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from kchaos.etcd.wal.events import Segment
+from kchaos.etcd.wal.frames import SEGMENT_BYTES
+from kchaos.etcd.wal.messages import Entry, HardState, Snapshot
+from kchaos.etcd.wal.versions import named_rules
 from kchaos.models.etcd.files import requests
 from kchaos.models.etcd.files.pieces import DATABASE, RECORD_BYTES, SNAP, WAL, Backend, Item, Owner, Records, SnapFile
 from kchaos.models.etcd.files.reading import Reading, Recovered, Tail, segment_names
@@ -14,10 +18,6 @@ from kchaos.models.etcd.raft.rules import must_sync
 from kchaos.models.etcd.server import Image
 from kchaos.sim.power.disk import AT_END
 from kchaos.sim.power.drive import Drive
-from kchaos.wal.events import Segment
-from kchaos.wal.frames import SEGMENT_BYTES
-from kchaos.wal.messages import Entry, HardState, Snapshot
-from kchaos.wal.versions import named_rules
 
 KEPT_FILES = 5
 """The default of etcd's --max-wals and --max-snapshots."""

@@ -9,9 +9,9 @@ from operator import attrgetter
 
 import msgspec
 
+from kchaos.etcd.wal import wire
+from kchaos.etcd.wal.crc import extend_crc
 from kchaos.models.etcd.api import FROM_KEY, KeyValue
-from kchaos.wal import wire
-from kchaos.wal.crc import extend_crc
 
 _REVISION = attrgetter("revision")
 

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from kchaos.etcd.wal import wire
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.api import Event, EventType, WatchResponse, in_range
 from kchaos.models.etcd.mvcc import versions
 from kchaos.models.etcd.mvcc.history import Record, encode
-from kchaos.wal import wire
 
 if TYPE_CHECKING:
     from kchaos.models.etcd.mvcc.store import Store

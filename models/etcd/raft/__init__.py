@@ -4,10 +4,10 @@
 "Thesis" is Ongaro, Consensus: Bridging Theory and Practice (2014).
 """
 
+from kchaos.etcd.wal.messages import ADD, ADD_LEARNER, JOINT_CHANGE, MEMBER_CHANGE, NORMAL, REMOVE, UPDATE, HardState
 from kchaos.models.etcd.raft.config import Change, Config, ImpossibleChange
 from kchaos.models.etcd.raft.messages import Entry, Message, Panic, Ready, Settings, Snapshot
 from kchaos.models.etcd.raft.node import CANDIDATE, FOLLOWER, LEADER, PRE_CANDIDATE, Node
-from kchaos.wal.messages import ADD, ADD_LEARNER, JOINT_CHANGE, MEMBER_CHANGE, NORMAL, REMOVE, UPDATE, HardState
 
 __all__ = [
     "ADD", "ADD_LEARNER", "CANDIDATE", "FOLLOWER", "JOINT_CHANGE", "LEADER", "MEMBER_CHANGE", "NORMAL",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from kchaos.wal.messages import ADD, ADD_LEARNER, REMOVE
+from kchaos.etcd.wal.messages import ADD, ADD_LEARNER, REMOVE
 
 
 class ImpossibleChange(ValueError):

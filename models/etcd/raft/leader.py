@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from kchaos.etcd.wal.messages import JOINT_CHANGE, NORMAL
 from kchaos.models.etcd.raft import rules
 from kchaos.models.etcd.raft.config import Change, Config
 from kchaos.models.etcd.raft.log import Log
@@ -19,7 +20,6 @@ from kchaos.models.etcd.raft.messages import (
     Snapshot,
 )
 from kchaos.models.etcd.raft.progress import AWAITING_SNAPSHOT, PROBING, STREAMING, Progress
-from kchaos.wal.messages import JOINT_CHANGE, NORMAL
 
 
 class Leader:

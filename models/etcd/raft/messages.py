@@ -7,9 +7,9 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
+from kchaos.etcd.wal.messages import Entry as Entry
+from kchaos.etcd.wal.messages import HardState
 from kchaos.models.etcd.raft.config import Config
-from kchaos.wal.messages import Entry as Entry
-from kchaos.wal.messages import HardState
 
 PRE_VOTE, PRE_VOTE_REPLY, VOTE, VOTE_REPLY = "pre-vote", "pre-vote-reply", "vote", "vote-reply"
 APPEND, APPEND_REPLY, HEARTBEAT, HEARTBEAT_REPLY = "append", "append-reply", "heartbeat", "heartbeat-reply"

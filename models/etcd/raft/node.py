@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable
 from typing import Any, Protocol
 
+from kchaos.etcd.wal.messages import JOINT_CHANGE, MEMBER_CHANGE, NORMAL, HardState
 from kchaos.models.etcd.raft import messages as m
 from kchaos.models.etcd.raft import rules
 from kchaos.models.etcd.raft.config import Change, Config
@@ -12,7 +13,6 @@ from kchaos.models.etcd.raft.leader import Leader
 from kchaos.models.etcd.raft.log import Log
 from kchaos.models.etcd.raft.messages import Entry, Message, Ready, Settings, Snapshot
 from kchaos.models.etcd.raft.progress import AWAITING_SNAPSHOT, STREAMING
-from kchaos.wal.messages import JOINT_CHANGE, MEMBER_CHANGE, NORMAL, HardState
 
 FOLLOWER, PRE_CANDIDATE, CANDIDATE, LEADER = "follower", "pre-candidate", "candidate", "leader"
 _FROM_LEADER = (m.APPEND, m.HEARTBEAT, m.SNAPSHOT)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from kchaos.etcd.wal.messages import HardState
 from kchaos.models.etcd.raft.config import Change, Config
-from kchaos.wal.messages import HardState
 
 
 def agreed(config: Config, reached: Mapping[int, int]) -> int:

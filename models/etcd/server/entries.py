@@ -22,7 +22,7 @@ class Proposal(NamedTuple):
 
 
 class MemberChange(Message, frozen=True):
-    """`kind` is ADD, REMOVE, UPDATE or ADD_LEARNER of `kchaos.wal.messages`; a promotion is an ADD."""
+    """`kind` is ADD, REMOVE, UPDATE or ADD_LEARNER of `kchaos.etcd.wal.messages`; a promotion is an ADD."""
 
     kind: int
     member: Member

@@ -13,11 +13,11 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from kchaos.etcd.wal.messages import ADD, ADD_LEARNER, REMOVE, UPDATE
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.errors import EtcdError
 from kchaos.models.etcd.server import versions
 from kchaos.models.etcd.server.entries import MemberChange
-from kchaos.wal.messages import ADD, ADD_LEARNER, REMOVE, UPDATE
 
 STEADY_S = 5.0
 """How long a peer must have been connected to count as healthy."""

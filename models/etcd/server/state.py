@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from kchaos.etcd.wal.messages import REMOVE
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.differences import numbers_of
 from kchaos.models.etcd.errors import Code, Error, EtcdError
@@ -23,7 +24,6 @@ from kchaos.models.etcd.server.entries import Login, MemberChange, Proposal, Pub
 from kchaos.models.etcd.server.image import Backup, Image
 from kchaos.models.etcd.server.leases import Leases
 from kchaos.models.etcd.server.rights import Rights, without_code
-from kchaos.wal.messages import REMOVE
 
 NO_DOWNGRADE = Error(Code.UNIMPLEMENTED, "a simulated etcd cannot be downgraded")
 NO_AUTH_STATUS = Error(Code.UNIMPLEMENTED, "unknown method AuthStatus for service etcdserverpb.Auth")

@@ -9,8 +9,8 @@ from kchaos.dashboard.runs import publisher
 from kchaos.dashboard.runs.news import News
 from kchaos.dashboard.runs.of_etcd import EtcdNews
 from kchaos.dashboard.runs.sending import publishing
-from kchaos.engine.etcd.judge import result_of
-from kchaos.history.etcd.operations import Operation, Outcome, mark_data
+from kchaos.etcd.checkers.operations import Operation, Outcome, mark_data
+from kchaos.etcd_campaigns.real.judge import result_of
 from kchaos.history.record import Mark, load
 from tests.dashboard.runs.conftest import APP, kchaos, path_in
 from tests.support import ROOT
@@ -50,7 +50,7 @@ def test_members_faults_and_operations_follow_the_history(monkeypatch):
 @pytest.mark.soak
 def test_a_lost_write_has_no_cluster_to_open(site, tmp_path):
     file, said = tmp_path / "etcd.run.jsonl", []
-    file.write_bytes(lzma.decompress((ROOT / "tests/on_etcd/lost-write.etcd.run.jsonl.xz").read_bytes()))
+    file.write_bytes(lzma.decompress((ROOT / "tests/engine/modes/on_etcd/lost-write.etcd.run.jsonl.xz").read_bytes()))
     with publishing("etcd", "", "", said.append, said.append) as published:
         EtcdNews(published, 60).conclude(result_of(load(file), command="", saved=str(file), kinds=()), "")
     page = site.admin.read(path_in(said[0]))

@@ -9,21 +9,21 @@ from pathlib import Path
 
 import pytest
 
-from kchaos.commands.operator_files import write_all
+from kchaos.commands.operator.files import write_all
 from kchaos.dashboard.runs import sending
 from kchaos.dashboard.runs.of_operator import OperatorNews
-from kchaos.engine.operator import job
-from kchaos.engine.operator.inputs import read_setup
-from kchaos.engine.operator.options import Listener
-from kchaos.engine.operator.outcome import Outcome, Proof, Tried
-from kchaos.engine.operator.process import Command
-from kchaos.engine.operator.proof import case_of
-from kchaos.engine.operator.runners import Here
-from kchaos.engine.up.replay import boot_replay
 from kchaos.errors import InvalidScenario
 from kchaos.fixtures import operators
 from kchaos.history.operator.steps import Fault
 from kchaos.history.operator.trace import Problem
+from kchaos.operators.campaign.options import Listener
+from kchaos.operators.campaign.outcome import CampaignOutcome, Proof, Tried
+from kchaos.operators.campaign.proof import case_of
+from kchaos.operators.campaign.runners import Here
+from kchaos.operators.inputs.read import read_setup
+from kchaos.operators.trial import job
+from kchaos.operators.trial.process import Command
+from kchaos.up.state.replay import boot_replay
 from tests.dashboard.runs.conftest import files_on, kchaos, path_in
 from tests.dashboard.site import words
 from tests.up.client import eventually
@@ -62,7 +62,7 @@ def outcome_of_one_run(monkeypatch):
         operation=1,
         t=trace.stages[1].ended_s,
     )
-    return Outcome(setup, trace, proofs=[Proof(problem, case_of(setup, operations, (), problem, 0), trace)])
+    return CampaignOutcome(setup, trace, proofs=[Proof(problem, case_of(setup, operations, (), problem, 0), trace)])
 
 
 @pytest.mark.slow

@@ -16,7 +16,7 @@ from kchaos.engine.campaign.rounds import BudgetOption, Example
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import Listener, PartialResult, RunOutput, RunRequest
-from kchaos.engine.support.signals import Terminated
+from kchaos.harness.system.signals import Terminated
 from kchaos.models.manifests.load import Text
 from kchaos.reports.headline import headline
 from tests.support import ROOT, SITUATIONS
@@ -52,7 +52,7 @@ def test_partial_result_is_kept_and_marked_interrupted(after: int, says: str, er
 
 LOST = """
 import os, signal, sys, time, weakref
-from kchaos.engine.support.signals import Terminated, handling_signals
+from kchaos.harness.system.signals import Terminated, handling_signals
 
 class Destroyed:
     def __del__(self):
@@ -166,7 +166,7 @@ def test_partial_results_are_reported(monkeypatch: pytest.MonkeyPatch) -> None:
 
 TWICE = """
 import os, signal, sys, time
-from kchaos.engine.support.signals import handling_signals
+from kchaos.harness.system.signals import handling_signals
 
 heard = []
 try:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from kchaos.engine.campaign.sweep import sweep
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
 from kchaos.history.record import Write

@@ -20,7 +20,7 @@ from kchaos.engine.campaign.trigger_sweep import event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import run
-from kchaos.engine.support.local_pool import LocalPool
+from kchaos.harness.pools.local_pool import LocalPool
 from kchaos.models.faults.catalog import catalog
 from kchaos.nemesis.strategies import draw
 from kchaos.scenario import Nth, Scenario, Step

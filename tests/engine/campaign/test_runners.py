@@ -16,8 +16,8 @@ from kchaos.engine.campaign.examples import CaseKind, Example
 from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign
 from kchaos.engine.campaign.sweep import search_space, sweep
 from kchaos.engine.simulation.boot import boot
-from kchaos.engine.support.local_pool import LocalPool
-from kchaos.engine.support.pool import InProcess
+from kchaos.harness.pools.local_pool import LocalPool
+from kchaos.harness.pools.pool import InProcess
 from tests.support import SITUATIONS, system_of
 
 
@@ -80,7 +80,7 @@ def test_a_campaign_stops_when_the_caller_has_seen_enough(count: int, early: boo
 @pytest.mark.slow
 def test_hypothesis_is_not_loaded_before_it_draws() -> None:
     """It would delay the first finding, and the start of each new worker."""
-    code = "import sys, kchaos.commands.run; assert 'hypothesis' not in sys.modules"
+    code = "import sys, kchaos.commands.run.command; assert 'hypothesis' not in sys.modules"
     subprocess.run([sys.executable, "-c", code], check=True)
 
 

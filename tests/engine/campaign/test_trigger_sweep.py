@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.races.planted import RACES, Race
+from tests.engine.campaign.races.planted import RACES, Race
 from tests.support import ask
 
 FOUND = [race for race in RACES if race.name == "replicaset-waits-for-what-failed"]
-"""tests/races covers all of them."""
+"""tests/engine/campaign/races covers all of them."""
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ import pytest
 
 from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
 from kchaos.errors import InvalidScenario
-from kchaos.models.topology import default_labels
+from kchaos.models.node.topology import default_labels
 
 NODE = """\
 apiVersion: v1

@@ -9,7 +9,7 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.environment.nodes import nodes_from_counts, nodes_from_file
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.lint.cluster_classes import classes
 from kchaos.engine.simulation.boot import Boot, boot
 from kchaos.engine.simulation.system import build, inputs_of

@@ -10,7 +10,7 @@ from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.findings.outages import describe_other_outages, other_outages
-from kchaos.engine.inputs.settings import Accept
+from kchaos.engine.inputs.settings.read import Accept
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.baseline import apply_baseline

@@ -22,7 +22,7 @@ from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
 from kchaos.engine.pipeline import execute, prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.session import run
-from kchaos.engine.support.pool import IN_PROCESS, InProcess, Pending
+from kchaos.harness.pools.pool import IN_PROCESS, InProcess, Pending
 from kchaos.models.manifests.load import Text
 from kchaos.scenario import At, Scenario, Step
 from tests.support import SITUATIONS

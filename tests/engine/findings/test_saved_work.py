@@ -18,7 +18,7 @@ from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.sensitivity import DecidingScenario, flips
 from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.simulation.boot import boot
-from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.scenario import Scenario, Step
 from tests.support import system_of
 
@@ -40,7 +40,7 @@ metadata: {name: unused}
 
 
 @pytest.fixture(scope="module")
-def failure() -> Outcome:
+def failure() -> FinishedRun:
     system = system_of(APP, nodes=3, zones=1)
     booted = boot(system)
     drain = Step(do="drain", args={"target": next(iter(booted.placed))})
@@ -49,10 +49,10 @@ def failure() -> Outcome:
 
 
 @pytest.fixture
-def runs(monkeypatch: pytest.MonkeyPatch) -> list[Outcome]:
-    found: list[Outcome] = []
+def runs(monkeypatch: pytest.MonkeyPatch) -> list[FinishedRun]:
+    found: list[FinishedRun] = []
 
-    def recorded(*args: Any, **options: Any) -> Outcome:
+    def recorded(*args: Any, **options: Any) -> FinishedRun:
         found.append(run(*args, **options))
         return found[-1]
 
@@ -61,24 +61,24 @@ def runs(monkeypatch: pytest.MonkeyPatch) -> list[Outcome]:
     return found
 
 
-def goal(failure: Outcome) -> ShrinkGoal:
+def goal(failure: FinishedRun) -> ShrinkGoal:
     wanted = next(ShrinkGoal.of(prop, one) for prop, one in failure.violations if one.object == WEB)
     return wanted.with_reason(failure.violations)
 
 
-def test_only_smaller_systems_with_the_object_run(failure: Outcome, runs: list[Outcome]) -> None:
+def test_only_smaller_systems_with_the_object_run(failure: FinishedRun, runs: list[FinishedRun]) -> None:
     assert shrink_scenario(failure.scenario, goal(failure), steps=False).finished
     assert {tuple(obj["kind"] for obj in one.scenario.inputs["objects"]) for one in runs} == {("Deployment",)}
 
 
-def test_shrinking_ends_when_its_virtual_time_is_spent(failure: Outcome, runs: list[Outcome]) -> None:
+def test_shrinking_ends_when_its_virtual_time_is_spent(failure: FinishedRun, runs: list[FinishedRun]) -> None:
     found = shrink_scenario(failure.scenario, goal(failure), steps=False, virtual_s=1.0)
     assert not found.finished
     assert [one.scenario for one in runs] == [found.scenario]
 
 
 def test_a_corpus_that_is_not_kept_is_shrunk_only_if_it_costs_a_story_tries(
-    failure: Outcome, runs: list[Outcome]
+    failure: FinishedRun, runs: list[FinishedRun]
 ) -> None:
     variants, case = Variants(*booted_system(failure.scenario), 0), Case.of(failure.scenario)
     one, _ = example(variants, 0, case)
@@ -93,7 +93,7 @@ def test_a_corpus_that_is_not_kept_is_shrunk_only_if_it_costs_a_story_tries(
     assert runs and short.findings == long.findings
 
 
-def test_known_violations_save_a_run(failure: Outcome, runs: list[Outcome]) -> None:
+def test_known_violations_save_a_run(failure: FinishedRun, runs: list[FinishedRun]) -> None:
     one = DecidingScenario("drain", Case.of(failure.scenario), (goal(failure).id, WEB))
     variants = Variants(*booted_system(failure.scenario), 0)
     reused = flips(
@@ -107,7 +107,7 @@ def test_known_violations_save_a_run(failure: Outcome, runs: list[Outcome]) -> N
     assert reused == flips(variants, [one], verdict="fail", fail_on=Severity.ERROR, tries=2)
 
 
-def test_the_best_example_of_a_finding_is_not_run_again(failure: Outcome) -> None:
+def test_the_best_example_of_a_finding_is_not_run_again(failure: FinishedRun) -> None:
     variants, case = Variants(*booted_system(failure.scenario), 0), Case.of(failure.scenario)
     anew = Reruns(variants).of(case).whole()
     _, first = example(variants, 0, case)

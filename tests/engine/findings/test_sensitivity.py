@@ -11,7 +11,7 @@ import pytest
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.findings.sensitivity import TRIES, AssumptionTrial, tries_of
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.request import RunOutput
 from kchaos.engine.results.merge_shards import merge
 from tests.support import SITUATIONS, ask

@@ -8,7 +8,7 @@ import pytest
 
 import kchaos.engine.findings.shrink_system as smaller
 from kchaos.cli import run_cli
-from kchaos.engine.support.signals import Terminated
+from kchaos.harness.system.signals import Terminated
 from kchaos.scenario import load
 from tests.support import ROOT
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
 from kchaos.history.record import Write

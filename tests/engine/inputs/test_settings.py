@@ -9,8 +9,8 @@ import jsonschema
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.inputs.settings import Settings, load_settings, schema
-from kchaos.engine.inputs.settings_docs import DESCRIPTIONS
+from kchaos.engine.inputs.settings.docs import DESCRIPTIONS
+from kchaos.engine.inputs.settings.read import Settings, load_settings, schema
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.yamltree import Document, parse
 from tests.support import ROOT, SITUATIONS, ask

@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.inputs.settings import Accept, Settings, load_settings
+from kchaos.engine.inputs.settings.read import Accept, Settings, load_settings
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.result import Result

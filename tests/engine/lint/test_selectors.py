@@ -10,7 +10,7 @@ from kchaos.check.property import Severity
 from kchaos.engine.lint.network_policies import policy_notes
 from kchaos.engine.lint.selectors import selector_notes, with_wide_policies
 from kchaos.fix.candidates import options
-from kchaos.fix.weakness import Scene, Weakness
+from kchaos.fix.weakness import EditedObjects, Weakness
 from tests.properties.advice_setups import LABELS, SELECTOR, SERVICE, ZONE, app, budget, job, obj, spread
 from tests.support import loaded
 
@@ -57,7 +57,7 @@ def test_a_harmful_catch_is_a_warning_that_its_edit_removes(objects, advice):
     files = {one.id: one for one in manifests(*objects)}
     (note,) = selector_notes(list(files.values()), [])
     assert note.level == "warning" and " other" in note.message and advice in note.hint
-    (option,) = options(Weakness(note.rule, "", note.object, Severity.WARNING, "", (), ()), Scene(files, {}))
+    (option,) = options(Weakness(note.rule, "", note.object, Severity.WARNING, "", (), ()), EditedObjects(files, {}))
     for edit in option.edits:
         files[edit.object] = files[edit.object]._replace(obj=edit.on(files[edit.object].obj))
     assert not list(selector_notes(list(files.values()), []))
@@ -94,4 +94,4 @@ def test_a_service_keeps_the_only_backend_of_its_second_port():
     files = manifests(both, app(), other(image="admin", readinessProbe=None, ports=[{"containerPort": 90}]))
     (note,) = selector_notes(files, [])
     weakness = Weakness(note.rule, "", note.object, Severity.WARNING, "", (), ())
-    assert "its own Service" in note.hint and not options(weakness, Scene({one.id: one for one in files}, {}))
+    assert "its own Service" in note.hint and not options(weakness, EditedObjects({one.id: one for one in files}, {}))

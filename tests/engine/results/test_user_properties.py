@@ -17,13 +17,13 @@ from kchaos import ClusterMachine
 from kchaos.check.property import Property
 from kchaos.cli import run_cli
 from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.modes.statemachine.search import explore
+from kchaos.engine.modes.statemachine.searching import Failed
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build
-from kchaos.engine.statemachine.search import explore
-from kchaos.engine.statemachine.searching import Failed
 from kchaos.history.record import Mark, Write
 from kchaos.models.manifests.load import Text
 from kchaos.properties.user.declared import Declared, property_of

@@ -11,9 +11,9 @@ import msgspec
 import pytest
 
 from kchaos.engine.pipeline import prepare
-from kchaos.engine.simulation.beginnings import KEPT, LARGEST, Beginnings
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.session import Outcome, Session, run
+from kchaos.engine.simulation.session import FinishedRun, Session, run
+from kchaos.engine.simulation.start_snapshots import KEPT, LARGEST, StartSnapshots
 from kchaos.engine.simulation.system import build
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.user.declared import Declared, property_of
@@ -49,7 +49,7 @@ SYSTEMS = {
 }
 
 
-def told(outcome: Outcome) -> tuple[Any, ...]:
+def told(outcome: FinishedRun) -> tuple[Any, ...]:
     found = [(prop.id, violation) for prop, violation in outcome.violations]
     return outcome.run.digest, found, outcome.steps, outcome.virtual_s, outcome.exercised, outcome.deviations
 
@@ -63,7 +63,7 @@ def warmed(system: System, scenario: Scenario) -> Boot:
     return booted
 
 
-def both_ways(system: System, booted: Boot, scenario: Scenario) -> Outcome:
+def both_ways(system: System, booted: Boot, scenario: Scenario) -> FinishedRun:
     before = booted.beginnings.restored
     short = run(system, booted, scenario)
     assert (booted.beginnings.refused, booted.beginnings.restored) == ("", before + 1)
@@ -127,21 +127,21 @@ def test_users_properties_see_every_run_whole_and_keep_their_own_state(tmp_path:
 
 
 def test_what_cannot_be_copied_begins_anew_each_time() -> None:
-    beginnings = Beginnings()
+    beginnings = StartSnapshots()
     begun = [beginnings.get(1, lambda: iter([7]), (), lambda _: ()) for _ in range(5)]
     assert [next(one) for one in begun] == [7] * 5
     assert (beginnings.restored, beginnings.refused) == (0, "a builtins.list_iterator")
 
 
 def test_nothing_is_kept_of_a_very_large_cluster() -> None:
-    beginnings, stored = Beginnings(), [{} for _ in range(LARGEST + 1)]
+    beginnings, stored = StartSnapshots(), [{} for _ in range(LARGEST + 1)]
     for _ in range(4):
         beginnings.get(1, list, stored, lambda _: ())
     assert (beginnings.restored, beginnings.refused) == (0, f"more than {LARGEST} stored objects")
 
 
 def test_only_the_latest_beginnings_are_kept_and_single_runs_push_none_out() -> None:
-    beginnings = Beginnings()
+    beginnings = StartSnapshots()
 
     def short(key: object) -> bool:
         before = beginnings.restored

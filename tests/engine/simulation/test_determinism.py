@@ -15,7 +15,7 @@ from kchaos.engine.campaign.rounds import BudgetOption, campaign
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
-from kchaos.engine.support.local_pool import LocalPool
+from kchaos.harness.pools.local_pool import LocalPool
 from kchaos.scenario import Scenario
 from tests.conftest import OTHER_PYTHON
 from tests.random_scenarios import TEXT, scenarios

@@ -12,8 +12,8 @@ from kchaos.engine.lint.large_clusters import left_out_by_size
 from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build, inputs_of
-from kchaos.models.machines import MAX_WITH_PROXIES
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.cluster.machines import MAX_WITH_PROXIES
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.scenario import Scenario
 from tests.support import Settings, step
 

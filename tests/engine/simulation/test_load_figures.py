@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from kchaos.engine.simulation.figures import RecoveryTime, measure
-from kchaos.engine.story.load_chart import POINTS, Point, thinned
-from kchaos.engine.story.load_figures import Extent
+from kchaos.engine.story.load.chart import POINTS, Point, thinned
+from kchaos.engine.story.load.figures import Extent
 from tests.load_runs import DAY, WEB, ZONE, run_of, state
 
 

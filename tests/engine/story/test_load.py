@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kchaos.engine.story.load import LoadStory
+from kchaos.engine.story.load.sentences import LoadStory
 from kchaos.engine.story.sentences import story
 from tests.load_runs import DAY, WEB, ZONE, fault, mark, run_of, state
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from kchaos.engine.story.packets import Losses, lost_paths, round_parts
 from kchaos.engine.story.sentences import story
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from tests.support import SITUATIONS, one, step, system_of
 
 ZONES = {"n1": "za", "n2": "zb", "n3": "za", "n4": "zb"}

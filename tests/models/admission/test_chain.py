@@ -16,7 +16,7 @@ from kchaos.models.admission.default_roles import default_roles
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Identity, Request
 from kchaos.models.api.tree import Obj
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.fields.manager import FieldManager
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.sim.world import World

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.simulation.system import build
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.scenario import Budget, Scenario, Step
@@ -39,11 +39,11 @@ def booted(masters: int) -> tuple[System, Boot]:
     return system, boot(system)
 
 
-def under(*steps: Step, masters: int = 1, chaos_s: float = 100.0) -> Outcome:
+def under(*steps: Step, masters: int = 1, chaos_s: float = 100.0) -> FinishedRun:
     return run(*booted(masters), Scenario(steps=steps, budget=Budget(chaos_s=chaos_s)))
 
 
-def remark(outcome: Outcome) -> dict[str, Any]:
+def remark(outcome: FinishedRun) -> dict[str, Any]:
     """Return the figures of the run's remark, which must be all that it has found."""
     assert [prop.id for prop, _ in outcome.violations] == [GOES_DARK], outcome.violations
     return outcome.violations[0][1].figures

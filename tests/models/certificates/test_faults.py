@@ -8,21 +8,21 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from kchaos.engine.simulation.session import Outcome, Session
+from kchaos.engine.simulation.session import FinishedRun, Session
 from kchaos.engine.story.sentences import story
 from kchaos.history.record import Write
+from kchaos.models.autoscaling.metrics import Scrape
 from kchaos.models.certificates.kubeadm import DAY_S, TABLE, Entry
-from kchaos.models.controlplane import APISERVER, MANAGER
-from kchaos.models.metrics import Scrape
+from kchaos.models.controlplane.plane import APISERVER, MANAGER
 from kchaos.reports.html import html
 from kchaos.reports.terminal import show
 from kchaos.scenario import At, Scenario, Step
-from tests.engine.certs.folders import check, cluster
 from tests.models.certificates.runs import WEB, booted, remark, under
+from tests.security.certs.folders import check, cluster
 from tests.support import ask, step
 
 
-def _touched(outcome: Outcome) -> list[Write]:
+def _touched(outcome: FinishedRun) -> list[Write]:
     """Return the writes to pods, endpoints and workloads."""
     return [one for one in outcome.run.entries if isinstance(one, Write) and one.resource not in ("nodes", "leases")]
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import msgspec
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.cluster import Cluster
-from kchaos.models.clusters.hub import Federation
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.clusters.hub.hub import Federation
 from kchaos.models.clusters.layout import Hub, Layout, Member
 from kchaos.models.clusters.links import Losses, hub_reaches
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 
 WEB = "Deployment/default/web"
 NAMES = ("a", "b", "c")

@@ -6,8 +6,8 @@ import pytest
 
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import put
-from kchaos.models.clusters.hub import Federation
-from kchaos.models.clusters.hub_settings import assumptions, failover_takes_s
+from kchaos.models.clusters.hub.hub import Federation
+from kchaos.models.clusters.hub.settings import assumptions, failover_takes_s
 from kchaos.models.karmada.overrides import OverrideError
 from tests.models.clusters.hub_world import (
     BY_ROOM,

@@ -2,7 +2,7 @@ import pytest
 
 from kchaos.models.api.tree import put
 from kchaos.models.clusters.room import Room
-from kchaos.models.topology import NodeSpec, Topology
+from kchaos.models.node.topology import NodeSpec, Topology
 from tests.models.clusters.hub_world import thing, web
 
 NODES = Topology(

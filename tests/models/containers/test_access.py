@@ -8,12 +8,12 @@ import pytest
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.autoscaling.metrics import PodSample, Scrape
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.containers.access import Containers
 from kchaos.models.containers.logs import Log
-from kchaos.models.metrics import PodSample, Scrape
+from kchaos.models.node.topology import NodeSpec, Topology
 from kchaos.models.served.nodes import ending
-from kchaos.models.topology import NodeSpec, Topology
 
 
 class Running:

@@ -10,10 +10,10 @@ from kchaos.models.api.defaults import default_object
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, put
-from kchaos.models.autoscalers import metric_names
+from kchaos.models.autoscaling.autoscalers import metric_names
+from kchaos.models.autoscaling.metrics import PodSample, Scrape
 from kchaos.models.controllers.autoscaler_decide import by_metrics, first_history
 from kchaos.models.controllers.autoscaler_metrics import Observed, propose
-from kchaos.models.metrics import PodSample, Scrape
 from tests.support import ROOT
 
 NOW_S = 10_000.0

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from kchaos.models.api.request import USER, Request
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.garbagecollector_graph import MISPLACED, OwnerGraph
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 
 
 def _map(called: str, space: str = "default", owner: dict[str, Any] | None = None) -> dict[str, Any]:

@@ -7,11 +7,11 @@ from typing import Any
 from kchaos.models.api.pods import name, terminating
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import get
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
 from kchaos.models.controllers.pvbinder import default_storage_class
 from kchaos.models.controllers.volumes_decide import SELECTED_NODE
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 
 
 def _claim(space: str = "default") -> dict[str, Any]:

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.models.api.tree import Obj, put

@@ -7,7 +7,7 @@ from contextlib import closing, contextmanager
 
 import pytest
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import Session
 from kchaos.models.api.tree import Obj

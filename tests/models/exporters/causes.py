@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from kchaos.models.metrics import PodSample, Scrape
+from kchaos.models.autoscaling.metrics import PodSample, Scrape
 from tests.support import step
 
 

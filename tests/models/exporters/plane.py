@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import Session
 from kchaos.engine.simulation.system import build, inputs_of

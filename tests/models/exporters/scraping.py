@@ -3,7 +3,7 @@
 import re
 
 from kchaos.models.exporters.families import everything
-from kchaos.models.exporters.state import JOB
+from kchaos.models.exporters.kube_state.exporter import JOB
 from kchaos.models.exporters.targets import Exporters
 from kchaos.sim.world import EPOCH_S
 

@@ -7,8 +7,9 @@ import pytest
 
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import Session
-from kchaos.models.exporters import nodes, state
+from kchaos.models.exporters import nodes
 from kchaos.models.exporters.families import everything
+from kchaos.models.exporters.kube_state import exporter as state
 from kchaos.scenario import Scenario, Step
 from tests.models.exporters import node_causes, object_causes
 from tests.models.exporters.causes import MESH, WEB, load

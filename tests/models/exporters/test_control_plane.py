@@ -24,11 +24,11 @@ from kchaos.models.exporters.exposition import exposed
 from kchaos.models.exporters.families import everything
 from kchaos.models.upkeep.stretch import Stretch
 from tests.conftest import tool
+from tests.engine.modes.on_etcd.fake_etcd import FakeSession
 from tests.models.exporters.plane import HERE, at, followed, series, session, system, total
 from tests.models.exporters.plane_causes import CAUSES, END_S, SECRET, create, table
 from tests.models.served.harness import WIDGETS, Harness, deployment
 from tests.models.test_upkeep import take_long_way
-from tests.on_etcd.fake_etcd import FakeSession
 
 MODULES = (api_requests, apiserver, controller_manager, etcd, process, rest_client, scheduler, workqueues)
 DECLARED = {one.name: one for module in MODULES for one in vars(module).values() if isinstance(one, Declared)}

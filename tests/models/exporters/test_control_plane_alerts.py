@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from kchaos.engine.alerts.campaign import alerts_in
+from kchaos.engine.modes.alerts.campaign import alerts_in
 from tests.models.exporters.plane import HERE, at, system
 
 pytestmark = pytest.mark.needs("promtool")

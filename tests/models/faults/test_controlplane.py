@@ -9,9 +9,9 @@ import pytest
 
 from kchaos.engine.campaign.sweep import parse_faults, sweep
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Write
@@ -37,13 +37,13 @@ def booted(masters: int) -> tuple[System, Boot]:
     return system, boot(system)
 
 
-def outcome(do: str, target: str, masters: int = 1, **args: object) -> Outcome:
+def outcome(do: str, target: str, masters: int = 1, **args: object) -> FinishedRun:
     system, image = booted(masters)
     first = Step(do=do, args={"target": target, **args}, for_s=40.0)
     return run(system, image, Scenario(steps=(first, *MOVES)))
 
 
-def safety(found: Outcome) -> list[str]:
+def safety(found: FinishedRun) -> list[str]:
     """Return all violations except those of availability, which a fault may legitimately cause."""
     return [f"{prop.id} {violation.summary}" for prop, violation in found.violations if not prop.id.startswith("KC2")]
 

@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.sweep import sweep
-from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.story.sentences import story
 from kchaos.history.record import CORRUPTION, Write
 from kchaos.models.controllers.deployment import DeploymentController
@@ -17,7 +17,7 @@ from tests.models.faults.test_symbolic_targets import API, STORE, booted, outcom
 OWNED = {name for name, one in CLASSES.items() if one.repairs}
 
 
-def corrupted(do: str, target: str) -> Outcome:
+def corrupted(do: str, target: str) -> FinishedRun:
     return outcome(Step(do=do, args={"target": target}, for_s=60.0), masters=1)
 
 

@@ -11,12 +11,12 @@ import pytest
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import Session
 from kchaos.history.record import Write
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
 from kchaos.models.faults.scaling import Scale
 from kchaos.models.network.overlay import lease_of
 from kchaos.scenario import At, Scenario, Step
-from tests.races.world import STORE, WEB
+from tests.engine.campaign.races.world import STORE, WEB
 from tests.support import one, step, system_of
 
 DEPLOYMENT, STATEFULSET = "Deployment/default/web", "StatefulSet/default/store"

@@ -6,11 +6,11 @@ import msgspec
 import pytest
 
 from kchaos.engine.campaign.sweep import sweep
-from kchaos.engine.simulation.session import Outcome
+from kchaos.engine.simulation.session import FinishedRun
 from kchaos.history.record import Mark, Write
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.scenario import At, Step
 from tests.models.faults.test_symbolic_targets import booted, outcome, step
 
@@ -33,7 +33,7 @@ def _cases() -> list[tuple[str, str, int]]:
     return out
 
 
-def safety(found: Outcome) -> list[str]:
+def safety(found: FinishedRun) -> list[str]:
     return [f"{prop.id} {violation.summary}" for prop, violation in found.violations if not prop.id.startswith("KC2")]
 
 
@@ -58,7 +58,7 @@ def test_faults_that_need_several_masters_are_skipped() -> None:
     }
 
 
-def ready_transitions(found: Outcome, node: str) -> list[str]:
+def ready_transitions(found: FinishedRun, node: str) -> list[str]:
     out: list[str] = []
     for entry in found.run.entries:
         if isinstance(entry, Write) and entry.resource == "nodes" and entry.key == node:

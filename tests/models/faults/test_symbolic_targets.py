@@ -8,15 +8,15 @@ import msgspec
 import pytest
 
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import scope_of
-from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.engine.story.sentences import story
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import CORRUPTION
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.symbolic_targets import SYMBOLS, actor_of, check, resolve, symbols_for
 from kchaos.nemesis.targets import Resolved
@@ -35,7 +35,7 @@ def booted(masters: int = 3) -> tuple[System, Boot]:
     return system, boot(system)
 
 
-def outcome(*steps: Step, masters: int = 3) -> Outcome:
+def outcome(*steps: Step, masters: int = 3) -> FinishedRun:
     system, image = booted(masters)
     return run(system, image, Scenario(steps=steps))
 

@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.history.record import Write
 from kchaos.scenario import At, Scenario, Step
 from tests.random_scenarios import WEB
@@ -35,7 +35,7 @@ def booted(policy: str, timeout_s: int = 5, kind: str = "Validating") -> tuple[S
     return system, boot(system)
 
 
-def outcome(system: System, image: Boot, do: str, target: str = "default/guard") -> Outcome:
+def outcome(system: System, image: Boot, do: str, target: str = "default/guard") -> FinishedRun:
     fault = Step(do=do, args={"target": target}, for_s=60.0)
     return run(
         system,
@@ -44,7 +44,7 @@ def outcome(system: System, image: Boot, do: str, target: str = "default/guard")
     )
 
 
-def created_s(found: Outcome) -> list[float]:
+def created_s(found: FinishedRun) -> list[float]:
     """Return when the rollout's pods are created, in seconds since chaos began."""
     chaos_s = next(m.t for m in found.run.marks("phase") if m.data["name"] == "chaos")
     return [

@@ -9,14 +9,14 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.client import Client
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.containers.access import Containers
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.logs.component_logs import ComponentLogs
 from kchaos.models.logs.ecs import Documents
 from kchaos.models.logs.stand_ins import StandIns
+from kchaos.models.node.topology import Topology, spread_over_zones
 from kchaos.models.security.jwt import Signer
-from kchaos.models.topology import Topology, spread_over_zones
 from tests.models.served.harness import Harness
 
 WEB = "Deployment/default/web"

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.models.network.admits import Gate, Port, admits, blocks, policies_blocking_dns
+from kchaos.models.network.admits import BlockedPodsCache, Port, admits, blocks, policies_blocking_dns
 from kchaos.models.network.policy import Subject
 
 Obj = dict[str, Any]
@@ -72,7 +72,7 @@ def test_a_gate_follows_labels_and_policies() -> None:
     policies: dict[str, Obj] = {}
     spec = {"containers": [{"ports": [{"name": "sql", "containerPort": 5433}]}]}
     pods = {"shop/db-0": {"metadata": {"namespace": "shop", "name": "db-0", "labels": {"app": "db"}}, "spec": spec}}
-    gate = Gate(policies, pods)
+    gate = BlockedPodsCache(policies, pods)
     ports = (("tcp", 5433),)
     assert not gate.closed("shop/db-0", ports)
     policies["shop/p"] = _policy(

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.commands import conform as command
+from kchaos.commands.conform import command
 from kchaos.models.conform.network.rules import difference
 from kchaos.models.conform.network.stories import is_network, judge_network
 from kchaos.models.network.autopath import follow_search_path

@@ -6,17 +6,17 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.history.record import Mark
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import AssumptionTable, Cluster
+from kchaos.models.cluster.simulated import AssumptionTable, Cluster
 from kchaos.models.node.api_callers import state_of
 from kchaos.models.node.apicall import ApiCall
 from kchaos.models.node.assumptions import Assumptions, assume
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 from tests.engine.lint.test_manifests import APP
 from tests.support import one, system_of
 

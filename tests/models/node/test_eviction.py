@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.story.sentences import story
 from kchaos.history.record import Write
 from kchaos.models.api.pods import condition
@@ -54,17 +54,17 @@ def booted() -> tuple[System, Boot]:
     return system, boot(system)
 
 
-def outcome(*more: Step, for_s: float = 100.0, **args: Any) -> Outcome:
+def outcome(*more: Step, for_s: float = 100.0, **args: Any) -> FinishedRun:
     system, image = booted()
     step = Step(do="disk-full", args={"target": "node-1", **args}, for_s=for_s)
     return run(system, image, Scenario(steps=(step, *more)))
 
 
-def chaos_s(found: Outcome) -> float:
+def chaos_s(found: FinishedRun) -> float:
     return next(m.t for m in found.run.marks("phase") if m.data["name"] == "chaos")
 
 
-def transitions(found: Outcome, kind: str = "DiskPressure") -> list[tuple[str, float]]:
+def transitions(found: FinishedRun, kind: str = "DiskPressure") -> list[tuple[str, float]]:
     """Return the transitions of node-1's condition, with times in seconds since chaos began."""
     out: list[tuple[str, float]] = []
     for entry in found.run.entries:
@@ -76,7 +76,7 @@ def transitions(found: Outcome, kind: str = "DiskPressure") -> list[tuple[str, f
     return out
 
 
-def evicted(found: Outcome) -> list[Obj]:
+def evicted(found: FinishedRun) -> list[Obj]:
     """Return pods as they were when they became Failed with reason Evicted."""
     return [
         e.obj

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from kchaos.models.cluster import Cluster
-from kchaos.models.topology import NodeSpec, Topology
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.node.topology import NodeSpec, Topology
 
 
 def test_a_node_with_a_role_joins() -> None:

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event
-from kchaos.models.cluster import AssumptionTable, Cluster
+from kchaos.models.cluster.simulated import AssumptionTable, Cluster
 from kchaos.models.node.assumptions import Assumptions
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 from tests.support import one, step, system_of
 
 PROBE = {"httpGet": {"path": "/", "port": 80}, "initialDelaySeconds": 5, "periodSeconds": 5, "failureThreshold": 2}

@@ -10,7 +10,7 @@ import json
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.figures import measure
 from kchaos.history.record import Write
 from kchaos.models.api.pods import ready, terminating

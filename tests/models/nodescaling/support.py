@@ -7,9 +7,9 @@ from typing import Any
 import msgspec
 
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import System
-from kchaos.engine.simulation.session import Outcome
+from kchaos.engine.simulation.session import FinishedRun
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.models.api.tree import Obj
 
@@ -53,11 +53,11 @@ def scaled(autoscale: str, *objects: Obj, version: str = "1.34", **options: Any)
     return build(msgspec.to_builtins(nodes.topology), inputs_of(objects, [], Settings(), version))
 
 
-def times(outcome: Outcome, state: str) -> dict[str, float]:
+def times(outcome: FinishedRun, state: str) -> dict[str, float]:
     """Return when each node reached a state."""
     return {mark.data["node"]: mark.t for mark in outcome.run.marks("node-scaling") if mark.data["state"] == state}
 
 
-def events(outcome: Outcome, reason: str) -> list[str]:
+def events(outcome: FinishedRun, reason: str) -> list[str]:
     """Return the messages of the Events with a reason."""
     return [mark.data["message"] for mark in outcome.run.marks("event") if mark.data["reason"] == reason]

@@ -9,9 +9,9 @@ from kchaos.engine.simulation.boot import boot
 from kchaos.history.record import Mark
 from kchaos.models.api.pods import active
 from kchaos.models.api.tree import Obj
-from kchaos.models.autoscalers import keda_autoscalers
-from kchaos.models.cluster import Cluster
-from kchaos.models.metrics import PodSample, Scrape
+from kchaos.models.autoscaling.autoscalers import keda_autoscalers
+from kchaos.models.autoscaling.metrics import PodSample, Scrape
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.podscaling.start import start_podscaling
 from tests.support import loaded, system_of
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kchaos.models.controlplane import MANAGER
+from kchaos.models.controlplane.plane import MANAGER
 from tests.models.podscaling.shop import hpa, running, web
 
 

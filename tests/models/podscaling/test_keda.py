@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from kchaos.models.autoscalers import keda_autoscalers
-from kchaos.models.scaled_objects import Trigger
+from kchaos.models.autoscaling.autoscalers import keda_autoscalers
+from kchaos.models.autoscaling.scaled_objects import Trigger
 from tests.models.podscaling.shop import keda, running, web
 from tests.support import loaded
 

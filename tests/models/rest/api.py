@@ -6,7 +6,7 @@ from urllib.parse import parse_qs
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Request
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.rest.catalog import Catalog
 from kchaos.models.rest.serving import serve
 from kchaos.runtime import Disconnected

@@ -5,16 +5,16 @@ import pytest
 from kchaos.errors import HarnessError
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.versions import Constants
-from kchaos.models.controlplane import APISERVER, ControlPlane
-from kchaos.models.etcd_controlplane import EtcdControlPlane
+from kchaos.models.controlplane.on_etcd import EtcdControlPlane
+from kchaos.models.controlplane.plane import APISERVER, ControlPlane
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.rest import registry
 from kchaos.models.rest.serving import serve
 from kchaos.models.storage.connection import TooLarge
 from kchaos.models.storage.layout import Codec, object_at, path_of
 from kchaos.sim.world import World
+from tests.engine.modes.on_etcd.fake_etcd import FakeEtcd
 from tests.models.rest.api import CONTAINERS, WIDGETS, Api, version
-from tests.on_etcd.fake_etcd import FakeEtcd
 
 
 def ignore(*_args, **_kwargs):

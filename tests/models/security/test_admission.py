@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Identity, Request
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.security.podsecurity import Level, evaluate
 from kchaos.models.security.webhooks import Service, WebhookResponse
 from kchaos.sim.world import World

@@ -10,9 +10,9 @@ from kchaos.check.property import Context, Monitors
 from kchaos.history.view import View
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Identity, Request
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.models.security.request_stages import Security
-from kchaos.models.topology import spread_over_zones
 from kchaos.properties.security import PROPERTIES
 
 ANN = Identity("ann", ("red", "system:authenticated"), "ann")

@@ -6,14 +6,14 @@ from contextlib import closing
 
 import pytest
 
-from kchaos.engine.security.moves.hand import made, reference
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.tree import Obj
-from kchaos.models.controlplane import ControlPlane
+from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.security.attributes import Attributes
 from kchaos.models.security.escalation import check_write
 from kchaos.models.security.rbac import Rbac
+from kchaos.security.machine.moves.hand import made, reference
 from kchaos.sim.world import World
 
 RBAC = "rbac.authorization.k8s.io"

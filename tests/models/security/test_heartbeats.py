@@ -11,9 +11,9 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.apiserver.strategy import is_renewal
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.node.topology import Topology
 from kchaos.models.security.webhooks import Service, WebhookResponse
-from kchaos.models.topology import Topology
 from tests.models.security.test_admission import Server, hook
 
 LEASES = "kube-node-lease"

@@ -6,13 +6,13 @@ from typing import Any
 
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.models.rest.catalog import Catalog
 from kchaos.models.rest.serving import serve
 from kchaos.models.security.jwt import Signer
 from kchaos.models.served.cluster import ServedCluster
 from kchaos.models.served.signing import Issuer
-from kchaos.models.topology import spread_over_zones
 
 CA = "-----BEGIN CERTIFICATE-----\nours\n-----END CERTIFICATE-----\n"
 

@@ -7,8 +7,8 @@ import base64
 from kchaos.models.api.pods import owner_reference
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
-from kchaos.models.cluster import Cluster
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.node.topology import spread_over_zones
 from tests.models.served.harness import CA, WIDGETS, Harness, deployment, pod
 
 TABLE = "widgets.example.com"

@@ -6,9 +6,9 @@ import pytest
 
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.models.served.pod_status import image_id
-from kchaos.models.topology import spread_over_zones
 from tests.models.served.harness import Harness, deployment, pod
 
 

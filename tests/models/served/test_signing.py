@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.cluster import Cluster
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.models.security.signing_requests import CLIENT, NODE_CLIENT
 from kchaos.models.served.signing import TABLE
-from kchaos.models.topology import spread_over_zones
 from kchaos.pki.authority import Authority
 from tests.models.served.harness import Harness
 from tests.pki.clients import issued, signing_request

@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj, put
-from kchaos.models.apiserver.services import ServiceAllocator
+from kchaos.models.apiserver.cluster_ips_and_node_ports import ServiceAllocator
 from kchaos.models.apiserver.store import Store
 from kchaos.models.strategies.services import address_of
 from tests.models.strategies.writes import created, sent, strategy_of, updated

@@ -6,12 +6,12 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from kchaos.etcd.wal import scan
+from kchaos.etcd.wal.messages import Entry
 from kchaos.models.etcd.files import reading, writing
 from kchaos.models.etcd.files.writing import Files
 from kchaos.models.etcd.member import Member
 from kchaos.models.etcd.server import State
-from kchaos.wal import scan
-from kchaos.wal.messages import Entry
 from tests.mutants.etcd.mutant import Mutants, edit, nothing
 from tests.mutants.mutant import Patch
 

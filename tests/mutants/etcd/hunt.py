@@ -7,9 +7,9 @@ from functools import cache
 from itertools import islice
 from typing import NamedTuple
 
-from kchaos.engine.raft.generate import scenarios
-from kchaos.engine.raft.search import example, shrunk
-from kchaos.engine.raft_crash.search import hunt as hunt_crash_points
+from kchaos.etcd_campaigns.power_cuts.simulated.search import hunt as hunt_crash_points
+from kchaos.etcd_campaigns.simulated.generate import scenarios
+from kchaos.etcd_campaigns.simulated.search import example, shrunk
 from kchaos.models.etcd.faults import KINDS
 from kchaos.models.etcd.spec import named
 from kchaos.scenario import RAFT, Scenario

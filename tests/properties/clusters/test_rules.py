@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from kchaos.check.property import Context, Monitors
-from kchaos.engine.clusters.plain_placement import plain_policies
-from kchaos.engine.inputs.settings import IDS, Settings
-from kchaos.engine.inputs.settings_placement import Place, Placement
+from kchaos.engine.inputs.settings.placement import Place, Placement
+from kchaos.engine.inputs.settings.read import IDS, Settings
+from kchaos.engine.modes.clusters.inputs.plain_placement import plain_policies
 from kchaos.history.record import Mark
-from kchaos.models.clusters.hub_records import Binding
+from kchaos.models.clusters.hub.records import Binding
 from kchaos.properties.clusters.declared import BY_ID, PROPERTIES
 from tests.properties.clusters.worlds import (
     DISK,

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import msgspec
 
-from kchaos.engine.clusters.boot import booted_from
-from kchaos.engine.clusters.boot_systems import BESIDE, CUSTOM, POLICIES
-from kchaos.engine.clusters.session import run_all
-from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.inputs.settings.read import Settings
+from kchaos.engine.modes.clusters.session.boot import booted_from
+from kchaos.engine.modes.clusters.session.boot_systems import BESIDE, CUSTOM, POLICIES
+from kchaos.engine.modes.clusters.session.session import run_all
 from kchaos.engine.simulation.system import inputs_of
 from kchaos.models.clusters.layout import Dns, Hub, Layout, Member
-from kchaos.models.topology import spread_over_zones
+from kchaos.models.node.topology import spread_over_zones
 from kchaos.scenario import CLUSTERS, At, Scenario, Step
 
 QUICK = {"eviction_timeout_s": 10.0, "toleration_s": 20.0}

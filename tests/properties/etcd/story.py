@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from kchaos.history.etcd.operations import KeyState, Operation, Outcome, mark_data
+from kchaos.etcd.checkers.operations import KeyState, Operation, Outcome, mark_data
 from kchaos.history.record import Header, Mark, Run
 from kchaos.properties.etcd import ETCD, judge
 from tests.properties.planted import Found

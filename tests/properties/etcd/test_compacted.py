@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.history.etcd.operations import KeyState, Operation, Outcome
+from kchaos.etcd.checkers.operations import KeyState, Operation, Outcome
 from kchaos.properties.etcd import ETCD
 from kchaos.properties.user.declared import undecided
 from tests.properties.etcd.story import EVENTS, K7, K9, MEMBERS, Story, op

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from kchaos.history.etcd.operations import KeyState, Operation, Outcome
+from kchaos.etcd.checkers.operations import KeyState, Operation, Outcome
 from kchaos.properties.etcd import ETCD
 from tests.properties.etcd.story import EVENTS_7, K7, K9, MEMBERS, Story
 

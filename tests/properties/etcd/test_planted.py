@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.history.etcd.anomaly import SINGLE_WITNESS_NOTE
-from kchaos.history.etcd.operations import KeyState, Outcome
+from kchaos.etcd.checkers.anomaly import SINGLE_WITNESS_NOTE
+from kchaos.etcd.checkers.operations import KeyState, Outcome
 from kchaos.properties.etcd import ETCD, judge
 from kchaos.properties.user.declared import undecided
 from tests.properties.etcd.story import EVENTS, EVENTS_7, K7, K9, MEMBERS, Story, op

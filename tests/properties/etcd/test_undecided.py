@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.check.property import Context, Monitors, Severity
 from kchaos.errors import InvalidScenario
-from kchaos.history.etcd.operations import KeyState, Operation, Outcome, mark_data
+from kchaos.etcd.checkers.operations import KeyState, Operation, Outcome, mark_data
 from kchaos.history.record import Header, Mark, Run
 from kchaos.properties.etcd import ETCD, judge
 from kchaos.properties.user.declared import undecided
@@ -63,7 +63,7 @@ def test_linearizability_is_not_exercised_without_reads() -> None:
 
 def test_an_abandoned_search_is_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
     """A search that gave up is neither a violation nor a pass."""
-    monkeypatch.setattr("kchaos.history.etcd.linearize.EFFORT", 0)
+    monkeypatch.setattr("kchaos.etcd.checkers.linearize.EFFORT", 0)
     monitors = Monitors([ETCD["KC401"]], Context())
     for entry in _ambiguous().entries:
         monitors.feed(entry)

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from kchaos.engine.operator.lab import Known
 from kchaos.history.operator.trace import ACTOR, STRANGER
+from kchaos.operators.campaign.lab import Known
 from kchaos.properties.operator.oracles import judge
 from kchaos.properties.operator.reference import Reference
 from tests.properties.operator.script import SAMPLE, Script, encoded, played, problems, reference_of, verdicts

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.inputs.settings import IDS
+from kchaos.engine.inputs.settings.read import IDS
 from kchaos.history.operator.steps import KINDS
 from kchaos.history.operator.trace import ACTOR
 from kchaos.properties.operator.declared import ORACLES

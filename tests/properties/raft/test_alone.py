@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kchaos.engine.raft.search import example
+from kchaos.etcd_campaigns.simulated.search import example
 from kchaos.models.etcd.member_requests import Requests
 from kchaos.properties.raft.alone import ALONE, PROPERTIES
 from kchaos.scenario import RAFT, At, Budget, Scenario, Step

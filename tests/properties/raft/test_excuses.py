@@ -2,8 +2,8 @@
 
 import pytest
 
-from kchaos.history.etcd.events import Event, Log
-from kchaos.history.raft import answers, leading
+from kchaos.etcd.checkers.events import Event, Log
+from kchaos.etcd.raft_checkers import answers, leading
 from kchaos.history.record import Mark
 
 

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from rich.console import Console
 
-from kchaos.engine.on_etcd.timeline import timeline_of
+from kchaos.engine.modes.on_etcd.timeline import timeline_of
 from kchaos.engine.results.result import Result
 from kchaos.history.record import Header
 from kchaos.history.recorder import Recorder

@@ -15,9 +15,9 @@ from hypothesis import strategies as st
 
 from kchaos import reports
 from kchaos.check.verdict import Verdict
-from kchaos.engine.etcd.result import FaultLine
 from kchaos.engine.story.members import Interval
-from kchaos.history.etcd.operations import KeyState, Operation, Outcome, mark_data
+from kchaos.etcd.checkers.operations import KeyState, Operation, Outcome, mark_data
+from kchaos.etcd_campaigns.real.result import FaultLine
 from kchaos.history.record import Header, Mark, Run, load
 from kchaos.reports.etcd.facts import facts, quantile
 from kchaos.reports.etcd.merging import between, columns, spans

@@ -8,7 +8,7 @@ import pytest
 from rich.console import Console
 
 from kchaos.check.verdict import Verdict
-from kchaos.engine.etcd.result import EtcdResult
+from kchaos.etcd_campaigns.real.result import EtcdResult
 from kchaos.reports.etcd.terminal import show
 from tests.reports.etcdrun import etcd_result
 from tests.reports.hostile import NASTY

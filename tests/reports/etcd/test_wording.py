@@ -10,10 +10,10 @@ import msgspec
 import pytest
 from rich.console import Console
 
-from kchaos.engine.etcd.judge import result_of
-from kchaos.engine.etcd.result import EtcdResult
 from kchaos.errors import InvalidScenario
-from kchaos.history.etcd.operations import KeyState
+from kchaos.etcd.checkers.operations import KeyState
+from kchaos.etcd_campaigns.real.judge import result_of
+from kchaos.etcd_campaigns.real.result import EtcdResult
 from kchaos.history.record import Header, Mark, Run
 from kchaos.reports.etcd.page import html
 from kchaos.reports.etcd.terminal import show

@@ -13,11 +13,11 @@ import pytest
 import yaml
 
 from kchaos.cli import run_cli
-from kchaos.commands.operator_files import check_out, claim_out, write_all
-from kchaos.engine.operator.case_file import load_case
-from kchaos.engine.operator.outcome import Outcome
-from kchaos.engine.operator.result_made import made_objects
+from kchaos.commands.operator.files import check_out, claim_out, write_all
 from kchaos.errors import InvalidScenario
+from kchaos.operators.campaign.outcome import CampaignOutcome
+from kchaos.operators.inputs.case_file import load_case
+from kchaos.operators.result.manifests import made_objects
 from tests.reports.hostile import NASTY
 from tests.reports.operator.traces import PASSWORD, POD, SETUP, Script, doubled, outcome
 from tests.up.test_local import in_cluster
@@ -42,7 +42,7 @@ def test_the_files():
 
 def test_cases_of_an_earlier_run_stay_and_what_it_made_goes():
     earlier, _ = write_all(outcome(doubled()), "error", None, ())
-    write_all(Outcome(SETUP, interrupted=True), "error", None, ALL)
+    write_all(CampaignOutcome(SETUP, interrupted=True), "error", None, ALL)
     assert Path(earlier.findings[0].replay).exists() and not Path(earlier.files["made.yaml"]).exists()
 
 
@@ -120,7 +120,7 @@ def test_what_it_made_is_as_a_user_would_write_it():
     run.write("create", "services", "b", {"spec": {"clusterIP": "None"}})
     run.commit("replicaset-controller", "pods", "theirs", POD)
     given = tuple({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}} for name in ("used", "unused"))
-    _, made = made_objects(Outcome(msgspec.structs.replace(SETUP, installed=given), run.end()))
+    _, made = made_objects(CampaignOutcome(msgspec.structs.replace(SETUP, installed=given), run.end()))
     assert [one["metadata"]["name"] for one in made] == ["a", "a-1", "settings", "a", "b", "used"]
     assert [one["spec"] for one in made[3:5]] == [{"type": "ClusterIP"}, {"clusterIP": "None"}]
     assert not any(word in yaml.safe_dump(made) for word in (PASSWORD, "hunter2", "uid", "status", "nodeName"))
@@ -148,7 +148,7 @@ def test_what_a_served_cluster_has_stored_is_taken_by_a_simulation(capsys):
             run.write("create", table, "a", local.live.control.store.get(table, key))
 
     asyncio.run(in_cluster(store))
-    result, _ = write_all(Outcome(SETUP, run.end()), "error", None, ())
+    result, _ = write_all(CampaignOutcome(SETUP, run.end()), "error", None, ())
     run_cli(["run", result.files["made.yaml"], "--budget", "1", "--corpus", "none", "--json", "-o", "json"])
     simulated = json.loads(capsys.readouterr().out)
     assert simulated["objects"] == 6 and [one for one in simulated["findings"] if one["severity"] == "error"] == []

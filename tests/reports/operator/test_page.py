@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-from kchaos.engine.operator.outcome import Outcome
-from kchaos.engine.operator.result import result_of
-from kchaos.engine.operator.role import Needed, RoleResult, Unused
+from kchaos.operators.campaign.outcome import CampaignOutcome
+from kchaos.operators.checks.role import Needed, RoleResult, Unused
+from kchaos.operators.result.document import result_of
 from kchaos.reports.operator.page import html
 from tests.marks import soak
 from tests.reports.browser import Browser
@@ -51,7 +51,7 @@ def test_the_page_has_all_parts():
 
 
 def test_an_interrupted_start_has_a_page():
-    assert "UNKNOWN (interrupted)" in html(result_of(Outcome(SETUP, interrupted=True), "error", {}))
+    assert "UNKNOWN (interrupted)" in html(result_of(CampaignOutcome(SETUP, interrupted=True), "error", {}))
 
 
 def test_what_the_controller_says_is_escaped():

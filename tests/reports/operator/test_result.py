@@ -11,9 +11,9 @@ import msgspec
 import pytest
 
 from kchaos.check.verdict import fingerprint
-from kchaos.engine.operator.agreement import API, CONTROLLERS
-from kchaos.engine.operator.outcome import Outcome
-from kchaos.engine.operator.result import OperatorResult, result_of
+from kchaos.operators.campaign.outcome import CampaignOutcome
+from kchaos.operators.result.agreement import API, CONTROLLERS
+from kchaos.operators.result.document import OperatorResult, result_of
 from kchaos.reports.operator.junit import junit
 from kchaos.reports.operator.terminal import describe, describe_replay, first_verdict
 from tests.reports.operator.traces import PASSWORD, SETUP, abandoned, destroyed, doubled, outcome
@@ -36,7 +36,12 @@ def text_of(found, fail_on="error"):
         (outcome(reasons=["It is slow."]), "error", 3, "UNKNOWN: It is slow; no finding in pools"),
         (outcome(doubled(), interrupted=True), "error", 1, "FAIL (interrupted): 1 error in pools"),
         (outcome(destroyed(), interrupted=True), "error", 3, "UNKNOWN (interrupted): "),
-        (Outcome(SETUP), "error", 3, "UNKNOWN: no run without faults was finished; no finding in pools, and no fault"),
+        (
+            CampaignOutcome(SETUP),
+            "error",
+            3,
+            "UNKNOWN: no run without faults was finished; no finding in pools, and no fault",
+        ),
     ],
     ids=range(9),
 )

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import msgspec
 
-from kchaos.engine.operator.story import MOST, story
-from kchaos.engine.operator.story_views import Scene
-from kchaos.engine.operator.view_chart import EVENTS, view_chart
 from kchaos.history.operator.steps import Fault, Point
 from kchaos.history.operator.trace import STRANGER, Seen
+from kchaos.operators.result.story import MOST, story
+from kchaos.operators.result.story_views import ProblemWindow
+from kchaos.operators.result.view_chart import EVENTS, view_chart
 from kchaos.reports.operator.drawing import drawing
 from tests.reports.operator.traces import POOLS, Script, abandoned, destroyed, doubled, plain, problem, proof
 
 
 def told(found, control=None):
-    return "\n".join(story(Scene(found.trace, found.problem), control or plain(), found.waited_s))
+    return "\n".join(story(ProblemWindow(found.trace, found.problem), control or plain(), found.waited_s))
 
 
 def chart_of(found):
-    return view_chart(Scene(found.trace, found.problem))
+    return view_chart(ProblemWindow(found.trace, found.problem))
 
 
 def test_a_stale_view():

@@ -6,11 +6,11 @@ import base64
 from collections import Counter
 from typing import Any
 
-from kchaos.engine.operator.outcome import Outcome, Proof, Tried
-from kchaos.engine.operator.setup import Case, Setup
 from kchaos.history.operator.steps import CRASHES, START, Fault, Obj, Operation, Point
 from kchaos.history.operator.trace import ACTOR, Call, Problem, Seen, Stage, Trace
 from kchaos.history.record import Mark, Write
+from kchaos.operators.campaign.outcome import CampaignOutcome, Proof, Tried
+from kchaos.operators.setup import Case, Setup
 
 POOLS = "pools.example.com"
 PASSWORD = "correct-horse-battery"
@@ -179,7 +179,7 @@ def destroyed() -> Proof:
     return proof(found, run.end())
 
 
-def outcome(*proofs: Proof, **more: Any) -> Outcome:
+def outcome(*proofs: Proof, **more: Any) -> CampaignOutcome:
     baseline = plain()
     points = [(one.operation, one.point) for one in baseline.calls if one.point is not None]
     tried = [
@@ -188,6 +188,6 @@ def outcome(*proofs: Proof, **more: Any) -> Outcome:
     tried += [Tried(one.case.faults, "problem", "it strikes", one.problem.id, one.problem.root) for one in proofs]
     possible = {**dict.fromkeys(CRASHES, len(points)), "stale-view": 4, "conflict": 1}
     known = {"references": 3, "left_out": ("Secret data.password",), "duration_s": 71.0, **more}
-    return Outcome(
+    return CampaignOutcome(
         **{"setup": SETUP, "baseline": baseline, "tried": tried, "possible": possible, **known}, proofs=list(proofs)
     )

@@ -5,8 +5,8 @@ import re
 import msgspec
 import pytest
 
-from kchaos.engine.results.raft import RaftView
-from kchaos.engine.results.raft_lanes import raft_view
+from kchaos.etcd_campaigns.simulated.raft_lanes import raft_view
+from kchaos.etcd_campaigns.simulated.raft_view import RaftView
 from kchaos.history.record import Header, Mark, Run
 from kchaos.models.etcd import marks as of
 from kchaos.reports.html import html

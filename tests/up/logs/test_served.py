@@ -10,11 +10,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from kchaos.commands.replay import replay
-from kchaos.engine.up import logs
-from kchaos.engine.up.shipping_store import read_store
+from kchaos.commands.saved.replay import replay
 from kchaos.models.api.times import parse
 from kchaos.scenario import Step, load
+from kchaos.up.logs import collect as logs
+from kchaos.up.logs.store import read_store
 from tests.conftest import tool
 from tests.support import ROOT
 from tests.up.client import eventually

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.up.shipping import Limits, Shipper
-from kchaos.engine.up.shipping_store import API_KEY, PASSWORD, read_store
 from kchaos.errors import InvalidScenario
 from kchaos.pki.served import make_pki
-from kchaos.server.tls import server_context
+from kchaos.up.http.tls import server_context
+from kchaos.up.logs.shipping import Limits, Shipper
+from kchaos.up.logs.store import API_KEY, PASSWORD, read_store
 from tests.up.client import eventually
 from tests.up.logs.store import MockStore, mock_store
 

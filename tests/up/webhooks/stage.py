@@ -9,8 +9,8 @@ from http.client import HTTPSConnection
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from kchaos.engine.support.kubeconfig import entries, read
-from kchaos.engine.up.kubeconfig import NAME
+from kchaos.harness.clients.kubeconfig import entries, read
+from kchaos.up.clients.kubeconfig import NAME
 from tests.up.client import eventually
 from tests.up.running import running
 

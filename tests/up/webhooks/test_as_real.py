@@ -5,13 +5,13 @@ import re
 
 import pytest
 
-from kchaos.real.ports import HOST
-from kchaos.real.single import Member
-from tests.on_etcd.real_apiserver import real_apiserver
+from kchaos.etcd.cluster.ports import HOST
+from kchaos.etcd.cluster.single import Member
+from tests.engine.modes.on_etcd.real_apiserver import real_apiserver
+from tests.etcd.wal.real import put, workspace
 from tests.up.webhooks.server import serving
 from tests.up.webhooks.stage import Stage, staged
 from tests.up.webhooks.stories import STORIES
-from tests.wal.real import put, workspace
 
 pytestmark = [pytest.mark.soak, pytest.mark.needs("kube-apiserver", "etcd")]
 _VARYING = {

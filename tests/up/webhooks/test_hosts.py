@@ -4,9 +4,9 @@ import socket
 
 import pytest
 
-from kchaos.engine.up.webhook_hosts import Reach, read_reach
 from kchaos.errors import InvalidScenario
 from kchaos.models.security.webhooks import Service
+from kchaos.up.webhooks.hosts import Reach, read_reach
 from tests.models.rest.api import Api
 
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from kchaos.engine.inputs.deploy import charts, fetch, flux, helmfile
+from kchaos.engine.inputs.deploy import charts, fetch, flux
 from kchaos.engine.inputs.deploy.bounds import is_within, join
 from kchaos.engine.inputs.deploy.documents import (
     WORKLOADS,
@@ -21,6 +21,7 @@ from kchaos.engine.inputs.deploy.documents import (
     read_file,
     word,
 )
+from kchaos.engine.inputs.deploy.helmfile import releases as helmfile
 from kchaos.engine.inputs.deploy.inventory import NEVER, File, Folder, look_at
 from kchaos.engine.inputs.deploy.kustomizations import Kustomization, included, kustomization_in
 from kchaos.engine.inputs.deploy.plain import PlainFiles

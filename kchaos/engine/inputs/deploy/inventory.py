@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from kchaos.engine.inputs.deploy.bounds import git_root, is_within, possible_roots, real_path
 from kchaos.engine.inputs.deploy.documents import KIND, SUFFIXES, WORKLOADS, is_file, is_folder, read_file
 from kchaos.engine.inputs.deploy.helm import defined_kinds
-from kchaos.engine.inputs.deploy.helmfile import is_helmfile
+from kchaos.engine.inputs.deploy.helmfile.releases import is_helmfile
 from kchaos.engine.inputs.deploy.kustomizations import Kustomization, kustomization_in
 from kchaos.engine.inputs.deploy.variants import stem
 from kchaos.models.manifests.custom_resources import pod_creator

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kchaos.engine.inputs.deploy.helmfile import is_helmfile, releases
+from kchaos.engine.inputs.deploy.helmfile.releases import is_helmfile, releases
 from kchaos.engine.inputs.deploy.units import Build, Files, HelmOptions, RemoteChart, Unknown
 from kchaos.engine.inputs.files import read_paths
 

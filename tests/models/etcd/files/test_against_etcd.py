@@ -9,24 +9,24 @@ from contextlib import closing
 
 import pytest
 
-from kchaos.commands.etcd_wal import contents
+from kchaos.commands.etcd.wal import contents
 from kchaos.errors import InvalidScenario
+from kchaos.etcd.client.gateway import ask
+from kchaos.etcd.cluster import file_tree
+from kchaos.etcd.cluster.single import Member, Workspace
+from kchaos.etcd.wal.directory import examine, load
+from kchaos.etcd.wal.frames import ENTRY, records
+from kchaos.etcd.wal.messages import Entry
 from kchaos.models.etcd import api
 from kchaos.models.etcd.cluster import EtcdCluster
 from kchaos.models.etcd.files import requests
 from kchaos.models.etcd.raft import ADD_LEARNER, REMOVE, UPDATE
 from kchaos.models.etcd.server import Image, MemberChange, Settings, State, new_member
 from kchaos.models.etcd.spec import Spec
-from kchaos.real import file_tree
-from kchaos.real.gateway import ask
-from kchaos.real.single import Member, Workspace
 from kchaos.sim.power.drive import Drive
 from kchaos.sim.world import World
-from kchaos.wal.directory import examine, load
-from kchaos.wal.frames import ENTRY, records
-from kchaos.wal.messages import Entry
+from tests.etcd.wal import real
 from tests.models.etcd.files.writer import Writer, tree_of
-from tests.wal import real
 
 BINARIES = [pytest.param(one, marks=pytest.mark.needs("etcd", one)) for one in ("etcd-3.4", "etcd-3.5.1", "etcd")]
 

@@ -10,8 +10,12 @@ import click
 import pytest
 from msgspec.structs import replace
 
-from kchaos.commands.etcd_wal import contents, wal
+from kchaos.commands.etcd.wal import contents, wal
 from kchaos.errors import InvalidScenario
+from kchaos.etcd.cluster import file_tree
+from kchaos.etcd.wal.bolt import read_buckets, write_buckets
+from kchaos.etcd.wal.crc import extend_crc, in_python
+from kchaos.etcd.wal.directory import examine
 from kchaos.models.etcd import api
 from kchaos.models.etcd.files import BrokenRule, Fatal, Files, Refused, backend, committed, pieces, requests
 from kchaos.models.etcd.member_start import Seat
@@ -19,12 +23,8 @@ from kchaos.models.etcd.raft import ADD, JOINT_CHANGE, MEMBER_CHANGE, NORMAL, RE
 from kchaos.models.etcd.raft.config import Change, Config
 from kchaos.models.etcd.server import Image, Login, MemberChange, Proposal
 from kchaos.models.etcd.spec import Spec
-from kchaos.real import file_tree
 from kchaos.sim.power.drive import Drive
 from kchaos.sim.snapshot import Snapshot as Copies
-from kchaos.wal.bolt import read_buckets, write_buckets
-from kchaos.wal.crc import extend_crc, in_python
-from kchaos.wal.directory import examine
 from tests.models.etcd.files.writer import Writer, tree_of
 
 

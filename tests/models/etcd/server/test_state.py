@@ -6,13 +6,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kchaos.engine.etcd import auth_rights, known_faults
+from kchaos.etcd.client.auth_requests import Span
+from kchaos.etcd.wal.bolt import read_buckets, write_buckets
+from kchaos.etcd_campaigns.auth import rights as auth_rights
+from kchaos.etcd_campaigns.real import known_faults
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.errors import EtcdError
 from kchaos.models.etcd.files import backend
 from kchaos.models.etcd.server import Lease, Peers, Proposal, Settings, State, new_member, restore, rights, versions
-from kchaos.real.auth_requests import Span
-from kchaos.wal.bolt import read_buckets, write_buckets
 
 MEMBERS = [new_member(name, [f"http://{name}:2380"]) for name in "abc"]
 A, B, C = (one.id for one in MEMBERS)

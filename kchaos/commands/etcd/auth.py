@@ -1,0 +1,28 @@
+"""`kchaos etcd auth` checks the users and roles of an etcd that it starts."""
+
+from __future__ import annotations
+
+import click
+from rich.console import Console
+
+from kchaos.commands.etcd.command import LIBRARIES
+from kchaos.commands.etcd.crash import progress_line
+from kchaos.commands.shared.extras import require_extra
+
+
+def auth(
+    steps: int, seed: int, backend: str, members: str, binary: str | None, image: str | None, as_json: bool, quiet: bool
+) -> int:
+    """Run `kchaos etcd auth` and return the exit code."""
+    require_extra("etcd", LIBRARIES)
+    from kchaos.etcd_campaigns.auth.search import check_auth, describe
+
+    with progress_line(Console(stderr=True), quiet) as progress:
+        result = check_auth(
+            steps=steps, seed=seed, binary=binary, image=image, backend=backend, members=int(members), progress=progress
+        )
+    if as_json:
+        click.echo(result.to_json().decode(), nl=False)
+    else:
+        click.echo("\n".join(describe(result)[-1 if quiet else 0 :]))
+    return result.exit_code

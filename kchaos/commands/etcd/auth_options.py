@@ -1,0 +1,29 @@
+"""Declares `kchaos etcd auth`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from kchaos.commands.shared.options import cluster_options
+
+
+@click.command()
+@click.option("--steps", type=click.IntRange(1), default=2000, show_default=True, help="How many random steps to play.")
+@click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for the steps.")
+@cluster_options
+@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd/auth.md).")
+@click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
+def auth(**options: Any) -> int:
+    """Check that etcd lets no user read or write a key that their roles do not grant.
+
+    Starts an etcd with authentication, changes users, roles and grants at random, and tries ranges, txns, watches and
+    leases with and without the right.
+
+    \b
+    Exit codes: 0 pass, 1 a property is violated, 2 wrong usage, 3 unknown, 4 kchaos could not run.
+    """
+    from kchaos.commands.etcd.auth import auth as do
+
+    return do(**options)

@@ -1,0 +1,308 @@
+"""`kchaos etcd` runs a real cluster under faults, and `kchaos etcd check` checks a saved run again."""
+
+from __future__ import annotations
+
+import math
+import platform
+from pathlib import Path
+from types import ModuleType
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+from rich.console import Console
+from rich.status import Status
+
+from kchaos.check.verdict import Verdict
+from kchaos.commands.etcd.output import OUT, conclude, listed_faults, names_faults, page_of, require_members, saved_run
+from kchaos.commands.saved.file_types import CLUSTER_RUN, ETCD_RUN, RUN_FILE, require_type
+from kchaos.commands.shared.dashboard import published
+from kchaos.commands.shared.extras import require_extra
+from kchaos.commands.shared.printing import warn
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.modes.on_etcd.options import SYSTEM as ON_ETCD
+from kchaos.errors import ExitCode, HarnessError, InvalidScenario, KchaosError
+from kchaos.etcd.cluster.launch import Setup
+from kchaos.etcd_campaigns.real.result import EtcdResult
+from kchaos.etcd_campaigns.real.run_folder import REPORT, RESULT, refuse_foreign
+from kchaos.harness.pools.workers import gc_paused
+from kchaos.harness.system.folder_lock import claimed
+from kchaos.harness.system.output import command_line, terminal_safe
+from kchaos.harness.system.signals import ignore_signals
+from kchaos.history.record import Mark, Run, digest_of
+from kchaos.history.record import load as load_run
+from kchaos.scenario import RAFT, Budget, Scenario
+
+if TYPE_CHECKING:
+    from kchaos.dashboard.runs.of_etcd import EtcdNews
+    from kchaos.etcd.cluster.cluster import Cluster
+    from kchaos.etcd_campaigns.real.driver import Progress
+
+SYSTEM = "etcd"
+SETTLE_S = 30.0
+BUDGET, UPGRADE_BUDGET = "60s", "4m"
+LIBRARIES = ("grpc", "google.protobuf", "psutil", "testcontainers", "toxiproxy")
+SIMULATED_LIBRARIES = ("google.protobuf",)
+
+
+class _ProgressLine:
+    """A progress line on standard error."""
+
+    def __init__(self, console: Console) -> None:
+        self._status: Status | None = console.status("starting the cluster") if console.is_terminal else None
+        if self._status is not None:
+            self._status.start()
+
+    def on_progress(self, progress: Progress) -> None:
+        """Show the current statistics."""
+        if self._status is not None:
+            self._status.update(
+                f"{progress.phase}: {progress.rate:,} operations/s, {progress.operations:,} in total, "
+                f"{progress.unknown:,} unknown; "
+                f"{progress.faults} faults, {progress.bit} had an effect, {progress.elections} elections"
+            )
+
+    def stop(self) -> None:
+        """Remove the line."""
+        if self._status is not None:
+            self._status.stop()
+
+
+def simulated_etcd() -> ModuleType:
+    """Return the commands of the simulated etcd, which no other command should have to load."""
+    require_extra("etcd", SIMULATED_LIBRARIES)
+    from kchaos.commands.etcd import simulated as etcd_simulated
+
+    return etcd_simulated
+
+
+def etcd(options: dict[str, Any]) -> int:
+    """Run `kchaos etcd` and return the exit code."""
+    if options["backend"] == "simulated":
+        return int(simulated_etcd().simulate(options))
+    if options["members"] not in (1, 3, 5):
+        raise InvalidScenario(f"--members {options['members']} is not a size that kchaos runs", hint="write 1, 3 or 5")
+    require_extra("etcd", LIBRARIES)
+    from kchaos.etcd.cluster.backends import cluster_of
+    from kchaos.etcd_campaigns.real.schedule import random_schedule
+
+    count = int(options["members"])
+    programs = _programs(options)
+    kinds = _kinds(options["faults"], count, bool(programs))
+    chaos_s = _seconds(options["budget"] or (UPGRADE_BUDGET if programs else BUDGET))
+    if options["rate"] is not None and not math.isfinite(options["rate"]):
+        raise InvalidScenario(
+            f"--rate {options['rate']} is not a rate", hint="write operations per second, such as 500"
+        )
+    members = tuple(f"m{n}" for n in range(1, count + 1))
+    scenario = Scenario(
+        name=SYSTEM,
+        system=SYSTEM,
+        seed=options["seed"],
+        topology={"backend": options["backend"], "members": list(members)},
+        inputs={
+            "faults": [kind.name for kind in kinds],
+            "named": names_faults(options["faults"]),
+            "clients": options["clients"],
+            "rate": options["rate"],
+            "command": command_line(),
+        },
+        steps=random_schedule(options["seed"], kinds, members, chaos_s, tuple(programs)),
+        budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=SETTLE_S),
+    )
+    out: Path = options["out"] or Path(OUT)
+    first = {name: options[name] for name in ("image", "binary")}
+    if programs:
+        first["binary" if options["backend"] == "process" else "image"] = programs.pop(next(iter(programs)))
+    setup = Setup(programs, short_logs=bool(programs) or any(kind.operation for kind in kinds))
+    cluster = cluster_of(options["backend"], count, setup=setup, **first)
+    with claimed(out):
+        refuse_foreign(out)
+        with published(options, SYSTEM, scenario.inputs["command"]) as publisher:
+            news = None
+            if publisher is not None:
+                from kchaos.dashboard.runs.of_etcd import EtcdNews
+
+                news = EtcdNews(publisher, chaos_s)
+            return _run(cluster, scenario, out, options, news)
+
+
+def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any], news: EtcdNews | None) -> int:
+    """Start the cluster, run a scenario, then save, check and report the run. Return the exit code."""
+    from kchaos.etcd_campaigns.real.driver import Failed, Interrupted, Load, drive
+
+    errors = Console(stderr=True)
+    kinds = tuple(scenario.inputs["faults"])
+    line = _ProgressLine(errors) if not options["quiet"] else None
+    try:
+        cluster.start()
+        if scenario.inputs["named"] and "restore" in kinds and (missing := cluster.cannot_restore()):
+            raise HarnessError(missing)
+        upgrades = {"upgrade": "..".join(cluster.setup.upgrades)} if cluster.setup.upgrades else {}
+        try:
+            run = drive(
+                cluster,
+                scenario,
+                Load(options["clients"], options["rate"]),
+                line,
+                {**upgrades, "python": platform.python_version()},
+                news.on_entry if news is not None else None,
+            )
+        except Interrupted as stop:
+            _line_off(line)
+            where = saved_run(stop.run, out, errors)
+            if options["keep"]:
+                _keep_logs(cluster, where.parent, errors)
+            kept = f"was recorded so far is in {where}; `kchaos etcd check {where}` checks it"
+            errors.print(terminal_safe(f"interrupted: what {kept}"), style="magenta", soft_wrap=True)
+            if news is not None:
+                news.interrupted(f"What {kept}.")
+            if isinstance(stop.__cause__, KeyboardInterrupt):
+                raise stop.__cause__ from None
+            raise
+        except Failed as broken:
+            _line_off(line)
+            where = saved_run(broken.run, out, errors)
+            _keep_logs(cluster, where.parent, errors)
+            errors.print(terminal_safe(f"what was recorded until then is in {where}"), style="magenta", soft_wrap=True)
+            cause = broken.__cause__
+            raise cause if isinstance(cause, KchaosError) else HarnessError(f"the run was aborted: {cause}") from cause
+        _line_off(line)
+        where = saved_run(run, out, errors)  # save first, so that the run survives a failure while checking
+        result = _finish(run, where, options, kinds, news)
+        if options["keep"] or result.exit_code == ExitCode.VIOLATION or _unfinished(run):
+            _keep_logs(cluster, where.parent, errors)
+    finally:
+        _line_off(line)
+        ignore_signals()  # ignore signals, so that the cleanup (about a second) leaves nothing behind
+        _stop(cluster, errors)
+    return result.exit_code
+
+
+def _unfinished(run: Run) -> bool:
+    return any(isinstance(one, Mark) and one.what in ("unfinished", "gave-up") for one in run.entries)
+
+
+def _stop(cluster: Cluster, errors: Console) -> None:
+    """Stop a cluster. A failure is only a warning, so it hides no verdict or earlier error. The next run cleans up."""
+    try:
+        cluster.stop()
+    except (KchaosError, OSError) as error:
+        warn(errors, f"the cluster could not be removed completely: {error}; the next run tries again")
+
+
+def _keep_logs(cluster: Cluster, folder: Path, errors: Console) -> None:
+    """Save the members' logs. A failure is only a warning."""
+    try:
+        kept = cluster.keep_logs(folder / "logs")
+        errors.print(
+            terminal_safe(f"logs of the members: {', '.join(map(str, kept))}"),
+            style="dim",
+            highlight=False,
+            soft_wrap=True,
+        )
+    except HarnessError as error:
+        warn(errors, error)
+
+
+@gc_paused()
+def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
+    """Check a saved run again, and write its report."""
+    if file.is_file():  # a pipe can be read only once
+        require_type(file, ETCD_RUN, CLUSTER_RUN, RUN_FILE)
+    run = load_run(file)
+    if run.header.scenario.get("system") == ON_ETCD:
+        from kchaos.commands.etcd.check_cluster_run import check_cluster_run
+
+        return check_cluster_run(run, file, out, as_json, quiet)
+    if run.header.scenario.get("system") not in (SYSTEM, RAFT):
+        raise InvalidScenario(f"{file} is not a run of etcd", hint="`kchaos explain FILE` explains a Kubernetes run")
+    folder = out or file.parent
+    refuse_foreign(folder, (REPORT, RESULT))
+    changed = digest_of(run.header, run.entries) != run.digest
+    if changed:
+        warn(Console(stderr=True), f"{file} was changed since it was written: its digest does not match")
+    inputs = run.header.scenario.get("inputs", {})
+    kinds = tuple(str(name) for name in inputs.get("faults", ())) if isinstance(inputs, dict) else ()
+    try:
+        result, page = _judged(run, str(file), kinds)
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
+        raise InvalidScenario(
+            f"{file} is not a run of etcd: an entry is invalid ({error})", hint="the file was edited; run it again"
+        ) from error
+    if changed and result.verdict is Verdict.PASS:
+        reasons = ("the file was changed since it was written",)
+        result = msgspec.structs.replace(
+            result, verdict=Verdict.UNKNOWN, exit_code=int(ExitCode.UNKNOWN), reasons=reasons
+        )
+        page = page_of(result, run)
+    conclude(result, page, folder, as_json, quiet)
+    return result.exit_code
+
+
+def _programs(options: dict[str, Any]) -> dict[str, str]:
+    """Return the binary or image of each version that --upgrade names."""
+    from kchaos.etcd_campaigns.real.upgrade_plan import programs
+
+    if options["upgrade"] is None:
+        return {}
+    for name in ("binary", "image"):
+        if options[name] is not None:
+            raise InvalidScenario(
+                f"--upgrade and --{name} both say which etcd runs", hint=f"write --upgrade {options[name]}..NEWER"
+            )
+    return programs(options["upgrade"], options["backend"])
+
+
+def _kinds(names: str | None, members: int, upgrading: bool) -> tuple[Any, ...]:
+    """Return the requested fault kinds. Raises InvalidScenario if one is unknown or needs more members."""
+    from kchaos.etcd.faults.catalog import catalog
+    from kchaos.etcd_campaigns.real.schedule import applicable
+
+    known = catalog()
+    if names is None or not names_faults(names):
+        usual = [kind for kind in known if upgrading or kind.klass != "upgrade"]
+        return applicable(usual, members) if names is None or names.strip() == "all" else ()
+    requested = tuple(map(known.get, listed_faults(names)))
+    if not upgrading and (changing := [kind.name for kind in requested if kind.klass == "upgrade"]):
+        raise InvalidScenario(f"{changing[0]} needs two versions", hint="add for example --upgrade 3.5.21..3.6.4")
+    require_members(requested, members)
+    return requested
+
+
+def _seconds(text: str) -> float:
+    found = BudgetOption.of(text).seconds
+    if found is None:
+        raise InvalidScenario(f"--budget {text} is not a duration", hint="write for example 60s or 10m")
+    return found
+
+
+def _judged(run: Run, saved: str, kinds: tuple[str, ...]) -> tuple[EtcdResult, str]:
+    from kchaos.etcd_campaigns.real.judge import result_of
+
+    if run.header.scenario.get("system") == RAFT:
+        require_extra("etcd", SIMULATED_LIBRARIES)
+        from kchaos.etcd_campaigns.simulated.result import of_run
+
+        result = of_run(run, command_line(), saved)
+    else:
+        result = result_of(run, command=command_line(), saved=saved, kinds=kinds)
+    return result, page_of(result, run)
+
+
+@gc_paused()
+def _finish(
+    run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ...], news: EtcdNews | None
+) -> EtcdResult:
+    """Check a saved run, write its result and report next to it, then print and return the result."""
+    if news is not None:
+        news.checking()
+    result, page = _judged(run, str(saved), kinds)
+    conclude(result, page, saved.parent, options["as_json"], options["quiet"])
+    if news is not None:
+        news.conclude(result, page)
+    return result
+
+
+def _line_off(line: _ProgressLine | None) -> None:
+    if line is not None:
+        line.stop()

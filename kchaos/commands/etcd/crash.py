@@ -1,0 +1,116 @@
+"""`kchaos etcd crash` starts etcd on the disk states that power cuts may leave."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeVar
+
+import click
+from rich.console import Console
+
+from kchaos.commands.shared.extras import require_extra
+from kchaos.commands.shared.printing import warn
+from kchaos.errors import HarnessError, InvalidScenario
+from kchaos.etcd.cluster import binaries, strace
+from kchaos.etcd_campaigns.power_cuts.real.result import CrashResult, Finding
+from kchaos.harness.system.folder_lock import claimed
+from kchaos.harness.system.output import terminal_safe, unwritable
+from kchaos.harness.system.signals import handling_signals
+from kchaos.reports.etcd.power_cuts import report, verdict_line
+
+if TYPE_CHECKING:
+    from kchaos.etcd.cluster.single import Workspace
+
+R = TypeVar("R", bound=CrashResult)
+Keep = Callable[[Finding, Path], Finding]
+"""Fills a finding's folder, and returns the finding with it."""
+OUT = ".kchaos/etcd-crash"
+FILLS_FROM = 50
+"""With fewer points, filling a WAL file would take longer than trying them."""
+
+
+def crash(points: int | None, binary: str, seed: int, out: Path | None, as_json: bool, quiet: bool) -> int:
+    """Run `kchaos etcd crash` and return the exit code."""
+    strace.require()
+    require_extra("etcd", ("psutil",))
+    program, version = binaries.etcd(binary)
+    return finish(partial(_run, program, version, points, seed), verdict_line, report, out, as_json, quiet)
+
+
+def finish(
+    run: Callable[[Callable[[str], None]], tuple[R, Keep]],
+    verdict: Callable[[R], str],
+    text: Callable[[R, Path | None], str],
+    out: Path | None,
+    as_json: bool,
+    quiet: bool,
+) -> int:
+    """Run a search with a line of progress, keep and print its result, and return the exit code."""
+    from kchaos.etcd_campaigns.power_cuts.real.keeping import keep
+
+    out = out or Path(OUT)
+    if why := unwritable(out):
+        raise InvalidScenario(f"{out} can't be written: {why}", hint="choose another folder with --out")
+    errors, file = Console(stderr=True), None
+    with claimed(out):
+        try:
+            with progress_line(errors, quiet) as progress:
+                result, kept = run(progress)
+        except OSError as error:
+            raise HarnessError(
+                f"the run's temporary files can't be used ({error}): free some space, or set TMPDIR to another folder"
+            ) from error
+        signals: list[KeyboardInterrupt] = []
+        with handling_signals(signals):  # they wait until the result is kept and printed
+            try:
+                result, file = keep(result, kept, out)
+            except OSError as error:  # the verdict still stands
+                warn(errors, f"nothing could be kept in {out}: {error.strerror}; choose another folder with --out")
+            if as_json:
+                click.echo(result.to_json().decode(), nl=False)
+            else:
+                click.echo(terminal_safe(verdict(result) if quiet else text(result, file)))
+    if signals:
+        raise signals[0]
+    return result.exit_code
+
+
+def _run(
+    program: str, version: str, points: int | None, seed: int, progress: Callable[[str], None]
+) -> tuple[CrashResult, Keep]:
+    from kchaos.etcd_campaigns.power_cuts.real.keeping import with_disk
+    from kchaos.etcd_campaigns.power_cuts.real.recorder import record_learner, record_single
+    from kchaos.etcd_campaigns.power_cuts.real.search import LEARNER_SHARE, search
+
+    with workspace(program, version) as space:
+        recordings = [record_single(space, seed, progress, fill=points is None or points >= FILLS_FROM)]
+        if points is None or points >= LEARNER_SHARE:
+            recordings.append(record_learner(space, seed, progress))
+        result, cases = search(space, recordings, points, seed, progress)
+    return result, lambda finding, folder: with_disk(finding, cases[finding.root], program, folder)
+
+
+@contextmanager
+def workspace(program: str, version: str) -> Iterator[Workspace]:
+    """Yield a place for real members."""
+    from kchaos.etcd.cluster.single import Workspace
+
+    space = Workspace(program, version)
+    try:
+        yield space
+    finally:
+        with handling_signals([]):  # the run is ending anyway, and must leave nothing behind
+            space.close()
+
+
+@contextmanager
+def progress_line(errors: Console, quiet: bool) -> Iterator[Callable[[str], None]]:
+    """Yield a function that shows one line of progress, on a terminal only."""
+    if quiet or not errors.is_terminal:
+        yield lambda _: None
+    else:
+        with errors.status("starting etcd") as status:
+            yield status.update

@@ -1,0 +1,67 @@
+"""`kchaos etcd crash --backend simulated` tries the crash points of simulated members."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import nullcontext
+from pathlib import Path
+
+from kchaos.commands.etcd.crash import Keep, finish, workspace
+from kchaos.commands.shared.extras import require_extra
+from kchaos.etcd.cluster import binaries
+from kchaos.etcd.wal.versions import named_rules
+from kchaos.etcd_campaigns.power_cuts.real.result import Finding
+from kchaos.etcd_campaigns.power_cuts.simulated.keeping import view, with_disks
+from kchaos.etcd_campaigns.power_cuts.simulated.result import SimulatedResult
+from kchaos.etcd_campaigns.power_cuts.simulated.search import VERSION, Search
+from kchaos.models.etcd.spec import check_size
+from kchaos.reports.raft.crash_points import PAGE, page, report, verdict_line
+
+
+def crash(
+    members: Sequence[int],
+    writes: int,
+    points: int | None,
+    cases: int,
+    binary: str,
+    seed: int,
+    out: Path | None,
+    as_json: bool,
+    quiet: bool,
+) -> int:
+    """Run the command and return the exit code. ``cases`` is how many states the binary gets."""
+    for count in members:
+        check_size(count)
+    program, version = "", VERSION
+    if cases:
+        require_extra("etcd", ("psutil",))
+        program, version = binaries.etcd(binary)
+        named_rules(version)
+
+    signals: list[KeyboardInterrupt] = []
+
+    def run(progress: Callable[[str], None]) -> tuple[SimulatedResult, Keep]:
+        search = Search(version, seed, progress)
+        try:
+            # Closing the workspace ignores signals, so nothing long may follow it.
+            with workspace(program, version) if cases else nullcontext() as space:
+                if space is not None:  # first, since it can fail for the machine's sake
+                    from kchaos.etcd_campaigns.power_cuts.simulated.compare import compare
+
+                    compare(search, space, members, writes, cases)
+                for count in members:
+                    list(search.run(count, writes, points))
+        except KeyboardInterrupt as stop:
+            signals.append(stop)
+
+        def keep(finding: Finding, folder: Path) -> Finding:
+            case = search.cases[finding.root]
+            (folder / PAGE).write_text(page(finding, view(finding, case)), encoding="utf-8")
+            return with_disks(finding, case, folder)
+
+        return search.result(interrupted=bool(signals)), keep
+
+    code = finish(run, verdict_line, report, out, as_json, quiet)
+    if signals:
+        raise signals[0]
+    return code

@@ -1,0 +1,130 @@
+"""Declares `kchaos etcd` and its subcommands."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from kchaos.commands.etcd.auth_options import auth
+from kchaos.commands.etcd.crash_options import crash
+from kchaos.commands.etcd.wal_options import wal
+from kchaos.commands.shared.options import BACKENDS, PATH, binary_option, dashboard_option, image_option
+
+ONLY_REAL = ("binary", "image", "upgrade", "clients", "rate", "keep", "dashboard")
+ONLY_SIMULATED = ("etcd_version", "data_dir")
+
+
+@click.group(invoke_without_command=True)
+@click.pass_context
+@click.option(
+    "--backend",
+    type=click.Choice([*BACKENDS.choices, "simulated"]),
+    default="process",
+    show_default=True,
+    help="Local processes (etcd and toxiproxy-server on PATH), containers (Docker), "
+    "or kchaos's own etcd in virtual time (docs/etcd/simulated.md).",
+)
+@click.option("--members", type=int, metavar="1|3|5", default=3, show_default=True, help="Members of the cluster.")
+@binary_option
+@image_option
+@click.option(
+    "--etcd-version",
+    metavar="3.4|3.5|3.6",
+    help="With --backend simulated: the version to follow. Default: 3.5, or that of --data-dir.",
+)
+@click.option(
+    "--data-dir",
+    type=PATH,
+    help="With --backend simulated: start with the keys of a stopped member's data directory, which is only read.",
+)
+@click.option(
+    "--upgrade",
+    metavar="OLD..NEW",
+    help="Upgrade member after member under load, and go back where etcd allows it. "
+    "Two or more versions (3.5.21..3.6.4), binaries or images.",
+)
+@click.option(
+    "--faults",
+    metavar="LIST",
+    help="Only these faults, separated by commas (`kchaos faults --of etcd` or `raft`; `none` for none); "
+    "if one never has an effect, the verdict is unknown. Default: all.",
+)
+@click.option(
+    "--budget",
+    metavar="60s|10m",
+    help="How long to inject faults. Startup, settling, final reads and an upgrade that is not finished take extra "
+    "time. Default: 60s, or 4m with --upgrade. "
+    "With --backend simulated: a time or a number of examples; default: 200.",
+)
+@click.option(
+    "--seed",
+    type=click.IntRange(0),
+    default=0,
+    show_default=True,
+    help="Seed for operations and faults. The real cluster's behaviour still varies.",
+)
+@click.option(
+    "--clients", type=click.IntRange(1, 1000), default=24, show_default=True, help="Number of concurrent clients."
+)
+@click.option(
+    "--rate",
+    type=click.FloatRange(0, min_open=True),
+    help="Maximum operations per second over all clients. Default: unlimited.",
+)
+@click.option("--keep", is_flag=True, help="Keep the members' logs even when nothing is wrong.")
+@click.option("--out", type=PATH, help="Folder for run, result and report. Default: .kchaos/etcd.")
+@dashboard_option
+@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd/README.md).")
+@click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
+def etcd(context: click.Context, /, **options: Any) -> int:
+    """Run a real etcd cluster under faults. Check linearizability, durability, watches and that members agree.
+
+    \b
+    kchaos etcd --budget 30s          three local processes, Toxiproxy between them
+    kchaos etcd --backend containers  the same with the official images
+    kchaos etcd --backend simulated   a model of etcd: repeatable, and failures are shrunk
+    kchaos etcd --upgrade OLD..NEW    rehearse an upgrade
+    kchaos etcd wal DIR               will etcd start on this data, and what is lost?
+    kchaos etcd crash                 cut a member's power after each write
+    kchaos etcd auth                  do its users get only what their roles grant?
+    kchaos etcd check RUN             check a saved run again
+
+    \b
+    Exit codes: 0 pass, 1 a property is violated, 2 wrong usage, 3 unknown, 4 kchaos could not run.
+    """
+    given = [name for name in options if context.get_parameter_source(name) is not click.core.ParameterSource.DEFAULT]
+    if context.invoked_subcommand is not None:
+        if given:
+            flag = f"--{given[0].replace('_', '-')}"
+            raise click.UsageError(
+                f"{flag} has no effect before {context.invoked_subcommand}: "
+                "put it after, if the subcommand has that option"
+            )
+        return 0
+    simulated = options["backend"] == "simulated"
+    for name in given:
+        if name in (ONLY_REAL if simulated else ONLY_SIMULATED):
+            what = "a real etcd: leave it out" if simulated else "the simulated etcd: add --backend simulated"
+            raise click.UsageError(f"--{name.replace('_', '-')} is for {what}")
+    from kchaos.commands.etcd.command import etcd as do
+
+    return do(options)
+
+
+@etcd.command()
+@click.argument("file", type=PATH, metavar="RUN")
+@click.option("--out", type=PATH, help="Folder for the report. Default: beside RUN.")
+@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document.")
+@click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
+def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
+    """Check a saved run again: etcd.run.jsonl, or the cluster.run.jsonl of `kchaos run --store etcd`."""
+    from kchaos.commands.etcd.command import check as do
+
+    return do(file, out, as_json, quiet)
+
+
+etcd.add_command(auth)
+etcd.add_command(crash)
+etcd.add_command(wal)

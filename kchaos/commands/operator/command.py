@@ -1,0 +1,97 @@
+"""`kchaos operator`: reads the options, shows what the campaign does meanwhile, and writes its files."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+
+import click
+from msgspec.structs import replace
+from rich.console import Console
+from rich.progress import Progress, TextColumn, TimeElapsedColumn
+
+from kchaos.commands.operator.files import claim_out, print_result, write_all
+from kchaos.commands.shared.dashboard import published
+from kchaos.errors import InvalidScenario
+from kchaos.harness.system.output import terminal_safe
+from kchaos.harness.system.signals import handling_signals
+from kchaos.history.operator.trace import Problem
+from kchaos.operators.campaign.options import Listener, Options
+from kchaos.operators.campaign.outcome import CampaignOutcome
+from kchaos.operators.campaign.run import run_campaign
+from kchaos.operators.inputs.read import read_setup
+from kchaos.operators.result.secrets import Hider
+from kchaos.reports.operator.terminal import first_verdict
+from kchaos.up.webhooks.hosts import read_reach
+
+
+def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
+    """Run `kchaos operator` and return the exit code. Raises KchaosError."""
+    if not command:
+        hint = "write for example kchaos operator --crds config/crd --sample config/samples -- bin/manager"
+        raise InvalidScenario("the controller's command is missing", hint=hint)
+    chosen = Options.of(*(options[name] for name in ("faults", "budget", "patience", "repeats", "jobs")))
+    read_reach(options["webhook"], (), calls=True)
+    console, formats = Console(stderr=True), [one.strip() for one in options["formats"].split(",")]
+    named = ("crds", "samples", "then", "ready", "roles", "account", "config", "namespace")
+    setup = read_setup(
+        command,
+        **{name: options[name] for name in named},
+        webhooks=options["webhook"],
+        warn=lambda text: None if options["quiet"] else _say(console, f"note: {text}"),
+    )
+    setup = replace(setup, nodes=options["nodes"], webhooks=tuple(options["webhook"]), network=options["network"])
+    line = Hider(CampaignOutcome(setup)).text(shlex.join(["kchaos", *sys.argv[1:]])) if options["dashboard"] else ""
+    with claim_out(setup, options["out"], formats), published(options, setup.name, line) as publisher:
+        news = None
+        with _listening(console, options["quiet"]) as listener:
+            if publisher is not None:
+                from kchaos.dashboard.runs.of_operator import OperatorNews
+
+                news = OperatorNews(publisher, listener)
+            outcome = run_campaign(setup, chosen, news.listener if news is not None else listener)
+        with handling_signals([]):  # a second Ctrl-C must not cost the files
+            result, written = write_all(outcome, options["fail_on"], options["out"], formats)
+        print_result(result, written, options["as_json"], options["quiet"])
+        if news is not None:
+            news.conclude(result, written)
+        if outcome.signal is not None:
+            raise outcome.signal
+    return int(result.exit_code)
+
+
+def _say(console: Console, *lines: str) -> None:
+    text = terminal_safe("\n".join(lines))
+    if console.is_terminal:
+        console.print(text, markup=False, highlight=False, emoji=False, soft_wrap=True)
+        return
+    try:
+        click.echo(text, err=True)
+    except BrokenPipeError:  # as after `2>&1 | head`: the files and the exit code are still wanted
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stderr.fileno())
+
+
+def _found(console: Console, problem: Problem, struck: str) -> None:
+    _say(console, f"found {problem.id} {problem.name} on {problem.object}: {struck or 'without a fault'}")
+
+
+@contextmanager
+def _listening(console: Console, quiet: bool) -> Iterator[Listener]:
+    if quiet:
+        yield Listener()
+        return
+    columns = (TimeElapsedColumn(), TextColumn("{task.description}"))
+    with Progress(
+        *columns, console=console, transient=True, refresh_per_second=2, disable=not console.is_terminal
+    ) as bar:
+        task = bar.add_task("")
+        yield Listener(
+            lambda outcome: _say(console, *first_verdict(outcome)),
+            partial(_found, console),
+            lambda text: bar.update(task, description=text),
+        )

@@ -1,0 +1,252 @@
+"""`kchaos run --all`: runs the applications of a repository side by side, and writes one report."""
+
+from __future__ import annotations
+
+import math
+import sys
+import time
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from functools import partial
+from multiprocessing.connection import wait
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from rich.console import Console
+from rich.text import Text
+
+from kchaos.check.verdict import Finding
+from kchaos.commands.run.all_plan import Planned, plan_all
+from kchaos.commands.run.files import check_writable
+from kchaos.commands.run.one import Saved, output_folder, pool_of, read_job, save, search, with_news
+from kchaos.commands.run.process import Failure, RunProcess, Send
+from kchaos.commands.shared.application import reading_of
+from kchaos.commands.shared.dashboard import published, relayed
+from kchaos.commands.shared.printing import encodable, tell, warn
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.findings.grouping import findings_from_notes
+from kchaos.engine.inputs.deploy.documents import WORKLOADS, objects
+from kchaos.engine.pipeline import SHRINKING
+from kchaos.engine.results.repository import (
+    BROKEN,
+    NOT_RUN,
+    ApplicationResult,
+    RepositoryResult,
+    json_pieces,
+    packed,
+    together,
+)
+from kchaos.errors import ExitCode
+from kchaos.harness.pools.cpu_count import processors
+from kchaos.harness.system.output import command_line, discard_stdout, output_name, write_all
+from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
+from kchaos.reports.formats import FORMATS, parse
+from kchaos.reports.repository.formats import render
+from kchaos.reports.repository.terminal import line, show
+
+if TYPE_CHECKING:
+    from kchaos.dashboard.runs.of_many import RepositoryNews
+
+WAIT_S = 0.1
+"""How often the first process looks whether a signal has come."""
+LEAST_S = 0.1
+"""The smallest share of a time budget."""
+
+
+class Done(NamedTuple):
+    """What the process of an application sends: its brief and its packed result, and the settings it did not use."""
+
+    saved: Saved
+    whole: bytes
+    unused: list[Finding]
+
+
+Conclude = Callable[[RepositoryResult, Mapping[str, Done]], tuple[int, Path | None, list[str]]]
+"""Writes and prints the report. Returns the exit code, the folder and what went wrong."""
+
+
+def run_all(paths: tuple[str, ...], options: Mapping[str, Any]) -> int:
+    """Run every application below the folders and return the exit code."""
+    out = output_folder(paths, options)
+    planned, left_out = plan_all(paths, options, out)
+    return run_each(paths, options, planned, partial(_conclude, options, out), left_out)
+
+
+def run_each(
+    paths: tuple[str, ...],
+    options: Mapping[str, Any],
+    planned: Sequence[Planned],
+    conclude: Conclude,
+    left_out: Sequence[str] = (),
+) -> int:
+    """Run the applications side by side and return the exit code."""
+    began, errors, out = time.monotonic(), Console(stderr=True), output_folder(paths, options)
+    check_writable(out, errors)
+    interrupts: list[KeyboardInterrupt] = []
+    command, news = encodable(command_line()), None
+    with (
+        published(options, f"all in {output_name(paths)}", command) as publisher,
+        handling_signals(interrupts),  # the runs are told to stop, and what they know is written
+    ):
+        if publisher is not None:
+            from kchaos.dashboard.runs.of_many import RepositoryNews
+
+            news = RepositoryNews(publisher, len(planned))
+        runs = _Runs(planned, options, errors, news)
+        with closing(runs):
+            runs.finish(interrupts)
+        result = together(runs.results(), command, left_out, runs.stopped, time.monotonic() - began)
+        code, folder, problems = conclude(result, runs.sent)
+        for problem in problems:
+            warn(errors, problem)
+        if news is not None:
+            news.conclude(result, folder or out, bool(interrupts))
+    if not interrupts:
+        return code
+    terminated = isinstance(interrupts[0], Terminated)
+    errors.print(f"{'terminated' if terminated else 'interrupted'}: this is what is known so far", style="magenta")
+    return TERMINATED if terminated else INTERRUPTED
+
+
+class _Runs:
+    """The applications that wait, run or are done."""
+
+    def __init__(
+        self, planned: Sequence[Planned], options: Mapping[str, Any], errors: Console, news: RepositoryNews | None
+    ) -> None:
+        self._planned, self._options, self._errors, self._news = planned, options, errors, news
+        # The largest first, or it would run alone at the end. With --fail-fast the first answer counts.
+        self._waiting = deque(sorted(planned, key=lambda one: one.workloads, reverse=not options["fail_fast"]))
+        small = min(planned, key=lambda one: one.workloads or math.inf)  # it gives a verdict soon
+        self._waiting.remove(small)
+        self._waiting.appendleft(small)
+        self._seconds = None if options["repository"] else BudgetOption.of(options["budget"]).seconds
+        self._until = time.monotonic() + (self._seconds or math.inf) * (1 + SHRINKING)
+        self.sent: dict[str, Done] = {}
+        self._running: dict[RunProcess, Planned] = {}
+        self._done: dict[str, ApplicationResult] = {}
+        self._processes = 1 if options["workers"] else options["jobs"] or processors()
+        self.stopped = ""
+        """Why not all applications run to their end."""
+
+    def finish(self, interrupts: Sequence[KeyboardInterrupt]) -> None:
+        """Run until all are done, or until those that were running at a signal have written what they know."""
+        at_once = min(self._processes, len(self._waiting))
+        while self._running or self._waiting:
+            if interrupts:
+                self._stop("interrupted")
+            elif time.monotonic() > self._until:
+                self._waiting.clear()
+            while self._waiting and len(self._running) < at_once:
+                self._start(self._waiting.popleft(), at_once)
+            ready = wait([one.pipe for one in self._running], WAIT_S)
+            for process in [one for one in self._running if one.pipe in ready]:
+                message = process.receive()
+                if self._news is not None and self._news.relay(message):
+                    continue
+                one = self._running.pop(process)
+                process.close()
+                self._take(one, message)
+
+    def _start(self, one: Planned, at_once: int) -> None:
+        run = self._news.began(one.name, one.command, one.options["out"].name) if self._news is not None else ""
+        options = {**one.options, "jobs": -(-self._processes // at_once), "dashboard": run}
+        if self._seconds is not None:  # a share by size; less if those before it took too long
+            share = min(
+                seconds * min(1, at_once * (one.workloads + 1) / sum(other.workloads + 1 for other in among))
+                for seconds, among in (
+                    (self._seconds, self._planned),
+                    (self._until - time.monotonic(), (one, *self._waiting)),
+                )
+            )
+            options["budget"] = f"{max(share, LEAST_S)}s"
+        process = RunProcess(partial(_run, one))  # a fork need not copy what was found
+        self._running[process] = one
+        process.begin(options)
+
+    def _take(self, one: Planned, message: object) -> None:
+        if isinstance(message, Done):
+            self.sent[one.name] = message
+            result, folder = message.saved.result, str(message.saved.folder or "")
+            done = _entry(one, result.verdict, result.exit_code, folder=folder, result=result)
+            for problem in message.saved.problems:
+                warn(self._errors, f"{one.name}: {problem}")
+        elif isinstance(message, Failure) and not (self.stopped and message.died):
+            done = _entry(one, BROKEN, int(message.exit_code), error=encodable(message.message))
+        else:
+            return  # it was stopped before its first example
+        self._done[one.name] = done
+        if self._news is not None:
+            self._news.ended(done)
+        if not self._options["quiet"]:
+            tell(self._errors, Text(f"[{len(self._done)}/{len(self._planned)}] ") + line(done))
+        if self._options["fail_fast"] and done.exit_code == ExitCode.VIOLATION:
+            self._stop(f"--fail-fast stopped the run at a finding in {one.name}: the rest was not tried")
+        elif self._options["workers"] and done.exit_code == ExitCode.HARNESS:
+            self._stop(f"the workers could not run {one.name}: the rest was not tried")
+
+    def _stop(self, why: str) -> None:
+        if not self.stopped:
+            self.stopped = why
+            self._waiting.clear()
+            for process in self._running:
+                process.stop()
+
+    def close(self) -> None:
+        """End the runs that are left after an error."""
+        while self._running:
+            self._running.popitem()[0].close()
+
+    def results(self) -> list[ApplicationResult]:
+        """Return an entry for each application."""
+        return [self._done.get(one.name) or _entry(one, NOT_RUN, int(ExitCode.UNKNOWN)) for one in self._planned]
+
+
+def _entry(one: Planned, status: str, exit_code: int, **more: Any) -> ApplicationResult:
+    return ApplicationResult(name=one.name, status=status, exit_code=exit_code, command=one.command, **more)
+
+
+def _run(one: Planned, options: Mapping[str, Any], send: Send) -> None:
+    """Run one application, in a process of its own. SIGTERM stops it as it stops `kchaos run`."""
+    errors = Console(stderr=True)
+    with handling_signals(), pool_of(options, errors) as pool:
+        reading = reading_of(one.paths, options)
+        if not (one.nested and (reading.settings.kubernetes or reading.settings.exclude)):
+            reading = reading._replace(texts=one.texts)
+        job = read_job(one.paths, options, pool, reading)
+        corpus = list({entry.file: entry for entry in (*job.question.corpus, *one.corpus)}.values())
+        runs = next(objects(job.question.texts, (*WORKLOADS, "Template")), None)
+        part = one.part and one.part._replace(rest=runs is None)  # before rendering, that was an estimate
+        question = job.question._replace(command=one.command, baseline=one.baseline, part=part, corpus=corpus)
+        job = with_news(job._replace(question=question), relayed(options["dashboard"], send))
+        searched = search(job, errors, one.name)
+        with handling_signals([]):
+            saved = save(job, searched)
+    with handling_signals([]):
+        brief, whole = packed(saved.result)
+        unused = findings_from_notes(list(dict.fromkeys(one.part.unused if one.part else ())), question.settings.accept)
+        send(Done(saved._replace(result=brief), whole, [finding for finding, _ in unused]))
+
+
+def _conclude(
+    options: Mapping[str, Any], out: Path, result: RepositoryResult, sent: Mapping[str, Done]
+) -> tuple[int, Path | None, list[str]]:
+    formats, whole = parse(options["formats"]), {name: one.whole for name, one in sent.items()}
+
+    def write(name: str, path: Path) -> None:
+        with path.open("wb") as file:
+            file.writelines(json_pieces(result, whole) if name == "json" else [render(name, result, path.parent)])
+
+    folder, problems = write_all(out, lambda _: {FORMATS[name].file: partial(write, name) for name in formats})
+    where = str(folder / "report.html" if folder and "html" in formats else folder or "")
+    try:
+        if options["as_json"]:
+            sys.stdout.buffer.writelines(json_pieces(result, whole))
+            sys.stdout.buffer.flush()
+        else:
+            show(result, Console(), where, options["quiet"])
+            sys.stdout.flush()
+    except (BrokenPipeError, SystemExit):  # rich converts BrokenPipeError to SystemExit
+        discard_stdout()
+    return result.exit_code, folder, problems

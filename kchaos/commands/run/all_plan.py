@@ -1,0 +1,165 @@
+"""Turns a run of many into one `kchaos run` for each application, with its own settings, corpus and folder."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import click
+
+from kchaos.commands.run.one import named_after, output_folder
+from kchaos.commands.shared.application import reading_of
+from kchaos.commands.shared.printing import encodable
+from kchaos.engine.inputs.applications import Found, find_applications
+from kchaos.engine.inputs.deploy.bounds import real_path
+from kchaos.engine.inputs.deploy.units import Application
+from kchaos.engine.inputs.settings.read import FILE as SETTINGS
+from kchaos.engine.request import Part
+from kchaos.engine.results.corpus import FOLDER as CORPUS
+from kchaos.engine.results.corpus import CorpusEntry
+from kchaos.engine.results.repository import read_results
+from kchaos.engine.results.result import Result
+from kchaos.errors import InvalidScenario, Location
+from kchaos.harness.system.output import output_name
+from kchaos.models.manifests.source import Text
+from kchaos.reports.formats import FORMATS
+
+_NOT_REPEATED = (
+    "repository",
+    "out",
+    "formats",
+    "as_json",
+    "quiet",
+    "verbose",
+    "jobs",
+    "workers",
+    "baseline",
+    "dashboard",
+)
+"""Options that the command of one application leaves out: they do not change what it finds."""
+
+
+class Planned(NamedTuple):
+    """One application, and the arguments of its run."""
+
+    name: str
+    paths: tuple[str, ...]
+    options: Mapping[str, Any]
+    command: str
+    workloads: int
+    texts: Callable[[], list[Text]]
+    nested: bool
+    """Whether it has a kchaos.yaml below the folder that was searched."""
+    baseline: tuple[str, Result] | None = None
+    part: Part | None = None
+    corpus: Sequence[CorpusEntry] = ()
+    """The failures of the whole folder."""
+
+
+def own_files(paths: tuple[str, ...], options: Mapping[str, Any]) -> list[Path]:
+    """Return what the options name, which is no application."""
+    own = (output_folder(paths, options), options["corpus"], options["topology"], options["config"], *options["beside"])
+    return [Path(one) for one in own if one not in (None, "none")]
+
+
+def plan_all(paths: tuple[str, ...], options: Mapping[str, Any], out: Path) -> tuple[list[Planned], list[str]]:
+    """Return the applications below the folders, and the folders that are left out. Raises InvalidScenario."""
+    roots = _roots(paths)
+    before = read_results(options["baseline"]) if options["baseline"] else {}
+    found: dict[str, tuple[Path, Found, Application]] = {}
+    left_out: list[str] = []
+    for root in roots:
+        helm = reading_of([str(root)], {**options, "config": options["config"] or _settings(root, root)}).helm
+        below = find_applications(root, helm, own_files(paths, options), variants=True)
+        base = root if len(roots) == 1 else Path()
+        for one in below.applications:
+            place = root if one.folder == root and one.name == real_path(root).name else root / one.name
+            found[_name(place, base)] = root, below, one
+        left_out += (_name(one, base) for one in (below.left_out if below.applications else [root]))
+    if not found:
+        raise InvalidScenario(
+            "no application here: no chart, no kustomization and no manifest of a workload",
+            location=Location(paths[0]),
+            hint="give the folder that holds the applications",
+        )
+    baselines = {name: (str(options["baseline"]), one) for name, one in before.items()}
+    return [one._replace(baseline=baselines.get(one.name)) for one in plan(found, options, out)], left_out
+
+
+def plan(
+    found: Mapping[str, tuple[Path, Found, Application]],
+    options: Mapping[str, Any],
+    out: Path,
+    usual: Path | None = None,
+) -> list[Planned]:
+    """Return the run of each application, given by name with its root. ``usual`` replaces the root's kchaos.yaml."""
+    arguments = {name: named_after(one.paths, one.app) for name, (_, _, one) in found.items()}
+    folders = _folders(arguments)
+    planned = []
+    for name, (root, below, one) in found.items():
+        config = options["config"] or _settings(one.folder, root)
+        nested = config not in (None, options["config"], root / SETTINGS)
+        changed = {"config": config if nested else usual or config, "app": one.app or None}
+        if options["corpus"] != "none" and folders[name] != output_name(arguments[name]):
+            changed["corpus"] = Path(options["corpus"] or CORPUS, folders[name]).as_posix()
+        mine = {**options, **changed, "out": out / folders[name], "baseline": None}
+        command = encodable(shlex.join(["kchaos", "run", *one.paths, *_words(mine)]))
+        planned.append(Planned(name, one.paths, mine, command, one.workloads, partial(below.texts, one), nested))
+    return planned
+
+
+def _roots(paths: Sequence[str]) -> list[Path]:
+    """Return the folders, without those that lie in another."""
+    for path in paths:
+        if not path or not Path(path).is_dir():
+            why = "--all takes folders" if path == "-" or os.path.lexists(path) else "no such folder"
+            raise InvalidScenario(why, location=Location(path), hint="give the folder that holds the applications")
+    roots = {real_path(Path(path)): Path(path) for path in paths}
+    return [root for real, root in roots.items() if roots.keys().isdisjoint(real.parents)]
+
+
+def _name(path: Path, base: Path) -> str:
+    name = Path(os.path.relpath(path, base)).as_posix()
+    return encodable(real_path(path).name if name == "." else name)
+
+
+def _folders(arguments: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
+    """Return a folder name for each application: that of its own run, or its whole path if others share that."""
+    usual = {name: output_name(paths) for name, paths in arguments.items()}
+    uses = Counter(one.lower() for one in usual.values())  # some file systems ignore case
+    reports = {one.file for one in FORMATS.values()}  # they lie beside the folders
+    taken = reports | {one for one, count in uses.items() if count == 1}
+    folders = {}
+    for name, folder in usual.items():
+        if uses[folder.lower()] > 1 or folder.lower() in reports:
+            stem = folder = output_name((name.replace("/", "-"),))
+            number = 1
+            while folder.lower() in taken:
+                number += 1
+                folder = f"{stem}-{number}"
+            taken.add(folder.lower())
+        folders[name] = folder
+    return folders
+
+
+def _settings(folder: Path, root: Path) -> Path | None:
+    """Return the nearest kchaos.yaml from an application's folder up to the repository's."""
+    places = (one for one in (folder, *folder.parents) if one.is_relative_to(root))
+    return next((one / SETTINGS for one in places if os.path.isfile(one / SETTINGS)), None)  # noqa: PTH113  (it never raises)
+
+
+def _words(options: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the words of the command line for the options that differ from their defaults."""
+    for one in click.get_current_context().command.params:
+        if not isinstance(one, click.Option) or one.name is None or one.name in _NOT_REPEATED:
+            continue
+        value = options[one.name]
+        if value is True:
+            yield one.opts[-1]
+        elif value not in (None, False, (), one.default):
+            yield from (word for each in (value if one.multiple else (value,)) for word in (one.opts[-1], str(each)))

@@ -1,0 +1,189 @@
+"""Refuses options of `kchaos run` that contradict each other, or that would be ignored."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.campaign.sweep import parse_faults
+from kchaos.engine.inputs.files import check_namespace
+from kchaos.engine.simulation.scenario_checks import etcd_words, refuse_too_few_members, stores_needed
+from kchaos.engine.simulation.system import RAFT, raft_members
+from kchaos.errors import InvalidScenario
+from kchaos.harness.replay_command import DEFAULTS
+from kchaos.models.api.versions import DEFAULT, constants
+from kchaos.models.faults.catalog import catalog
+from kchaos.reports.formats import parse
+
+_FLAGS = {"repository": "--all", "as_json": "--json", "sets": "--set"}
+"""Options whose flag does not follow from their name."""
+_ONE_CHART = "it is for one chart"
+_CONFLICTS = (
+    ("verbose", "quiet", "that prints the verdict only"),
+    ("verbose", "repository", "the details of each application are in its report"),
+    ("fix", "shard", "no shard knows what the others find"),
+    ("fix", "fail_fast", "an edit is judged by all that a whole run finds"),
+    ("rules", "shard", "no shard knows which alerts never fire"),
+    ("rules", "fail_fast", "alerts are tried after the whole run"),
+    ("rules", "watch", "it would take too long for each save"),
+    ("rules", "repository", "alerts are tried on one application"),
+    ("rules", "clusters", "alerts are tried on the metrics of one cluster"),
+    ("repository", "clusters", "each application has its own placement; run them one by one"),
+    ("dashboard", "clusters", "its pages show a run on one cluster; the HTML report shows all"),
+    ("workers", "jobs", "that is for processes on this computer; the cluster's workers decide how many run"),
+    ("watch", "as_json", "it prints one document; -o json writes result.json after each run"),
+    ("watch", "shard", "a part of a run does not show what is fixed"),
+    ("watch", "repository", "a save would run all applications again; watch the one that you edit"),
+    ("repository", "shard", "the results could not be merged; give each machine some of the folders"),
+    ("repository", "app", "that runs one application"),
+    ("repository", "values", _ONE_CHART),
+    ("repository", "sets", _ONE_CHART),
+    ("repository", "release_name", _ONE_CHART),
+)
+_ONE_RUN = (
+    "app",
+    "shard",
+    "rules",
+    "clusters",
+    "python",
+    "values",
+    "sets",
+    "release_name",
+    "nodes",
+    "topology",
+    "autoscale",
+)
+_NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository", "rules")
+
+
+def check_options(options: Mapping[str, Any]) -> None:
+    """Raise InvalidScenario unless the options fit together."""
+    parse(options["formats"])
+    _check_clusters_options(options)
+    _check_store_options(options)
+    _check_corpus_name(options["corpus"])
+    for one, other, why in _CONFLICTS:
+        if _given(options, one) and _given(options, other):
+            raise InvalidScenario(
+                f"{_flag(one)} can't be used with {_flag(other)}: {why}", hint=f"run it without {_flag(other)}"
+            )
+    _check_sweep_options(options)
+    if options["workers"] is not None:
+        from kchaos.harness.pools.dask.connection import check_address
+
+        check_address(options["workers"], "--workers", instead_of_number="write -j N")
+    if options["watch"] or options["repository"]:
+        check_values(options)
+
+
+def check_values(options: Mapping[str, Any]) -> None:
+    """Reject now what each of many runs would reject."""
+    BudgetOption.of(options["budget"])
+    if options["clusters"] is None:
+        parse_faults(options["faults"], catalog(simulated_members(options)))
+    else:
+        from kchaos.engine.modes.clusters.campaign.run import all_kinds
+
+        parse_faults(options["faults"], all_kinds())
+    check_namespace(options["namespace"])
+    constants(options["version"] or DEFAULT)
+
+
+def needs_one_run(options: Mapping[str, Any]) -> bool:
+    """Return whether the options are about one cluster or one campaign, or name a pipe, which is read only once."""
+    files = [Path(one) for one in (options["config"], *options["beside"]) if one]
+    return (
+        any(_given(options, name) for name in _ONE_RUN)
+        or options["store"] == "etcd"
+        or options["sweep"] != "faults"
+        or not all(one.is_file() or one.is_dir() for one in files)
+    )
+
+
+def _flag(name: str) -> str:
+    return _FLAGS.get(name, f"--{name.replace('_', '-')}")
+
+
+def _given(options: Mapping[str, Any], name: str) -> bool:
+    return options[name] not in (None, False, (), DEFAULTS.get(name))
+
+
+def _check_corpus_name(corpus: str | None) -> None:
+    """Reject an empty name: an unset shell variable would otherwise mean the current folder."""
+    if corpus is not None and not corpus.strip():
+        raise InvalidScenario("--corpus names no folder", hint="write `none` to keep nothing")
+
+
+def _check_clusters_options(options: Mapping[str, Any]) -> None:
+    """Reject what works on one cluster only and, without --clusters, the faults of several."""
+    if options["clusters"] is not None:
+        for name, usual in (("store", "memory"), ("sweep", "faults")):
+            if options[name] != usual:
+                raise InvalidScenario(
+                    f"--{name} {options[name]} can't be used with --clusters: it tests one cluster's control plane",
+                    hint="run it without --clusters",
+                )
+    elif unknown := [one for one in _named_faults(options) if one not in catalog() and one.endswith("-loss")]:
+        from kchaos.models.clusters.faults import KINDS
+
+        for kind in KINDS:
+            if kind.name in unknown:
+                raise InvalidScenario(
+                    f"--faults {kind.name} needs several clusters", hint="add --clusters FILE, or --clusters 3"
+                )
+
+
+def _named_faults(options: Mapping[str, Any]) -> list[str]:
+    return [one.strip() for one in options["faults"].split(",")] if options["faults"] else []
+
+
+def simulated_members(options: Mapping[str, Any]) -> int:
+    """Return the size of the etcd of --store raft, or 0. Raises InvalidScenario."""
+    return raft_members(3 if options["members"] is None else options["members"]) if options["store"] == RAFT else 0
+
+
+def _check_simulated_store(options: Mapping[str, Any]) -> None:
+    members = simulated_members(options)
+    verb = "write" if members else "add"
+    if not members and options["members"] is not None:
+        raise InvalidScenario("--members is for a run on an etcd", hint="add --store etcd or raft")
+    for name in ("backend", "binary", "image", "speed"):
+        if options[name] is not None:
+            raise InvalidScenario(f"--{name} is for a run on a real etcd", hint=f"{verb} --store etcd")
+    for name in _named_faults(options):
+        if stores := stores_needed(name, members):
+            hint = f"{verb} --store {' or '.join(stores)}"
+            raise InvalidScenario(f"--faults {name} needs {etcd_words(stores)}", hint=hint)
+        refuse_too_few_members(name, members)
+    if members and options["rules"]:
+        raise InvalidScenario(
+            "--rules can't be used with --store raft: its members have no metrics", hint="leave out one of the two"
+        )
+
+
+def _check_store_options(options: Mapping[str, Any]) -> None:
+    """Reject options that the chosen store would ignore."""
+    if options["store"] != "etcd":
+        _check_simulated_store(options)
+        return
+    for name in ("sweep", "corpus", "jobs", "workers", "autoscale", "no_shared_runs", *_NEED_FINDINGS):
+        if options[name] not in (None, False, (), "faults", "none"):
+            raise InvalidScenario(
+                f"{_flag(name)} can't be used with --store etcd, which makes one run in real time",
+                hint="leave out one of the two",
+            )
+
+
+def _check_sweep_options(options: Mapping[str, Any]) -> None:
+    """Reject options that the chosen sweep would ignore.
+
+    Write sweeps produce no findings, and trigger events are known only after all operations have run.
+    """
+    refused = {"writes": _NEED_FINDINGS, "stale": _NEED_FINDINGS, "triggers": ("shard", "fix", "rules")}
+    for name in refused.get(options["sweep"], ()):
+        if _given(options, name):
+            raise InvalidScenario(
+                f"{_flag(name)} can't be used with --sweep {options['sweep']}", hint="leave out one of the two"
+            )

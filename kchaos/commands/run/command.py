@@ -1,0 +1,78 @@
+"""`kchaos run`: chooses the kind of run, and makes the usual one: one campaign on one application."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from rich.console import Console
+
+from kchaos.commands.run.all_plan import own_files
+from kchaos.commands.run.checks import check_options, needs_one_run
+from kchaos.commands.run.files import check_writable
+from kchaos.commands.run.one import Job, Stopped, pool_of, read_job, save, search, show, with_news
+from kchaos.commands.shared.application import reading_of
+from kchaos.commands.shared.dashboard import published
+from kchaos.engine.inputs.applications import find_applications
+from kchaos.engine.inputs.settings.read import Settings
+from kchaos.harness.system.output import FOLDER, output_name
+from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
+
+
+def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
+    """Run the campaign and return the exit code."""
+    check_options(options)
+    if options["watch"]:
+        from kchaos.commands.run.watch import watch
+
+        return watch(paths, options)
+    if options["repository"]:
+        from kchaos.commands.run.all import run_all
+
+        return run_all(paths, options)
+    reading = None
+    if len(paths) == 1 and paths[0] not in ("", "-") and Path(paths[0]).is_dir() and not needs_one_run(options):
+        reading = reading_of(paths, options)
+        if not _spans_applications(reading.settings):
+            found = find_applications(Path(paths[0]), reading.helm, own_files(paths, options))
+            if found.separate:
+                from kchaos.commands.run.folder import run_folder
+
+                return run_folder(paths, options, reading, found)
+            reading = reading._replace(texts=partial(found.texts, None))
+    errors = Console(stderr=True)
+    with pool_of(options, errors) as pool:
+        job, title = read_job(paths, options, pool, reading), output_name(paths)
+        if options["store"] == "etcd":
+            from kchaos.commands.run.on_etcd import run_on_etcd
+
+            place = options["out"] or Path(FOLDER) / f"{title}-on-etcd"
+            check_writable(place, errors)
+            with published(options, f"{title} on etcd", job.question.command) as publisher:
+                return run_on_etcd(job.question, options, job.formats, place, publisher)
+        with published(options, title, job.question.command) as publisher:
+            if options["sweep"] in ("writes", "stale"):
+                from kchaos.commands.run.write_sweep import writes
+
+                return writes(options["sweep"], job.question, options["as_json"], options["quiet"], publisher)
+            return _campaign(with_news(job, publisher), errors, options["as_json"])
+
+
+def _spans_applications(settings: Settings) -> bool:
+    entries = (*settings.workloads.values(), *settings.webhooks.values())
+    return bool(settings.properties or settings.load) or any({"quorum_with", "down_with"} & {*one} for one in entries)
+
+
+def _campaign(job: Job, errors: Console, as_json: bool) -> int:
+    searched = search(job, errors)
+    stopped = searched.stopped
+    interrupts: list[KeyboardInterrupt] = []
+    with handling_signals(interrupts):  # defer signals until the result is written and printed
+        show(job, save(job, searched), errors, as_json)
+    if interrupts and not stopped.early:
+        stopped = Stopped(True, isinstance(interrupts[0], Terminated), "the run had already finished")
+    if stopped.early:
+        errors.print(f"{'terminated' if stopped.terminated else 'interrupted'}: {stopped.message}", style="magenta")
+        return TERMINATED if stopped.terminated else INTERRUPTED
+    return searched.result.exit_code

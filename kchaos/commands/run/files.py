@@ -1,0 +1,83 @@
+"""Writes the files of `kchaos run`: reports, scenarios, replays and the corpus."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from pathlib import Path
+
+from rich.console import Console
+
+from kchaos.commands.shared.printing import warn
+from kchaos.engine.findings.replays import SUFFIX, Replay
+from kchaos.engine.results.corpus import FOLDER as CORPUS
+from kchaos.engine.results.result import Result, with_replays
+from kchaos.harness.system.output import UNFINISHED, Files, output_name, unwritable, write_all, write_atomically
+from kchaos.reports.formats import FORMATS
+from kchaos.scenario import Scenario
+
+
+def check_writable(folder: Path, errors: Console) -> bool:
+    """Return whether the folder is writable. If not, warn now rather than after a run of minutes."""
+    if why := unwritable(folder):
+        warn(errors, f"can't write to {folder}: {why}; reports and replays will go to a temporary folder")
+    return not why
+
+
+def corpus_folder(option: str | None, paths: tuple[str, ...]) -> Path | None:
+    """Return the corpus folder for this input, or None if the corpus is disabled or the input has no name."""
+    if option == "none" or (option is None and paths == ("-",)):
+        return None
+    return Path(option or CORPUS) / output_name(paths)
+
+
+def add_to_corpus(failures: Mapping[str, Scenario], folder: Path) -> list[str]:
+    """Add failures to the corpus, keeping existing ones. Return the problems that occurred."""
+    try:
+        for name, scenario in failures.items():
+            folder.mkdir(parents=True, exist_ok=True)
+            write_atomically(folder / f"{name}{SUFFIX}", scenario.save)
+    except OSError as error:
+        return [f"can't keep failures in {folder}: {error.strerror or error}"]
+    return []
+
+
+def _report(name: str, result: Result, path: Path) -> None:
+    path.write_bytes(FORMATS[name].render(result))
+
+
+def write_result(
+    scenarios: Mapping[str, Scenario],
+    replays: Mapping[str, Replay],
+    result: Result,
+    formats: tuple[str, ...],
+    out: Path,
+    unfinished: bool = False,
+) -> tuple[Result, Path | None, list[str]]:
+    """Write reports, scenarios and replays. Return the result with their paths, the folder, and any problems.
+
+    ``unfinished`` saves a partial result in case the run is killed; `kchaos report` can render it.
+    """
+    placed = result
+
+    def files_at(folder: Path) -> Files:
+        nonlocal placed
+        placed = with_replays(result, folder)
+        files: dict[str, Callable[[Path], object]] = {
+            FORMATS[one].file: partial(_report, one, placed) for one in formats
+        }
+        if unfinished:
+            files[UNFINISHED] = partial(_report, "json", placed)
+        for name, scenario in scenarios.items():
+            files[f"{name}{SUFFIX}"] = scenario.save
+        for replay in replays.values():
+            files[f"{replay.name}{SUFFIX}"] = replay.scenario.save
+            files[f"{replay.name}.run.jsonl"] = replay.run.save
+        if placed.change is not None:
+            from kchaos.commands.run.fix import files_of
+
+            files |= files_of(placed.change)
+        return files
+
+    folder, problems = write_all(out, files_at)
+    return (placed if folder is not None else with_replays(result, None)), folder, problems

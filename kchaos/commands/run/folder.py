@@ -1,0 +1,166 @@
+"""`kchaos run DIR` on a folder of several applications: runs each, and gives one result."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from msgspec.structs import replace
+from rich.console import Console
+from rich.text import Text
+
+from kchaos.check.verdict import Finding, Verdict
+from kchaos.commands.run.all import Done, run_each
+from kchaos.commands.run.all_plan import Planned, plan
+from kchaos.commands.run.checks import check_values, simulated_members
+from kchaos.commands.run.files import corpus_folder
+from kchaos.commands.run.one import not_replayed, output_folder, print_next_step
+from kchaos.commands.saved.report import read_result
+from kchaos.commands.shared.application import Reading, node_options
+from kchaos.commands.shared.printing import encodable, print_result, tell, warn
+from kchaos.engine.environment.node_options import choose_nodes
+from kchaos.engine.findings.grouping import findings_from_notes
+from kchaos.engine.inputs.applications import REST, Found
+from kchaos.engine.inputs.settings.read import SettingsFile
+from kchaos.engine.request import Part
+from kchaos.engine.results.baseline import apply_baseline, baseline_for
+from kchaos.engine.results.corpus import read as read_corpus
+from kchaos.engine.results.merge_applications import merge, merge_corpus
+from kchaos.engine.results.repository import NOT_RUN, ApplicationResult, RepositoryResult, unpacked
+from kchaos.engine.results.result import Counts, PartResult, Result
+from kchaos.engine.results.summary import note_results
+from kchaos.errors import ExitCode
+from kchaos.harness.replay_command import replay_options
+from kchaos.harness.system.output import PATCH, terminal_safe, write_all
+from kchaos.models.manifests.notes import Note
+from kchaos.reports.formats import FORMATS, parse
+from kchaos.reports.headline import first_few, plural
+
+
+def run_folder(paths: tuple[str, ...], options: Mapping[str, Any], reading: Reading, found: Found) -> int:
+    """Run the applications that were found, and return the exit code. Raises InvalidScenario."""
+    check_values(options)
+    choose_nodes(node_options(options))  # rejects now what each run would reject
+    before = read_result(options["baseline"]) if options["baseline"] else None
+    corpus = corpus_folder(options["corpus"], paths)
+    kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
+    usual = Path(reading.settings.file) if isinstance(reading.settings, SettingsFile) else None
+    named = {encodable(one.name): (Path(paths[0]), found, one) for one in found.applications}
+    planned = [
+        one._replace(
+            baseline=(str(options["baseline"]), baseline_for(one.name, named, before)) if before else None,
+            part=Part(one.name, not one.workloads, []),
+            corpus=kept,
+        )
+        for one in plan(named, options, output_folder(paths, options), usual)
+    ]
+    notes = [
+        Note("KC301", "info", encodable(one.name), one.line, encodable(f"skipped: {one.skipped}"), one.hint)
+        for one in found.skipped
+    ]
+    errors = Console(stderr=True)
+    for line in () if options["quiet"] else (_found(found), *(f"  {note.message} → {note.hint}" for note in notes)):
+        tell(errors, Text(terminal_safe(encodable(line))))
+    for problem in problems:
+        warn(errors, problem)
+    return run_each(paths, options, planned, _Report(paths, options, reading, planned, notes, before).conclude)
+
+
+def _found(found: Found) -> str:
+    tools = Counter(unit.deployed.tool for one in found.applications if one.workloads for unit in one.units)
+    by = f", deployed by {', '.join(tool for tool, _ in tools.most_common())}" if tools else ""
+    names = [one.name for one in found.applications if one.name != REST]
+    rest = f"; what has no pods in these files is read as `{REST}`" if len(names) < len(found.applications) else ""
+    return f"Found {plural(len(names), 'application')}{by}: {first_few(names, 5)}{rest}"
+
+
+def _is_idle_rest(one: ApplicationResult) -> bool:
+    return one.name == REST and one.result is not None and not (one.result.findings or one.result.workloads)
+
+
+class _Report(NamedTuple):
+    paths: tuple[str, ...]
+    options: Mapping[str, Any]
+    reading: Reading
+    planned: Sequence[Planned]
+    notes: Sequence[Note]
+    before: Result | None
+
+    def conclude(self, ran: RepositoryResult, sent: Mapping[str, Done]) -> tuple[int, Path | None, list[str]]:
+        options, formats = self.options, parse(self.options["formats"])
+        result = merge(self._own(ran, sent), ((name, unpacked(sent[name].whole)) for name in sorted(sent)))
+        counts = replace(result.examples, interrupted=ran.stopped == "interrupted")  # --fail-fast interrupts some too
+        result = replace(result, examples=counts)
+        if self.before is not None:
+            result = apply_baseline(result, self.before, str(options["baseline"]))
+        files = {FORMATS[name].file: FORMATS[name].render(result) for name in formats}
+        changes = [one.change for one in result.applications if one.change and one.change.diff]
+        if len({one.root for one in changes}) == 1:
+            files[PATCH] = "".join(dict.fromkeys(one.diff for one in changes)).encode()
+        writers = {name: partial(Path.write_bytes, data=data) for name, data in files.items()}
+        folder, problems = write_all(output_folder(self.paths, options), lambda _: writers)
+        where = str(folder / "report.html" if folder and "html" in formats else folder or "")
+        kept_in = first_few(sorted(one.saved.kept_in for one in sent.values() if one.saved.kept_in))
+        print_result(result, where, options["as_json"], options["quiet"], kept_in, options["verbose"])
+        if folder is not None and not (options["as_json"] or options["quiet"]):
+            print_next_step(result, folder, not options["fail_fast"])
+        lost = options["workers"] and ran.exit_code == ExitCode.HARNESS
+        return ran.exit_code if lost else result.exit_code, folder, [*problems, *not_replayed(result)]
+
+    def _own(self, ran: RepositoryResult, sent: Mapping[str, Done]) -> Result:
+        """Return what is in the result of no application."""
+        broken = [self._broken(one) for one in ran.applications if one.error]
+        reasons = [f"{one.application}: {one.summary}" for one in broken]
+        if waiting := [one.name for one in ran.applications if one.status == NOT_RUN]:
+            reasons.append(f"not run: {first_few(waiting)} ({ran.stopped or 'give a larger --budget'})")
+        replayed = [one.result.corpus for one in ran.applications if one.result and one.result.examples.run]
+        return Result(
+            verdict=ran.verdict,
+            exit_code=ran.exit_code,
+            reasons=tuple(reasons),
+            fail_on=self.options["fail_on"],
+            seed=self.options["seed"],
+            digest="",
+            kubernetes=self.reading.helm.kubernetes,
+            topology="a cluster for each application",
+            examples=Counts(run=0, level1_done=0, level1=0, pairs_done=0, pairs=0),
+            objects=0,
+            findings=(*broken, *self._unused(sent)),
+            notes=note_results(self.notes),
+            command=ran.command,
+            again=encodable(replay_options(self.paths, self.options)),
+            corpus=merge_corpus(replayed, {one.file for one in self.planned[0].corpus}),
+            members=simulated_members(self.options),
+            applications=tuple(self._part(one) for one in ran.applications if not _is_idle_rest(one)),
+            duration_s=ran.duration_s,
+        )
+
+    def _part(self, one: ApplicationResult) -> PartResult:
+        part = PartResult(name=one.name, verdict=Verdict.UNKNOWN.value, command=one.command, judged=False)
+        if one.result is None:
+            return part
+        if one.folder and "html" in parse(self.options["formats"]):
+            page = os.path.relpath(Path(one.folder, "report.html"), output_folder(self.paths, self.options))
+            part = replace(part, page=Path(page).as_posix())
+        return replace(
+            part, verdict=one.status, judged=True, again=one.result.again, folder=one.folder, change=one.result.change
+        )
+
+    def _broken(self, one: ApplicationResult) -> Finding:
+        place = encodable(Path(self.paths[0], one.name).as_posix())
+        note = Note("KC311", "unknown", place, 0, "it can't be run", f"to try it alone: {one.command}")
+        ((finding, _),) = findings_from_notes([note], ())  # who accepts KC311 for operators does not mean this
+        return replace(finding, summary=one.error.partition("\n")[0], application=one.name)
+
+    def _unused(self, sent: Mapping[str, Done]) -> Iterator[Finding]:
+        """Yield the findings on settings that all applications with that kchaos.yaml have run without."""
+        users = Counter(str(one.options["config"]) for one in self.planned)
+        seen: Counter[tuple[str, str]] = Counter()
+        for one in (finding for name in sorted(sent) for finding in sent[name].unused):
+            seen[one.file, one.fingerprint] += 1
+            if seen[one.file, one.fingerprint] == users[one.file]:
+                yield one

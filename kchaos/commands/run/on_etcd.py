@@ -1,0 +1,101 @@
+"""`kchaos run --store etcd`: runs the control plane on a real etcd, writes its files and prints the result."""
+
+from __future__ import annotations
+
+import time
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+from rich.console import Console
+
+from kchaos.check.verdict import Verdict
+from kchaos.commands.etcd.command import LIBRARIES
+from kchaos.commands.shared.extras import require_extra
+from kchaos.commands.shared.printing import print_result, warn
+from kchaos.engine.modes.on_etcd.files import CLUSTER_RUN, SCENARIO, history_files
+from kchaos.engine.modes.on_etcd.options import chosen_options
+from kchaos.engine.request import RunRequest
+from kchaos.engine.results.result import Result
+from kchaos.etcd_campaigns.real.run_folder import RUN
+from kchaos.harness.system.folder_lock import claimed
+from kchaos.harness.system.output import Files, write_all
+from kchaos.harness.system.signals import handling_signals
+from kchaos.reports.formats import FORMATS
+
+if TYPE_CHECKING:
+    from kchaos.dashboard.runs.publisher import Publisher
+    from kchaos.engine.modes.on_etcd.pipeline import EtcdRunOutput
+
+
+def run_on_etcd(
+    request: RunRequest, options: dict[str, Any], formats: tuple[str, ...], out: Path, publisher: Publisher | None
+) -> int:
+    """Run, and return the exit code. After Ctrl-C or a failure of the machine, save what is known and raise."""
+    require_extra("etcd", LIBRARIES)
+    from kchaos.engine.modes.on_etcd.pipeline import DEFAULT_S, execute
+
+    etcd = chosen_options(options)
+    errors, began = Console(stderr=True), time.monotonic()
+    news = None
+    if publisher is not None:
+        from kchaos.dashboard.runs.of_etcd import EtcdNews
+
+        news = EtcdNews(publisher, request.budget.seconds or DEFAULT_S)
+    with claimed(out):
+        with ExitStack() as stack:
+            status = stack.enter_context(errors.status("")) if errors.is_terminal and not options["quiet"] else None
+            tell = status.update if status is not None else lambda _: None
+            output = execute(request, etcd, tell, news.on_entry if news else None, news.on_cluster if news else None)
+        result = msgspec.structs.replace(output.result, duration_s=round(time.monotonic() - began, 3))
+        interrupts: list[KeyboardInterrupt] = []
+        with handling_signals(interrupts):  # a real run cannot be repeated, so it is saved first
+            folder, problems = write_all(out, partial(_files, output, result, formats), keep=True)
+            where = str(folder / "report.html") if folder is not None and "html" in formats else str(folder or "")
+            placed = _placed(result, folder) if folder else result
+            print_result(placed, where, options["as_json"], options["quiet"])
+            if news is not None:
+                news.conclude_cluster(placed, folder, formats)
+            for problem in problems:
+                warn(errors, problem)
+    for stop in (output.stopped, *interrupts):
+        if stop is not None:
+            raise stop
+    return result.exit_code
+
+
+def _subfolder(result: Result) -> str:
+    """Return where the histories go. Those of a failure get their own folder, which no later run overwrites."""
+    return f"failure-{result.digest[:8]}" if result.verdict == Verdict.FAIL and _is_of_run(result) else "last"
+
+
+def _is_of_run(result: Result) -> bool:
+    return any(one.examples for one in result.findings)
+
+
+def _placed(result: Result, folder: Path) -> Result:
+    """Return the result with the paths of its files."""
+    assert result.store is not None
+    below = folder / _subfolder(result)
+    etcd = msgspec.structs.replace(result.store.etcd, run=str(below / RUN), command=result.command)
+    return msgspec.structs.replace(
+        result,
+        store=msgspec.structs.replace(result.store, etcd=etcd, run=str(below / CLUSTER_RUN)),
+        findings=tuple(
+            msgspec.structs.replace(one, replay=str(below / SCENARIO)) if one.examples else one
+            for one in result.findings
+        ),
+    )
+
+
+def _files(output: EtcdRunOutput, result: Result, formats: tuple[str, ...], folder: Path) -> Files:
+    placed, below = _placed(result, folder), _subfolder(result)
+
+    def report(name: str, path: Path) -> None:
+        path.write_bytes(FORMATS[name].render(placed))
+
+    kept = history_files(output.run, output.etcd_run, output.scenario, output.logs)
+    files = {f"{below}/{name}": write for name, write in kept.items()}
+    return files | {FORMATS[name].file: partial(report, name) for name in formats}

@@ -1,0 +1,281 @@
+"""The steps of `kchaos run` for one application: read it, search, save, print. --watch and --all use them too."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager, closing, nullcontext
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import click
+import msgspec
+from rich.console import Console
+
+from kchaos.check.property import Severity
+from kchaos.commands.run.checks import simulated_members
+from kchaos.commands.run.files import add_to_corpus, check_writable, corpus_folder, write_result
+from kchaos.commands.run.progress import ProgressListener
+from kchaos.commands.saved.file_types import refuse_case
+from kchaos.commands.shared.application import Reading, application, node_options
+from kchaos.commands.shared.printing import print_result, warn
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.campaign.shard import Shard
+from kchaos.engine.inputs.applications import REST
+from kchaos.engine.pipeline import execute
+from kchaos.engine.request import Part, PartialResult, RunOutput, RunRequest
+from kchaos.engine.results.baseline import baseline_for
+from kchaos.engine.results.corpus import read as read_corpus
+from kchaos.engine.results.result import Result
+from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.harness.pools.local_pool import AUTO, LocalPool
+from kchaos.harness.pools.pool import Pool
+from kchaos.harness.system.output import FOLDER, output_name, terminal_safe
+from kchaos.harness.system.signals import Terminated
+from kchaos.models.manifests.notes import FIXABLE, RULES
+from kchaos.reports.formats import parse
+
+if TYPE_CHECKING:
+    from kchaos.dashboard.runs.of_run import CampaignNews
+    from kchaos.dashboard.runs.publisher import Publisher
+    from kchaos.engine.modes.alerts.campaign import Rehearsal
+    from kchaos.engine.modes.alerts.rule_files import Rule
+
+
+class Job(NamedTuple):
+    """An application as it was read, and what to do with it."""
+
+    question: RunRequest
+    out: Path
+    formats: tuple[str, ...]
+    corpus: Path | None
+    """Where new failures are kept."""
+    problems: list[str]
+    """Files of the corpus that could not be read."""
+    fix: bool
+    quiet: bool
+    news: CampaignNews | None = None
+    """For the dashboard."""
+    rules: Sequence[Rule] = ()
+    verbose: bool = False
+
+
+class Stopped(NamedTuple):
+    """Whether a signal stopped the run, whether it was SIGTERM rather than Ctrl-C, and the message to print."""
+
+    early: bool
+    terminated: bool = False
+    message: str = "this is what is known so far"
+
+
+class Searched(NamedTuple):
+    """What a search gave, before anything is written."""
+
+    answer: RunOutput
+    result: Result
+    stopped: Stopped
+
+
+class Saved(NamedTuple):
+    """The result with the paths of its replays, its folder, the corpus if it grew, and what went wrong."""
+
+    result: Result
+    folder: Path | None
+    kept_in: str
+    problems: list[str]
+
+
+def named_after(paths: tuple[str, ...], app: str | None) -> tuple[str, ...]:
+    """Return what gives a run's folder and corpus their name."""
+    return (app,) if app and app != "." else paths
+
+
+def output_folder(paths: tuple[str, ...], options: Mapping[str, Any]) -> Path:
+    """Return the folder for reports and replays."""
+    return options["out"] or Path(FOLDER) / output_name(named_after(paths, options["app"]))
+
+
+def pool_of(options: Mapping[str, Any], errors: Console) -> AbstractContextManager[Pool]:
+    """Return the workers that the options ask for. Leaving it raises HarnessError if a cluster of them was lost."""
+    if options["workers"] is None:
+        return closing(LocalPool(options["jobs"] or AUTO, fork=True))
+    from kchaos.harness.pools.dask.connection import connected
+
+    return connected(options["workers"], partial(warn, errors))
+
+
+def read_job(paths: tuple[str, ...], options: Mapping[str, Any], pool: Pool, reading: Reading | None = None) -> Job:
+    """Read the application, its corpus and its baseline. Raises InvalidScenario."""
+    refuse_case(paths)
+    asked = application(paths, options, reading).question
+    corpus = corpus_folder(options["corpus"], named_after(paths, options["app"]))
+    kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
+    question = asked._replace(
+        faults=options["faults"],
+        budget=BudgetOption.of(options["budget"]),
+        seed=options["seed"],
+        fail_on=Severity(options["fail_on"]),
+        fail_fast=options["fail_fast"],
+        shared_runs=not options["no_shared_runs"],
+        pool=pool,
+        corpus=kept,
+        keeps_corpus=corpus is not None,
+        triggers=options["sweep"] == "triggers",
+        members=simulated_members(options),
+        shard=Shard.parse(options["shard"]),
+        baseline=_baseline(options["baseline"], options["app"]) if options["baseline"] else None,
+        part=Part("", options["app"] == REST, []) if options["app"] not in (None, "", ".") else None,
+    )
+    if options["clusters"] is not None:
+        from kchaos.engine.modes.clusters.inputs.layout_file import read_clusters
+
+        question = question._replace(clusters=read_clusters(options["clusters"], node_options(options)))
+    out = output_folder(paths, options)
+    job = Job(
+        question,
+        out,
+        parse(options["formats"]),
+        corpus,
+        problems,
+        options["fix"],
+        options["quiet"],
+        verbose=options["verbose"],
+    )
+    if not options["rules"]:
+        return job
+    from kchaos.commands.run.rules import rules_in
+
+    return job._replace(rules=rules_in(options["rules"], paths, question))
+
+
+def _baseline(file: Path, app: str | None) -> tuple[str, Result]:
+    from kchaos.commands.saved.report import read_result
+
+    before = read_result(file)
+    return str(file), baseline_for(app, [one.name for one in before.applications], before) if app else before
+
+
+def with_news(job: Job, publisher: Publisher | None) -> Job:
+    """Return the job, whose search and files go to a publisher if there is one."""
+    if publisher is None:
+        return job
+    from kchaos.dashboard.runs.of_run import CampaignNews
+
+    return job._replace(news=CampaignNews(publisher, job.question))
+
+
+def search(job: Job, errors: Console, name: str = "") -> Searched:
+    """Run the campaign and, if asked, the alerts and the search for a fix. ``name`` marks one application of many."""
+    writable = check_writable(job.out, errors)
+
+    def keep(known: PartialResult) -> None:
+        if writable:
+            placed = write_result(known.scenarios, {}, known.result, (), job.out, unfinished=True)[0]
+            if job.news is not None:
+                job.news.saved(placed)
+
+    progress = ProgressListener(errors, job.quiet, keep, name, job.news, errors_only=bool(name and job.question.part))
+    began = time.monotonic()
+    with _rehearsal(job) as rehearsal:
+        try:
+            answer = _execute(job.question, progress)
+        finally:
+            progress.stop()
+        progress.correct(answer.result)
+        stopped = Stopped(answer.result.examples.interrupted, answer.terminated)
+        if rehearsal is not None and not stopped.early:
+            answer, stopped = _with_alerts(job, answer, rehearsal, errors)
+    result = answer.result
+    if job.fix and not stopped.early:
+        result, stopped = _with_change(job, answer, errors, job.quiet or bool(name))
+    return Searched(answer, msgspec.structs.replace(result, duration_s=round(time.monotonic() - began, 3)), stopped)
+
+
+def _execute(question: RunRequest, listener: ProgressListener) -> RunOutput:
+    if question.clusters is None:
+        return execute(question, listener)
+    from kchaos.engine.modes.clusters.pipeline import execute as execute_on_clusters
+
+    return execute_on_clusters(question, listener)
+
+
+def _rehearsal(job: Job) -> AbstractContextManager[Rehearsal | None]:
+    if not job.rules:
+        return nullcontext()
+    from kchaos.commands.run.rules import rehearsal_of
+
+    return rehearsal_of(job.rules, job.question)
+
+
+def _with_alerts(job: Job, answer: RunOutput, rehearsal: Rehearsal, errors: Console) -> tuple[RunOutput, Stopped]:
+    """Try the alerts and add them to the result."""
+    from kchaos.commands.run.rules import try_failures
+
+    stopped = Stopped(False)
+    if job.news is not None:
+        job.news.alerting()
+    try:
+        try_failures(rehearsal, job.question.pool, errors, job.quiet)
+    except KeyboardInterrupt as stop:
+        stopped = Stopped(True, isinstance(stop, Terminated))
+    return answer._replace(result=msgspec.structs.replace(answer.result, alerts=rehearsal.result())), stopped
+
+
+def _with_change(job: Job, answer: RunOutput, errors: Console, quiet: bool) -> tuple[Result, Stopped]:
+    """Search for a fix and add it to the result."""
+    from kchaos.commands.run import fix
+
+    counted = job.news.fixing if job.news is not None else lambda _: None
+    try:
+        found = fix.change(job.question, answer, fix.places(job.question.texts, job.out), errors, quiet, counted)
+    except KeyboardInterrupt as stop:  # outside the search, which handles interrupts itself
+        found = ChangeResult(stopped="interrupted", terminated=isinstance(stop, Terminated))
+    stopped = Stopped(found.stopped == "interrupted", found.terminated, "this is the best fix found so far")
+    return msgspec.structs.replace(answer.result, change=found), stopped
+
+
+def save(job: Job, searched: Searched) -> Saved:
+    """Write the reports, scenarios and new failures of the corpus."""
+    answer = searched.answer
+    result, folder, unwritten = write_result(answer.scenarios, answer.replays, searched.result, job.formats, job.out)
+    problems = [*job.problems, *unwritten]
+    if job.corpus is not None:
+        problems += add_to_corpus(answer.corpus, job.corpus)
+    if not (job.question.part and job.question.part.name):  # else they may fit another application
+        problems += not_replayed(result)
+    if job.news is not None:
+        job.news.conclude(result, folder, job.formats, searched.stopped.early)
+    return Saved(result, folder, str(job.corpus or "") if answer.corpus else "", problems)
+
+
+def not_replayed(result: Result) -> list[str]:
+    """Return a warning for each file of the corpus that does not fit the input."""
+    return [f"not tried again: {file}: {why}" for file, why in result.corpus.get("why", {}).items()]
+
+
+def show(job: Job, saved: Saved, errors: Console, as_json: bool = False) -> None:
+    """Print the result, the next step, and what went wrong."""
+    result, folder = saved.result, saved.folder
+    where = str(folder / "report.html") if folder is not None and "html" in job.formats else str(folder or "")
+    print_result(result, where, as_json, job.quiet, saved.kept_in, job.verbose)
+    if folder is not None and not as_json and not job.quiet:
+        question = job.question
+        print_next_step(result, folder, can_fix=question.shard.whole and not (question.triggers or question.fail_fast))
+    for problem in saved.problems:
+        warn(errors, problem)
+
+
+def print_next_step(result: Result, folder: Path, can_fix: bool) -> None:
+    """Print how to apply the fix or, without one, the command that searches for it."""
+    changes = [(one.change, Path(one.folder)) for one in result.applications] or [(result.change, folder)]
+    if any(change for change, _ in changes):
+        from kchaos.commands.run.fix import how_to_apply
+
+        lines = [line for change, place in changes if change for line in how_to_apply(change, place)]
+    else:
+        of_input = {rule.id for rule in RULES} - {*FIXABLE}
+        fixable = can_fix and any(one.fails(Severity.WARNING) and one.id not in of_input for one in result.findings)
+        lines = [f"To search for the smallest edit that fixes this: {result.command} --fix"] if fixable else []
+    for line in lines:
+        click.echo(terminal_safe(line))

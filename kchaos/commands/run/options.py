@@ -1,0 +1,119 @@
+"""Declares `kchaos run`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from kchaos.commands.shared.application_options import application_options
+from kchaos.commands.shared.options import PATH, dashboard_option, fail_on_option, store_options
+from kchaos.reports.formats import FORMATS
+
+formats_option = click.option(
+    "-o",
+    "--output",
+    "formats",
+    default="html",
+    show_default=True,
+    metavar=",".join(FORMATS),
+    help="Reports to write.",
+)
+
+
+@click.command()
+@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
+@application_options
+@click.option(
+    "--clusters",
+    metavar="FILE|N",
+    help="Spread the application over several clusters, and also lose each cluster, region, link and the hub.",
+)
+@click.option(
+    "--faults",
+    metavar="LIST",
+    help="Only these faults, separated by commas (`kchaos faults` lists them; `none` for none).",
+)
+@click.option(
+    "--sweep",
+    type=click.Choice(["faults", "writes", "stale", "triggers"]),
+    default="faults",
+    show_default=True,
+    help="What to sweep. writes, stale: the control plane crashes, or gets a stale view, at each write of each "
+    "operation; the end states must be equal. triggers: every control plane fault at each event of each operation.",
+)
+@click.option(
+    "--budget",
+    metavar="200|10s",
+    help="Number of examples, or a time. Default: all single faults, 40 pairs, 20 random scenarios.",
+)
+@click.option(
+    "--corpus",
+    metavar="DIR|none",
+    help="Failures of earlier runs, tried first; new ones are added. Default: kchaos-corpus.",
+)
+@click.option(
+    "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: its findings do not fail this run."
+)
+@click.option(
+    "--rules",
+    multiple=True,
+    metavar="PATH",
+    help="Prometheus rule file, PrometheusRule, or a folder of them: tell which alerts fire in which failure. "
+    "Needs promtool. Repeatable.",
+)
+@store_options(
+    "raft: the same campaign on a simulated etcd, and its faults too. "
+    "etcd: three API servers on a real etcd under faults, in real time, for --budget (default: 60s).",
+    raft=True,
+)
+@click.option("--speed", type=float, metavar="1..60", help="With --store etcd: shorten waits by this. Default: 10.")
+@click.option("--shard", metavar="1/4", help="Run this part only; `kchaos report` merges the results of all parts.")
+@click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for all random choices.")
+@fail_on_option
+@click.option("--fail-fast", is_flag=True, help="Stop at the first finding that gives exit code 1.")
+@click.option("--watch", is_flag=True, help="Run again whenever an input file is saved, what failed last first.")
+@click.option(
+    "--all", "repository", is_flag=True, help="PATH is a folder of many applications: run each, and write one report."
+)
+@click.option(
+    "--no-shared-runs",
+    is_flag=True,
+    help="Run every single fault by itself, also on workloads that do not touch each other.",
+)
+@click.option(
+    "-j",
+    "--jobs",
+    type=click.IntRange(1, 256),
+    help="Number of processes; does not affect the result. Default: one per CPU, if the run is long enough.",
+)
+@click.option(
+    "--workers", metavar="tcp://HOST:PORT", help="Run the examples on this Dask cluster; does not affect the result."
+)
+@formats_option
+@click.option("--out", type=PATH, help="Folder for reports and replays. Default: .kchaos/NAME.")
+@click.option(
+    "--fix",
+    is_flag=True,
+    help="Search for a fix by simulating small edits. Writes fix.patch and never changes your files.",
+)
+@dashboard_option
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/applications/ci.md)."
+)
+@click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
+@click.option("-v", "--verbose", is_flag=True, help="Also print a story, remarks, assumptions and what was tried.")
+def run(paths: tuple[str, ...], **options: Any) -> int:
+    """Run manifests, a chart or a kustomization through every single fault, then pairs and random scenarios.
+
+    PATH is a file, a folder, a glob, or - for standard input.
+
+    \b
+    Exit codes: 0 pass, 1 an error was found, 2 nothing to run or wrong usage, 3 unknown, 4 kchaos could not run.
+    """
+    from kchaos.harness.pools.workers import here_to_stay
+
+    with here_to_stay():
+        from kchaos.commands.run.command import run as do
+
+    return do(paths, options)

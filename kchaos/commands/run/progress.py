@@ -1,0 +1,151 @@
+"""What `kchaos run` shows on standard error while it runs: each finding at once, and a bar on a terminal."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from rich.console import Console
+from rich.text import Text
+
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding, fingerprints_in
+from kchaos.commands.shared.printing import tell
+from kchaos.engine.campaign.examples import Example
+from kchaos.engine.request import Listener, PartialResult
+from kchaos.engine.results.result import Result
+from kchaos.harness.system.signals import handling_signals
+from kchaos.models.manifests.controls import replace_controls
+from kchaos.reports.headline import object_label, open_findings
+
+if TYPE_CHECKING:
+    from rich.progress import Progress
+
+    from kchaos.dashboard.runs.of_run import CampaignNews
+
+LINE = 160
+"""Most characters of a finding's line in a log. A terminal has its own width."""
+REDRAW_S = 0.1
+
+
+class ProgressListener(Listener):
+    """Shows findings and progress, and passes partial results to ``keep``.
+
+    ``name`` is that of an application among several. Their lines share the screen, so they get no bar.
+    """
+
+    def __init__(
+        self,
+        console: Console,
+        quiet: bool,
+        keep: Callable[[PartialResult], None],
+        name: str = "",
+        news: CampaignNews | None = None,
+        errors_only: bool = False,
+    ) -> None:
+        self._errors_only = errors_only
+        self._news = news
+        self._console = console
+        self._quiet = quiet
+        self._keep = keep
+        self._name = name
+        self._bar: Progress | None = None
+        self._began = self._drawn = time.monotonic()
+        self._ran = 0
+        self._effective: set[str] = set()
+        self._told: dict[str, Finding] = {}
+
+    def planned(self, level1: int, total: int) -> None:
+        """Start the bar."""
+        if self._news is not None:
+            self._news.planned(total)
+        if self._quiet or self._name or not self._console.is_terminal:
+            return
+        from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
+
+        self._bar = Progress(
+            TextColumn("{task.description}"),
+            BarColumn(),
+            MofNCompleteColumn(),
+            TimeElapsedColumn(),
+            TextColumn("{task.fields[rate]}"),
+            console=self._console,
+            transient=True,
+            auto_refresh=False,  # its thread would keep workers from being forked
+        )
+        self._bar.start()
+        self._bar.add_task("examples", total=total, rate="")
+        self._began = time.monotonic()
+
+    def ran(self, one: Example) -> None:
+        """Advance the bar."""
+        if self._news is not None:
+            self._news.ran(one)
+        if self._bar is None:
+            return
+        self._ran += 1
+        self._effective.update(line["name"] for line in one.report if line["status"] == "bit")
+        now = time.monotonic()
+        if now - self._drawn < REDRAW_S:
+            return
+        self._drawn = now
+        rate = self._ran / max(1e-6, now - self._began)
+        self._bar.update(
+            self._bar.task_ids[0],
+            completed=self._ran,
+            rate=f"{rate:.0f} examples/s, {len(self._effective)} kinds of fault had an effect",
+            refresh=True,
+        )
+
+    def found(self, finding: Finding) -> None:
+        """Print a finding as it is first seen. The report has its worst case."""
+        self._told[finding.fingerprint] = finding
+        if self._news is not None:
+            self._news.found(finding)
+        style = "red" if finding.severity is Severity.ERROR else "yellow"
+        self._line(f"found {finding.severity.value}", style, finding, finding.summary)
+
+    def searched(self) -> None:
+        """Tell the dashboard that only the stories are missing."""
+        if self._news is not None:
+            self._news.searched()
+
+    def known(self, known: PartialResult) -> None:
+        """Save a partial result. A signal waits until that is done."""
+        interrupts: list[KeyboardInterrupt] = []
+        with handling_signals(interrupts):
+            self._keep(known)
+        for one in interrupts:
+            raise one
+
+    def stop(self) -> None:
+        """Remove the bar."""
+        if self._bar is not None:
+            self._bar.stop()
+
+    def correct(self, result: Result) -> None:
+        """Say what became of the printed findings that the report shows under another object, or not at all."""
+        standing = {known: one for one in open_findings(result) for known in fingerprints_in([one])}
+        for fingerprint, one in self._told.items():
+            if fingerprint not in standing:
+                label, words = "dropped", "another finding explains it"
+            elif standing[fingerprint].object != one.object:
+                label, words = "merged", f"see {object_label(standing[fingerprint])}, with the same cause"
+            else:
+                continue
+            self._line(label, "dim", one, words)
+            if self._news is not None:
+                self._news.corrected(f"{_about(one)} was {label}: {words}.")
+
+    def _line(self, label: str, style: str, finding: Finding, words: str) -> None:
+        if self._quiet or (self._errors_only and finding.severity is not Severity.ERROR):
+            return
+        line = Text(replace_controls(f"{self._name}: ") if self._name else "")
+        line.append(label, style).append(" " + replace_controls(" ".join(f"{_about(finding)}: {words}".split())))
+        line.truncate(self._console.width if self._console.is_terminal else LINE, overflow="ellipsis")
+        tell(self._console, line)
+
+
+def _about(finding: Finding) -> str:
+    return f"{finding.id} {object_label(finding) or finding.file}".rstrip()

@@ -1,0 +1,53 @@
+"""`kchaos run --rules`: reads and checks the rules before the campaign, and tries them in each failure after it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
+
+from rich.console import Console
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
+from rich.text import Text
+
+from kchaos.commands.shared.printing import tell
+from kchaos.engine.modes.alerts.campaign import Rehearsal
+from kchaos.engine.modes.alerts.promtool import promtool
+from kchaos.engine.modes.alerts.rule_files import Rule, read_rules, rule_texts
+from kchaos.engine.pipeline import prepare
+from kchaos.engine.request import RunRequest
+from kchaos.harness.pools.pool import Pool
+from kchaos.harness.words import counted
+
+
+def rules_in(given: Sequence[str], paths: Sequence[str], question: RunRequest) -> list[Rule]:
+    """Read the rules. The application's path is not read again, so a chart keeps its values. Raises InvalidScenario."""
+    return read_rules({path: question.texts if [path] == list(paths) else rule_texts(path) for path in given})
+
+
+@contextmanager
+def rehearsal_of(rules: Sequence[Rule], question: RunRequest) -> Iterator[Rehearsal]:
+    """Do all that can refuse the rules, so that no campaign is run in vain."""
+    with promtool() as tool:
+        tool.check(rules)
+        prepared = prepare(question)
+        yield Rehearsal(rules, tool, prepared.system, prepared.booted, question.seed, question.faults)
+
+
+def try_failures(rehearsal: Rehearsal, pool: Pool, errors: Console, quiet: bool) -> None:
+    """Try all failures, with a bar on a terminal and one line elsewhere."""
+    if rehearsal.failures and not quiet and not errors.is_terminal:
+        tell(errors, Text(f"trying the alerts in {counted(len(rehearsal.failures), 'failure')}"))
+    bar = Progress(
+        TextColumn("alerts in failures"),
+        BarColumn(),
+        MofNCompleteColumn(),
+        TimeElapsedColumn(),
+        console=errors,
+        transient=True,
+        auto_refresh=False,  # its thread would keep workers from being forked
+        disable=quiet or not errors.is_terminal,
+    )
+    with bar, closing(rehearsal.run(rehearsal.failures, pool)) as failures:
+        task = bar.add_task("", total=len(rehearsal.failures))
+        for _ in failures:
+            bar.update(task, advance=1, refresh=True)

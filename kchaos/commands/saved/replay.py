@@ -1,0 +1,484 @@
+"""`kchaos replay` and `kchaos explain`."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import click
+from rich.console import Console
+
+from kchaos.check.property import Property, Severity, Violation
+from kchaos.commands.etcd.command import LIBRARIES, simulated_etcd
+from kchaos.commands.lists import user_properties
+from kchaos.commands.saved.file_types import (
+    CASE_FILE,
+    CLUSTER_RUN,
+    OPERATOR_RESULT,
+    RESULT,
+    RUN_FILE,
+    SCENARIO_FILE,
+    STEPS_ON_ETCD,
+    FileType,
+    require_type,
+    type_of,
+)
+from kchaos.commands.saved.report import read_any_result
+from kchaos.commands.shared.application import application
+from kchaos.commands.shared.extras import require_extra
+from kchaos.commands.shared.log_store import log_store
+from kchaos.commands.shared.printing import print_by_cause, print_document
+from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.inputs.files import reject_special_file
+from kchaos.engine.inputs.settings.read import Accept
+from kchaos.engine.modes.on_etcd.causes import Clocks
+from kchaos.engine.modes.on_etcd.options import SYSTEM
+from kchaos.engine.modes.on_etcd.story import events_before
+from kchaos.engine.modes.statemachine.definition import accepted_by
+from kchaos.engine.pipeline import prepare
+from kchaos.engine.request import Prepared
+from kchaos.engine.results.corpus import CorpusEntry, cases
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.scenario_checks import load_system, refuse_raft, validated_system
+from kchaos.engine.simulation.session import FinishedRun
+from kchaos.engine.simulation.session import run as run_scenario
+from kchaos.engine.simulation.system import members_of
+from kchaos.engine.story.sentences import described, story
+from kchaos.errors import ExitCode, InvalidScenario, Location
+from kchaos.harness.replay_command import FLAGS, given_options, replay_command
+from kchaos.harness.system.output import terminal_safe
+from kchaos.history.record import Run
+from kchaos.history.record import load as load_run
+from kchaos.models.faults.etcd import etcd_catalog
+from kchaos.models.faults.objects import as_target
+from kchaos.models.manifests.notes import BY_ID, Note
+from kchaos.models.manifests.stand_ins import StandIns
+from kchaos.properties.catalog import CATALOG
+from kchaos.properties.clusters.declared import BY_ID as OF_CLUSTERS
+from kchaos.properties.etcd import ETCD
+from kchaos.properties.etcd.auth import GRANTED
+from kchaos.properties.model_checks import OF_SIMULATED_ETCD, downgrade_model_bugs
+from kchaos.properties.operator.declared import ORACLES
+from kchaos.properties.user.declared import property_of, undecided
+from kchaos.reports.rules import ON_ETCD
+from kchaos.reports.terminal import show
+from kchaos.scenario import CLUSTERS, RAFT, At, Scenario
+from kchaos.scenario import load as load_scenario
+
+if TYPE_CHECKING:
+    from kchaos.engine.modes.clusters.session.session import ClustersOutcome
+
+_CLOCK = "Times are on the cluster's clock, since chaos began."
+_ALONE = "This is the cluster {} alone. `kchaos run --clusters` rates an outage lower if other clusters serve."
+Runner = Callable[[System, Boot, Scenario], FinishedRun]
+
+
+class Replayed(NamedTuple):
+    """The outcome of a replay. Accepted violations are listed separately and do not affect the exit code."""
+
+    run: Run
+    violations: list[tuple[Property, Violation]]
+    """Sorted, the worst first."""
+    accepted: list[tuple[Property, Violation]]
+    steps: list[dict[str, Any]]
+    virtual_s: float
+    story: Callable[[], list[str]]
+    """Tells what led to the worst violation."""
+
+
+def _replay_saved(file: Path, run: Runner = run_scenario) -> Replayed:
+    """Run a scenario on the objects saved in it."""
+    scenario, system = load_system(file)
+    return _split_accepted(run(system, boot(system, scenario.seed), scenario))
+
+
+def _replay_clusters(
+    file: Path, scenario: Scenario, paths: Sequence[str] = (), options: Mapping[str, Any] = MappingProxyType({})
+) -> Replayed:
+    """Run a scenario of several clusters, on ``paths`` if given."""
+    from kchaos.commands.saved.replay_clusters import booted_as_saved, on_files, story_of
+    from kchaos.engine.modes.clusters.session.session import run_all
+
+    accepts: Sequence[Accept] = ()
+    if paths:
+        spread, booted, now = on_files(file, scenario, paths, options)
+        _warn((*spread.loaded.notes, *spread.notes), booted.boots.values())
+        _require_load(file, scenario, booted.whole)
+        scenario, accepts = now, spread.settings.accept
+    else:
+        booted = booted_as_saved(file, scenario)
+    outcome = run_all(booted, scenario)
+    replayed = _split_accepted(outcome, accepts)
+    worst = replayed.violations[0][1] if replayed.violations else None
+    return replayed._replace(story=partial(story_of, outcome, worst))
+
+
+def _warn(notes: Iterable[Note], boots: Iterable[Boot]) -> None:
+    """Warn of what is wrong in the current files."""
+    lines = [f"{note.file}:{note.line}: {note.message}" for note in notes if note.level == "error"]
+    lines += [f"the API server refuses {as_target(one.obj)}: {one.message}" for each in boots for one in each.refused]
+    for line in dict.fromkeys(lines):
+        click.echo(terminal_safe(f"warning: {line}"), err=True)
+
+
+def _require_load(file: Path, scenario: Scenario, system: System) -> None:
+    if scenario.inputs.get("load") and not system.load.targets:
+        raise InvalidScenario(
+            "it ran under load, but none is stated for these files, so a pass would prove nothing",
+            location=Location(str(file)),
+            hint="give the kchaos.yaml that has `load` with --config",
+        )
+
+
+def _prepare(paths: Sequence[str], options: Mapping[str, Any], scenario: Scenario) -> tuple[Prepared, Sequence[Accept]]:
+    """Load and boot the current files, and warn of what is wrong in them."""
+    question, _ = application(paths, options)
+    prepared = prepare(question._replace(seed=scenario.seed, members=members_of(scenario)))
+    _warn(prepared.loaded.notes, [prepared.booted])
+    return prepared, question.settings.accept
+
+
+def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any], run: Runner) -> Replayed:
+    """Run a scenario's steps on the current files, with the nodes that `kchaos run` would choose for them."""
+    scenario = load_scenario(file)
+    accepts: Sequence[Accept]
+    if scenario.cluster:
+        from kchaos.commands.saved.replay_clusters import booted_now
+
+        spread, each = booted_now(file, scenario, paths, options)
+        system, booted, accepts = each.systems[scenario.cluster], each.boots[scenario.cluster], spread.settings.accept
+        _warn((*spread.loaded.notes, *spread.notes), [booted])
+    else:
+        prepared, accepts = _prepare(paths, options, scenario)
+        system, booted = prepared.system, prepared.booted
+    _require_load(file, scenario, system)
+    found, gone = cases([CorpusEntry(str(file), "", scenario)], system)
+    for why in gone.values():
+        hint = "its steps refer to something that is not in these files; without --with it runs on its saved objects"
+        raise InvalidScenario(why, location=Location(str(file)), hint=hint)
+    variants = Variants(system, booted, scenario.seed)
+    return _split_accepted(run(*variants.of(found[0]), variants.whole(found[0])), accepts)
+
+
+def _split_accepted(outcome: FinishedRun | ClustersOutcome, accepts: Sequence[Accept] = ()) -> Replayed:
+    found = outcome.violations
+    if outcome.scenario.system != SYSTEM:  # on a real store, the models are not the only suspects
+        found = downgrade_model_bugs(found, outcome.scenario.steps)
+    found = sorted(found, key=lambda pair: (pair[1].severity.rank, pair[1].t))
+    accepted = [(prop, one) for prop, one in found if accepted_by(accepts, prop.id, one)]
+    others = [one for one in found if one not in accepted]
+    told = partial(story, outcome.run, others[0][1].object if others else "")
+    return Replayed(outcome.run, others, accepted, outcome.steps, outcome.virtual_s, told)
+
+
+def replay(
+    file: Path,
+    as_json: bool,
+    save: Path | None,
+    paths: Sequence[str] = (),
+    options: Mapping[str, Any] = MappingProxyType({}),
+    command: Sequence[str] = (),
+    times: int | None = None,
+) -> int:
+    """Replay a scenario, on ``paths`` if given. Exit 1 for a violation of level error, 3 if the outcome is unknown."""
+    reject_special_file(file)
+    file_type = require_type(file, SCENARIO_FILE, STEPS_ON_ETCD, CASE_FILE)
+    scenario = load_scenario(file) if file_type in (SCENARIO_FILE, None) else Scenario()
+    if scenario.system == RAFT:
+        _refuse_for_raft(file, {"with": paths, "times": times, "": command, **options})
+        return int(simulated_etcd().replay(file, scenario, as_json, save))
+    several = scenario.system == CLUSTERS
+    _check_clusters_option(file, scenario, paths, options)
+    run = _runner(file, file_type, several, options)
+    if file_type == CASE_FILE:
+        from kchaos.commands.saved.replay_case import replay_case
+
+        _refuse_for_case(file, save, paths, options)
+        return replay_case(file, command, times, as_json)
+    if command or times is not None:
+        load_scenario(file)  # a file that is missing or damaged is the first thing to know
+        raise InvalidScenario(
+            f"{'a command' if command else '--times'} is for a case of `kchaos operator`, and this is a scenario",
+            location=Location(str(file)),
+            hint="leave it out",
+        )
+    if not paths and (names := given_options(options)):
+        raise InvalidScenario(
+            f"{FLAGS[names[0]]} is for --with: a scenario contains its own objects and nodes",
+            hint="add --with PATH, or leave it out",
+        )
+    if file_type == STEPS_ON_ETCD:
+        return _replay_on_etcd(file, as_json, save, paths, options)
+    for name in ("backend", "binary", "image"):
+        if file_type == SCENARIO_FILE and options.get(name) is not None:
+            raise InvalidScenario(
+                f"--{name} is for a real etcd, but this scenario is simulated",
+                location=Location(str(file)),
+                hint="leave it out",
+            )
+    if several:
+        replayed = _replay_clusters(file, scenario, paths, options)
+    else:
+        replayed = _replay_on_files(file, paths, options, run) if paths else _replay_saved(file, run)
+    _save(replayed.run if paths or save is None else _without_secrets(file, replayed.run), save)
+    violations = replayed.violations
+    idle = bool(paths and replayed.steps) and all(one["status"] != "bit" for one in replayed.steps)
+    code = _exit_code(replayed, idle)
+    if as_json:
+        print_document(_fields(replayed), violations)
+        return int(code)
+    for sentence in replayed.story():
+        click.echo(terminal_safe(sentence))
+    click.echo("")
+    for prop, violation in violations:
+        click.echo(terminal_safe(f"{violation.severity.value:7} {prop.id} {described(violation)}"))
+    for prop, violation in replayed.accepted:
+        click.echo(terminal_safe(f"accepted {prop.id} {described(violation)}"))
+    if not violations:
+        click.echo("no violation" if not replayed.accepted else "no other violation")
+    if scenario.cluster:
+        click.echo(terminal_safe(_ALONE.format(scenario.cluster)))
+    if idle:
+        click.echo(
+            terminal_safe(
+                f"unknown: {_names(replayed.steps)} had no effect here, so this proves nothing: "
+                f"`kchaos run` tries every target"
+            )
+        )
+    click.echo(f"digest {replayed.run.digest}")
+    return int(code)
+
+
+def _refuse_for_raft(file: Path, options: Mapping[str, Any]) -> None:
+    others = [name for name, value in options.items() if value and name not in FLAGS]
+    if given := [*given_options(options), *others]:
+        what = FLAGS.get(given[0], f"--{given[0].replace('_', '-')}") if given[0] else "a command"
+        message = f"{what} is not for a scenario of a simulated etcd alone"
+        raise InvalidScenario(message, location=Location(str(file)), hint="leave it out")
+
+
+def _check_clusters_option(file: Path, scenario: Scenario, paths: Sequence[str], options: Mapping[str, Any]) -> None:
+    if options.get("clusters") is None:
+        if paths and scenario.cluster:
+            raise InvalidScenario(
+                f"it shows the cluster {scenario.cluster} alone, whose share of your files depends on the others",
+                location=Location(str(file)),
+                hint="add --clusters as in the run that found it",
+            )
+        return
+    if scenario.system != CLUSTERS and not scenario.cluster:
+        raise InvalidScenario(
+            "--clusters is for a scenario that `kchaos run --clusters` has saved, and this is none",
+            location=Location(str(file)),
+            hint="leave it out; `kchaos run --clusters` tries each cluster's share of your current files",
+        )
+    if not paths:
+        raise InvalidScenario(
+            "--clusters is for --with: a scenario contains its own clusters", hint="add --with PATH, or leave it out"
+        )
+
+
+def _runner(file: Path, file_type: FileType | None, several: bool, options: Mapping[str, Any]) -> Runner:
+    """Return what runs a simulated scenario, and sends its logs if a store is named."""
+    store = log_store(options)
+    if store is None:
+        return run_scenario
+    if file_type in (CASE_FILE, STEPS_ON_ETCD):
+        raise InvalidScenario("--logs is for a simulated scenario", location=Location(str(file)), hint="leave it out")
+    if several:
+        raise InvalidScenario(
+            "--logs is for a scenario of one cluster", location=Location(str(file)), hint="leave it out"
+        )
+    refuse_raft(file, "its members write no logs")
+    from kchaos.up.logs.replay import run_logged
+
+    def say(start: str, text: str) -> None:
+        click.echo(terminal_safe(start + text), err=True)
+
+    return partial(run_logged, store, partial(say, ""), partial(say, "warning: "))
+
+
+def _refuse_for_case(file: Path, save: Path | None, paths: Sequence[str], options: Mapping[str, Any]) -> None:
+    others = {"with": paths, "save": save, **{name: options.get(name) for name in ("backend", "binary", "image")}}
+    flags = [*(f"--{name}" for name, value in others.items() if value), *map(FLAGS.__getitem__, given_options(options))]
+    if flags:
+        raise InvalidScenario(
+            f"{flags[0]} is not for a case of `kchaos operator`, which has its own objects and nodes",
+            location=Location(str(file)),
+            hint="leave it out; to try another build of the controller, write its command after --",
+        )
+
+
+def _replay_on_etcd(
+    file: Path, as_json: bool, save: Path | None, paths: Sequence[str], options: Mapping[str, Any]
+) -> int:
+    require_extra("etcd", LIBRARIES)
+    from kchaos.commands.saved.replay_on_etcd import run_again
+
+    scenario = StandIns().scenario(load_scenario(file))
+    prepared, accepts = _prepare(paths, options, scenario) if paths else (None, ())
+    outcome, etcd_run, unknown = run_again(file, scenario, prepared, options)
+    replayed = _split_accepted(outcome, accepts)
+    _save(replayed.run, save)
+    if as_json:
+        print_document({**_fields(replayed), "reasons": unknown}, replayed.violations)
+        return _exit_code(replayed, bool(unknown))
+    if replayed.violations:
+        for sentence in events_before(replayed.violations[0][1], replayed.run, etcd_run, Clocks(etcd_run)):
+            click.echo(terminal_safe(sentence))
+        click.echo("")
+    click.echo(f"{sum(one['status'] == 'bit' for one in replayed.steps)} of {len(replayed.steps)} steps had an effect")
+    print_by_cause(replayed.violations)
+    print_by_cause(replayed.accepted, "accepted")
+    if not replayed.violations:
+        other = "other " if replayed.accepted else ""
+        click.echo(f"no {other}violation this time; one real run does not show that a failure is fixed")
+    for reason in unknown:
+        click.echo(terminal_safe(f"unknown: {reason}"))
+    return _exit_code(replayed, bool(unknown))
+
+
+def _without_secrets(file: Path, run: Run) -> Run:
+    """Return the run to save. A scenario with values of Secrets keeps its digest, but must not pass them on."""
+    given = load_scenario(file)
+    scenario = StandIns().scenario(given)
+    if scenario == given:
+        return run
+    warning = f"warning: {file} has values of Secrets; the saved run has stand-ins for them, and so another digest"
+    click.echo(terminal_safe(warning), err=True)
+    if scenario.system == CLUSTERS:
+        return _replay_clusters(file, scenario).run
+    system = validated_system(scenario)
+    return run_scenario(system, boot(system, scenario.seed), scenario).run
+
+
+def _save(run: Run, file: Path | None) -> None:
+    if file is not None:
+        try:
+            run.save(file)
+        except OSError as error:
+            click.echo(f"warning: can't write {file}: {error.strerror}", err=True)
+
+
+def _exit_code(replayed: Replayed, unknown: bool) -> ExitCode:
+    if any(one.severity is Severity.ERROR for _, one in replayed.violations):
+        return ExitCode.VIOLATION
+    return ExitCode.UNKNOWN if unknown or any(undecided(one) for _, one in replayed.violations) else ExitCode.PASS
+
+
+def _fields(replayed: Replayed) -> dict[str, Any]:
+    return {"digest": replayed.run.digest, "virtual_s": round(replayed.virtual_s, 3), "steps": replayed.steps}
+
+
+def _names(steps: Sequence[Mapping[str, Any]]) -> str:
+    return " and ".join(dict.fromkeys(f"{one['name']} of {one['args'].get('target', '')}" for one in steps))
+
+
+def explain(what: str) -> int:
+    """Describe a rule, or show what happened in a saved scenario, run or result."""
+    if re.fullmatch(r"(?i)kc\d{3}", what):
+        return _rule(what.upper())
+    declared = next((one for one in user_properties(None) if one.id == what), None) if not Path(what).exists() else None
+    if declared is not None:
+        _print_property(property_of(declared))
+        return 0
+    path = Path(what)
+    reject_special_file(path)
+    try:
+        file_type = type_of(path)
+    except OSError as error:
+        raise InvalidScenario(
+            f"neither a rule nor a file that can be read: {error.strerror}",
+            location=Location(what),
+            hint="write KC202, or a .scenario.json, .case.json, .run.jsonl or result.json file",
+        ) from error
+    if file_type in (RUN_FILE, CLUSTER_RUN):
+        return _story(path, on_etcd=file_type == CLUSTER_RUN)
+    if file_type == STEPS_ON_ETCD:
+        return _list_steps(path)
+    if file_type in (CASE_FILE, OPERATOR_RESULT):
+        from kchaos.commands.saved.replay_case import explain_case, explain_result
+
+        return explain_case(path) if file_type == CASE_FILE else explain_result(path)
+    if file_type == RESULT:
+        show(read_any_result(path), Console(), verbose=True)
+        return 0
+    require_type(path, SCENARIO_FILE)
+    scenario = load_scenario(path)
+    if scenario.system == RAFT:
+        simulated_etcd().replay(path, scenario)
+        return 0
+    replayed = _replay_clusters(path, scenario) if scenario.system == CLUSTERS else _replay_saved(path)
+    for sentence in replayed.story():
+        click.echo(terminal_safe(sentence))
+    for prop, violation in replayed.violations:
+        click.echo(terminal_safe(f"\n{prop.id} {prop.name}: {prop.claim}\n  {described(violation)}"))
+        if violation.advice:
+            click.echo(terminal_safe(f"  what to change: {violation.advice}"))
+        click.echo(f"  source: {prop.source}")
+    return 0
+
+
+def _list_steps(path: Path) -> int:
+    """Print the steps of a scenario for etcd. Running them would tell of another run than the one that saved them."""
+    for number, step in enumerate(load_scenario(path).steps, start=1):
+        when = f"{step.when.s:.1f} s" if isinstance(step.when, At) else "at an event"
+        lasts = f" for {step.for_s:.1f} s" if step.for_s else ""
+        click.echo(terminal_safe(f"{number}. {when}: {step.do} of {step.args.get('target', 'cluster')}{lasts}"))
+    click.echo(terminal_safe(f"{_CLOCK} `{replay_command(str(path))}` runs these steps on a new etcd."))
+    return 0
+
+
+def _story(path: Path, on_etcd: bool) -> int:
+    """Print what happened in a saved run."""
+    run = load_run(path)
+    try:
+        if run.header.scenario.get("system") == CLUSTERS:
+            from kchaos.engine.modes.clusters.timeline import story as story_of_all
+
+            sentences = story_of_all(run)
+        else:
+            sentences = story(run, kinds=etcd_catalog() if on_etcd else None)
+    except (KeyError, TypeError, ValueError, AttributeError, IndexError) as error:
+        raise InvalidScenario(
+            "the run's entries can't be understood",
+            location=Location(str(path)),
+            hint="the file was edited; run it again",
+        ) from error
+    for sentence in sentences:
+        click.echo(terminal_safe(sentence))
+    if on_etcd:
+        click.echo(
+            terminal_safe(f"{_CLOCK} `kchaos etcd check {shlex.quote(str(path))}` checks the API servers' answers.")
+        )
+    return 0
+
+
+def _print_property(prop: Property) -> None:
+    safety = "safety: checked over the whole history" if prop.id in ETCD else "safety: checked at every event"
+    safety = "safety: checked on the simulated etcd" if prop.id in OF_SIMULATED_ETCD else safety
+    safety = "safety: checked by `kchaos etcd auth`, and on the simulated etcd" if prop is GRANTED else safety
+    kind = "liveness: checked after healing" if prop.liveness else safety
+    kind += f"; guaranteed {prop.guarantee.value}" if not prop.file else ""
+    kind = "checked by `kchaos operator`" if prop.id in ORACLES else kind
+    kind = "checked by `kchaos run --clusters`" if prop.id in OF_CLUSTERS else kind
+    click.echo(terminal_safe(f"{prop.id} {prop.name}\n\n{prop.claim}\n\n{kind}\nsource: {prop.source}"))
+
+
+def _rule(ident: str) -> int:
+    from kchaos.properties.raft.alone import SIMULATED
+
+    prop = {GRANTED.id: GRANTED, **SIMULATED, **OF_CLUSTERS, **ORACLES, **ON_ETCD, **CATALOG}.get(ident)
+    if prop is not None:
+        _print_property(prop)
+        return 0
+    rule = BY_ID.get(ident)
+    if rule is not None:
+        click.echo(f"{rule.id} {rule.name}\n\n{rule.claim}\n\nsource: {rule.source}")
+        return 0
+    raise InvalidScenario(f"no rule {ident}", hint="`kchaos properties` lists them")

@@ -1,0 +1,85 @@
+"""`kchaos replay` for a scenario of `--store etcd`: its steps on a new etcd. It needs the extra ``etcd``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import closing
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import click
+import msgspec
+
+from kchaos.check.verdict import Verdict
+from kchaos.engine.modes.on_etcd.checks import check_steps, validated_system
+from kchaos.engine.modes.on_etcd.etcd import RealEtcd
+from kchaos.engine.modes.on_etcd.options import EtcdOptions, options_of
+from kchaos.engine.modes.on_etcd.result import without_remarks
+from kchaos.engine.modes.on_etcd.saved_run import NOT_COMPARED
+from kchaos.engine.modes.on_etcd.session import EtcdSession
+from kchaos.engine.request import Prepared
+from kchaos.engine.simulation.boot import boot
+from kchaos.engine.simulation.session import FinishedRun
+from kchaos.errors import InvalidScenario, Location
+from kchaos.harness.system.signals import handling_signals
+from kchaos.history.record import Run
+from kchaos.models.faults.etcd import etcd_catalog
+from kchaos.properties.store import KEPT
+from kchaos.scenario import Scenario
+
+
+class RanAgain(NamedTuple):
+    """The cluster's outcome, etcd's run, and the reasons why a run without violations proves too little."""
+
+    outcome: FinishedRun
+    etcd_run: Run
+    unknown: list[str]
+
+
+def run_again(file: Path, scenario: Scenario, prepared: Prepared | None, given: Mapping[str, Any]) -> RanAgain:
+    """Run the steps of ``file`` on the ``prepared`` application, or else the saved one. ``given`` are the flags."""
+    try:
+        options = _options(scenario, given)
+        system = validated_system(scenario)
+        if prepared is not None:
+            system = prepared.system
+            check_steps(scenario.steps, system, options)
+        if system.topology.scaling:
+            raise InvalidScenario("nodes are not autoscaled on a real etcd", hint="leave out --autoscale")
+    except InvalidScenario as error:
+        raise InvalidScenario(error.message, location=Location(str(file)), hint=error.hint) from error
+    booted = boot(system, scenario.seed) if prepared is None else prepared.booted
+    scenario = msgspec.structs.replace(
+        scenario, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
+    )
+    click.echo("Running the steps on a new etcd, in real time. A real run may go differently each time.", err=True)
+    interrupts: list[KeyboardInterrupt] = []
+    with (
+        handling_signals(interrupts),
+        closing(RealEtcd(options, interrupts)) as etcd,
+        closing(EtcdSession(system, booted, scenario, etcd)) as session,
+    ):
+        session.follow()
+        outcome = session.finish()
+    for interrupt in interrupts:
+        raise interrupt
+    outcome = outcome._replace(violations=without_remarks(outcome.violations))
+    return RanAgain(outcome, session.etcd_run, list(_untested(session, outcome)))
+
+
+def _options(scenario: Scenario, given: Mapping[str, Any]) -> EtcdOptions:
+    """Return the saved options with the flags applied. A binary or an image implies its backend."""
+    saved, binary, image = options_of(scenario), given.get("binary"), given.get("image")
+    backend = given.get("backend") or ("process" if binary else "containers" if image else saved.backend)
+    return msgspec.structs.replace(saved, backend=backend, binary=binary, image=image)
+
+
+def _untested(session: EtcdSession, outcome: FinishedRun) -> Iterator[str]:
+    if session.etcd_result.verdict is Verdict.UNKNOWN:
+        yield from session.etcd_result.reasons
+    elif KEPT not in outcome.exercised:
+        yield NOT_COMPARED
+    kinds = etcd_catalog()
+    steps = [one for one in outcome.steps if not kinds.get(one["name"]).operation] or outcome.steps
+    if steps and all(one["status"] != "bit" for one in steps):
+        yield "no fault had an effect this time"

@@ -1,0 +1,23 @@
+"""Reads --logs, for `kchaos up` and `kchaos replay`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from kchaos.errors import InvalidScenario
+
+if TYPE_CHECKING:
+    from kchaos.up.logs.store import Store
+
+
+def log_store(options: Mapping[str, Any]) -> Store | None:
+    """Return the store that the options name, if any. Raises InvalidScenario."""
+    if options.get("logs") is None:
+        if options.get("logs_ca") is not None:
+            raise InvalidScenario("--logs-ca is for a log store", hint="add --logs https://HOST:PORT, or leave it out")
+        return None
+    from kchaos.up.logs.store import read_store
+
+    return read_store(options["logs"], options.get("logs_ca"), os.environ)

@@ -1,0 +1,82 @@
+"""Reads the files, nodes and settings of `kchaos up`. A start without any does not import this."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from kchaos.commands.saved.file_types import SCENARIO_FILE, STEPS_ON_ETCD, require_type
+from kchaos.commands.shared.application import application
+from kchaos.engine.inputs.files import reject_special_file
+from kchaos.engine.inputs.size_limit import refuse_too_many
+from kchaos.engine.request import RunRequest
+from kchaos.engine.simulation.scenario_checks import refuse_raft
+from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.errors import InvalidScenario, Location
+from kchaos.models.admission.ceiling import MAX_PODS
+from kchaos.models.api.ids import object_id
+from kchaos.models.api.versions import DEFAULT
+from kchaos.models.autoscaling.autoscalers import keda_autoscalers
+from kchaos.models.manifests.load import Manifest, load
+from kchaos.models.manifests.notes import Note
+from kchaos.up.cluster.application import NODES, Application
+from kchaos.up.state.objects_file import CASE, MOMENT
+
+
+def read_application(paths: Sequence[str], options: Mapping[str, Any], warn: Callable[[str], None]) -> Application:
+    """Read what the options describe, and warn of what is wrong in the files. Raises InvalidScenario."""
+    question = question_of(paths, options)
+    loaded = load(question.texts, question.namespace, question.kubernetes, redacted=False)
+    warn_of(question, loaded.notes, warn)
+    manifests = (*loaded.manifests, *loaded.custom)
+    files = named_files(paths, manifests, loaded.notes)
+    objects, custom = [one.obj for one in loaded.manifests], [one.obj for one in loaded.custom]
+    found = question.cluster_nodes(objects)
+    refuse_too_many(loaded.manifests, found.topology.nodes, MAX_PODS)
+    names = {one.id for one in loaded.manifests}
+    around = [one for one in (*found.objects, *keda_autoscalers(custom)) if object_id(one) not in names]
+    inputs = inputs_of(objects, around, question.settings, question.kubernetes, (), custom)
+    return Application.of(build(msgspec.to_builtins(found.topology), inputs), manifests, files)
+
+
+def question_of(paths: Sequence[str], options: Mapping[str, Any]) -> RunRequest:
+    """Read the files and settings. Raises InvalidScenario."""
+    fixed = options["topology"] is None and options["autoscale"] is None
+    nodes = options["nodes"] or (max(NODES, options["zones"] or 0) if fixed else None)
+    return application(paths, {**options, "nodes": nodes, "beside": (), "python": (), "version": None}).question
+
+
+def warn_of(question: RunRequest, notes: Sequence[Note], warn: Callable[[str], None]) -> None:
+    """Tell what is wrong in the files and settings."""
+    if question.kubernetes != DEFAULT:
+        warn(f"kchaos.yaml asks for Kubernetes {question.kubernetes}: the timings are its own, the API is {DEFAULT}")
+    for note in notes:
+        if note.level != "info":
+            warn(f"{Location(note.file, note.line)}: {note.message}" + (f" ({note.hint})" if note.hint else ""))
+
+
+def named_files(paths: Sequence[str], manifests: Sequence[Manifest], notes: Sequence[Note]) -> list[str]:
+    """Return the paths that are files. Raises InvalidScenario if one of them gave no object, or none of the paths."""
+    files = [str(Path(one)) for one in paths if Path(one).is_file()]
+    unread = {note.file for note in notes if note.level == "error"} - {one.file for one in manifests}
+    if empty := [one for one in files if one in unread] if manifests else list(paths):
+        hint = "give YAML or JSON manifests, a chart or a kustomization, or no file for an empty cluster"
+        raise InvalidScenario(f"no Kubernetes object can be read from {', '.join(empty)}", hint=hint)
+    return files
+
+
+def check_replayable(file: Path) -> None:
+    """Raise InvalidScenario unless a file may be a scenario of the simulation, or a controller's case."""
+    reject_special_file(file)
+    if file.name.endswith((CASE, MOMENT)):
+        return
+    if require_type(file, SCENARIO_FILE, STEPS_ON_ETCD) == STEPS_ON_ETCD:
+        raise InvalidScenario(
+            "a run on a real etcd does not repeat, so the moment of its finding cannot be found again",
+            location=Location(str(file)),
+            hint=f"start `kchaos up --store etcd`, and inject the steps that `kchaos explain {file}` lists",
+        )
+    refuse_raft(file, "`kchaos up` serves no cluster on simulated members")

@@ -1,0 +1,89 @@
+"""Draws a ClusterMachine's examples by their number, so that each is the same in any process and on any computer."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import hypothesis
+from hypothesis.control import current_build_context
+from hypothesis.internal.conjecture.providers import AVAILABLE_PROVIDERS, HypothesisProvider
+
+from kchaos.engine.modes.statemachine.definition import Definition
+from kchaos.engine.modes.statemachine.searching import profile, search_with
+from kchaos.engine.simulation.session import FinishedRun
+from kchaos.harness.pools.dask.seat import first_line
+
+if TYPE_CHECKING:
+    from kchaos.engine.modes.statemachine.machine import ClusterMachine
+
+BACKEND = "kchaos-machine"
+_ALMOST_SURE = 1 - 2**-32
+
+
+class PortableProvider(HypothesisProvider):
+    """Hypothesis's own choices, without the constants that it collects from whichever modules are loaded."""
+
+    def _maybe_draw_constant(self, *args: Any, **kwargs: Any) -> None:
+        return None
+
+
+def warn_unless_portable() -> None:
+    """Warn if Hypothesis no longer has the private method that PortableProvider overrides."""
+    if not hasattr(HypothesisProvider, "_maybe_draw_constant"):
+        text = f"with Hypothesis {hypothesis.__version__}, a seed may give other examples in another process"
+        warnings.warn(f"{text}: update kchaos, or install the version in its constraints.txt", stacklevel=3)
+
+
+def run_example(make: Callable[[], ClusterMachine], settings: hypothesis.settings, seed: int, number: int) -> None:
+    """Run one example. If it fails, Hypothesis shrinks it as the settings say, and raises its error."""
+
+    def make_new() -> ClusterMachine:
+        if number:  # Hypothesis always begins with the simplest example, and once is enough
+            hypothesis.assume(current_build_context().data.draw_boolean(_ALMOST_SURE))
+        return make()
+
+    AVAILABLE_PROVIDERS[BACKEND] = f"{__name__}.{PortableProvider.__name__}"
+    hypothesis.seed(f"{seed}/{number}")(make_new)
+    search_with(make_new, hypothesis.settings(settings, max_examples=1, backend=BACKEND))
+
+
+class Examples(NamedTuple):
+    """What a worker needs to run any example of a search."""
+
+    machine: type[ClusterMachine]
+    subject: Definition
+    steps: int
+    seed: int
+
+
+class Tried(NamedTuple):
+    """What a worker says of an example. Its caller runs one with an error again, and shrinks it."""
+
+    injected: bool
+    error: str = ""
+
+
+def try_example(examples: Examples, number: int) -> Tried:
+    """Run an example without shrinking it (a job of a pool)."""
+    outcomes: list[FinishedRun] = []
+
+    def make() -> ClusterMachine:
+        instance = examples.machine._with(examples.subject)
+        instance._on_finished = outcomes.append
+        return instance
+
+    settings = hypothesis.settings(
+        profile(examples.machine, None),
+        stateful_step_count=examples.steps,
+        phases=[hypothesis.Phase.generate],
+        verbosity=hypothesis.Verbosity.quiet,
+    )
+    try:
+        run_example(make, settings, examples.seed, number)
+    except KeyboardInterrupt:
+        raise
+    except BaseException as error:  # also what pytest.fail raises in a rule
+        return Tried(True, first_line(error))
+    return Tried(any(one.scenario.steps for one in outcomes))

@@ -1,0 +1,409 @@
+"""ClusterMachine: a Hypothesis state machine over a cluster. Every run of it is a scenario.
+
+Rules are synchronous and drive a :class:`kchaos.engine.simulation.session.Session`. Preconditions never read the
+cluster, so that Hypothesis can repeat and shrink its examples. Bundles hold names that rules have added.
+"""
+
+from __future__ import annotations
+
+import math
+import sys
+import unittest
+from collections.abc import Callable, Sequence
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
+
+from hypothesis import reject
+from hypothesis import strategies as st
+from hypothesis.stateful import (
+    Bundle,
+    MultipleResults,
+    RuleBasedStateMachine,
+    consumes,
+    initialize,
+    multiple,
+    precondition,
+    rule,
+)
+from hypothesis.stateful import invariant as after_each_rule
+
+from kchaos.check.property import Property, Violation
+from kchaos.engine.inputs.decorators import eventually, invariant
+from kchaos.engine.modes.statemachine.definition import Definition, definition_of
+from kchaos.engine.modes.statemachine.failure import Broken, Undecided, type_for
+from kchaos.engine.modes.statemachine.search import DEFAULT_CORPUS, explore
+from kchaos.engine.modes.statemachine.searching import DEFAULT_STEPS
+from kchaos.engine.modes.statemachine.stores import RERUNS
+from kchaos.engine.simulation.cluster_view import ClusterView
+from kchaos.engine.simulation.session import FinishedRun
+from kchaos.errors import HarnessError, InvalidScenario
+from kchaos.models.api.tree import Obj
+from kchaos.models.faults.catalog import faults_with
+from kchaos.models.faults.objects import as_target
+from kchaos.models.manifests.load import Text, load
+from kchaos.models.manifests.stand_ins import StandIns
+from kchaos.nemesis.fault import Trait
+from kchaos.properties.disruption import AFTER_EFFECT_S
+from kchaos.scenario import Step
+
+if TYPE_CHECKING:
+    from kchaos.engine.modes.statemachine.etcd_store import Trial
+
+__all__ = ["Broken", "ClusterMachine", "eventually", "invariant"]
+
+PACE_S = 1.0
+"""Time that passes after each step, so that it can take effect."""
+WAITS_S = (1.0, 10.0, 60.0, 240.0)
+"""How long to wait: a moment, a probe or two, a grace period, until a lost node's pods are evicted."""
+REST_S = 600.0
+REPLICAS = (1, 2, 3, 4, 5)
+DONE_AT_ONCE = faults_with(Trait.AT_ONCE, without=Trait.RESIZES_UNTIL_HEALED)
+"""Faults that leave nothing to undo."""
+
+
+class _TestCase:
+    """``Shop.TestCase``: a unittest.TestCase that explores Shop; pytest collects it under the name it is given."""
+
+    def __get__(self, _: object, machine: type[ClusterMachine]) -> type[unittest.TestCase]:
+        return _test_case(machine)
+
+
+@lru_cache
+def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
+    def run_test(self: Any) -> None:
+        __tracebackhide__ = True
+        try:
+            explore(machine, self.settings, self.kchaos_wish)
+        except (InvalidScenario, HarnessError) as error:
+            raise error.with_traceback(
+                None
+            ) from None  # the class or the computer is at fault: our traceback is no help
+
+    attributes = {
+        "settings": None,
+        "kchaos_machine": machine,
+        "kchaos_wish": None,
+        "runTest": run_test,
+        "__doc__": machine.__doc__,
+        "__module__": machine.__module__,
+    }
+    return type(f"{machine.__name__}.TestCase", (unittest.TestCase,), attributes)
+
+
+class ClusterMachine(RuleBasedStateMachine):
+    """Base class for state machines over a cluster, in memory or on a real etcd. See docs/applications/state-machines.md.
+
+    A subclass specifies its ``manifests``, its ``faults`` (names and groups from `kchaos faults`, including user
+    operations) and its properties (methods decorated with :func:`invariant` or :func:`eventually`). The built-in
+    properties are checked in every run too. ``Shop.TestCase`` is the test.
+    """
+
+    manifests: ClassVar[Sequence[str] | str] = ()
+    """Paths and globs relative to the class's file, or YAML text."""
+    context: ClassVar[Sequence[str] | str] = ()
+    """Objects that exist and are not under test, in the same form."""
+    faults: ClassVar[Sequence[str] | None] = None
+    """The faults to use. None means all faults of level 1, including drains, rollouts and scaling."""
+    topology: ClassVar[tuple[int, int] | str | None] = None
+    """(nodes, zones), or a file as for --topology. None means three zones and enough nodes for the requests."""
+    config: ClassVar[str] = ""
+    """A kchaos.yaml: assumptions, and findings that are accepted."""
+    fail_on: ClassVar[str] = "error"
+    """Lowest severity at which a built-in property fails the test. The class's own properties always do."""
+    one_at_a_time: ClassVar[bool | None] = None
+    """Whether each fault ends before the next starts. None chooses at random for each example."""
+    seed: ClassVar[int | None] = None
+    """Seed of the cluster and of the examples. None means 0 for the cluster and new examples each time."""
+    examples: ClassVar[int] = 50
+    steps: ClassVar[int] = DEFAULT_STEPS
+    """Most rules in one example."""
+    shrinks: ClassVar[int] = 100
+    """Tries for shrinking a failure, first for Hypothesis and then again for the shrinker of kchaos."""
+    corpus: ClassVar[str] = DEFAULT_CORPUS
+    """Folder for saved failures, relative to the current folder."""
+    store: ClassVar[str] = "memory"
+    """``memory``, or ``etcd`` for a new real etcd in each example. That has its own default faults and limits."""
+    etcd_backend: ClassVar[str | None] = None
+    """``process`` (the default) or ``containers``."""
+    etcd_members: ClassVar[int | None] = None
+    """1, 3 (the default) or 5."""
+    etcd_speed: ClassVar[float | None] = None
+    """Seconds on the cluster's clock per real second; 10 by default."""
+    etcd_binary: ClassVar[str | None] = None
+    etcd_image: ClassVar[str | None] = None
+    reruns: ClassVar[int] = RERUNS
+    """How often a failure on etcd is run again, to count how often it repeats."""
+
+    workloads: Bundle[str] = Bundle("workloads")
+    nodes: Bundle[str] = Bundle("nodes")
+    pods: Bundle[str] = Bundle("pods")
+    objects: Bundle[Obj] = Bundle("objects")
+    under_way: Bundle[int] = Bundle("under_way")
+    """Steps that can be undone, by index."""
+
+    _kchaos_subject: ClassVar[Definition]
+    _kchaos_idle: ClassVar[str] = ""
+    """Why the last search tested nothing; empty if it tested something."""
+    TestCase = _TestCase()  # type: ignore[assignment]  # Hypothesis' own property has a type of its own
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._subject: Definition = vars(self).get("_subject") or definition_of(type(self))
+        self._on_ended: Callable[[Trial, BaseException | None], None] = _require_verdict
+        self._on_broken: Callable[[Broken], None] = _ignore
+        self._on_finished: Callable[[FinishedRun], None] = _ignore
+        self._sequential = False
+        self._may_wait = not self._subject.faults
+        """Whether a step has run yet. Hypothesis disables rules at random, so some examples would only wait."""
+        self._lasting: dict[int, None] = {}
+        self._effects_end_s = 0.0
+        self._outer_exception = sys.exc_info()[1]
+        self._judged = 0
+        subject = self._subject
+        self._session = subject.store.start(subject.system, subject.booted, subject.scenario, look=subject.look(self))
+        self.cluster = ClusterView(self._session.cluster, subject.stand_ins)
+        self._trial = cast("Trial", self._session) if subject.store.real else None
+        if self._trial is not None:
+            self._trial.start_clients()
+
+    @classmethod
+    def _with(cls, subject: Definition) -> Self:
+        """Return an instance on the store of ``subject``. The ``__init__`` of a subclass takes no arguments."""
+        instance = cls.__new__(cls)
+        instance._subject = subject
+        cls.__init__(instance)
+        return instance
+
+    # -- building blocks for rules -------------------------------------------------------------------------------------
+
+    @property
+    def t(self) -> float:
+        """Return the virtual seconds since chaos began."""
+        return self._session.t
+
+    def do(self, what: str, target: str, **args: Any) -> int:
+        """Run one step, let a moment pass, and return its index for :meth:`undo`.
+
+        With ``one_at_a_time``, active steps are undone first and their effects are given time to end. Raises
+        InvalidScenario for an invalid step.
+        """
+        step = Step(do=self._subject.store.kind(what).name, args={"target": target, **args})
+        step = self._subject.stand_ins.step(step)
+        self._subject.store.check(step, self._subject.system, self._session)
+        if self._sequential:
+            for before in list(self._lasting):
+                self.undo(before)
+            self._session.advance(self._effects_end_s)
+        index = self._session.inject(step)
+        self._may_wait = True
+        if what not in DONE_AT_ONCE:
+            self._lasting[index] = None
+        self._effects_end_s = math.ceil(self.t + AFTER_EFFECT_S)
+        self.sleep(PACE_S)
+        return index
+
+    def undo(self, index: int) -> None:
+        """Undo a step and let a moment pass. Do nothing if it is already undone."""
+        if index in self._lasting:
+            del self._lasting[index]
+            self._session.undo(index)
+            self._effects_end_s = math.ceil(self.t + AFTER_EFFECT_S)
+            self.sleep(PACE_S)
+
+    def sleep(self, seconds: float) -> None:
+        """Let virtual time pass."""
+        self._session.advance(round(self._session.t + seconds, 3))
+
+    def _do_drawn(self, step: Step) -> int:
+        """Run a step of the menu. etcd's faults take turns, and each lasts long enough for the members to notice."""
+        store = self._subject.store
+        least_s = store.least_s(step)
+        for before in list(self._lasting) if least_s else ():
+            if store.least_s(self._session.scenario.steps[before]):
+                self.undo(before)
+        index = self.do(step.do, **step.args)
+        if least_s:
+            self.sleep(least_s)
+        return index
+
+    @initialize(one_at_a_time=st.booleans())
+    def manner(self, one_at_a_time: bool) -> None:
+        """Choose whether faults overlap in this example. Stricter properties apply if they do not."""
+        drawn = one_at_a_time and self._trial is None  # on etcd the pauses between faults would take most of the time
+        self._sequential = drawn if self.one_at_a_time is None else self.one_at_a_time
+
+    # -- bundles -------------------------------------------------------------------------------------------------------
+
+    @initialize(target=workloads)
+    def known_workloads(self) -> MultipleResults[str]:
+        """Begin with the workloads of the manifests."""
+        return multiple(*self._subject.booted.workloads)
+
+    @initialize(target=nodes)
+    def known_nodes(self) -> MultipleResults[str]:
+        """Begin with the nodes, those with pods first."""
+        placed = self._subject.booted.placed
+        return multiple(*placed, *(name for name in self.cluster.nodes() if name not in placed))
+
+    @initialize(target=objects)
+    def known_objects(self) -> MultipleResults[Obj]:
+        """Begin with the objects of the manifests."""
+        return multiple(*self._subject.objects)
+
+    @precondition(lambda self: "pod-kill" in self._subject.faults)
+    @rule(target=pods, workload=workloads)
+    def look_at(self, workload: str) -> MultipleResults[str]:
+        """Add a workload's pods to the bundle by number, because generated names depend on all earlier steps."""
+        if self._trial is None:
+            count = len(self.cluster.pods(workload))
+        else:  # what Hypothesis can draw must not depend on real time
+            count = self._subject.booted.ready_before.get(workload, 1)
+        return multiple(*(f"pod-of({workload}, {number})" for number in range(1, count + 1)))
+
+    # -- rules ---------------------------------------------------------------------------------------------------------
+
+    @precondition(lambda self: self._may_wait)
+    @rule(seconds=st.sampled_from(WAITS_S))
+    def wait(self, seconds: float) -> None:
+        """Let time pass."""
+        self.sleep(min(seconds, self._subject.store.longest_wait_s))
+        self._waited()
+
+    @precondition(lambda self: self._may_wait)
+    @rule()
+    def rest(self) -> None:
+        """Wait until the cluster settles."""
+        self._session.rest(min(REST_S, self._subject.store.longest_wait_s))
+        self._waited()
+
+    def _waited(self) -> None:
+        if self._trial is not None and self._subject.menu:
+            self._may_wait = False  # real time is too dear to wait twice in a row
+
+    @precondition(lambda self: "drain" in self._subject.faults)
+    @rule(target=under_way, node=nodes)
+    def drain(self, node: str) -> int:
+        """Drain a node. Undoing the step uncordons it."""
+        return self.do("drain", node)
+
+    @precondition(lambda self: "pod-kill" in self._subject.faults)
+    @rule(pod=pods)
+    def kill(self, pod: str) -> None:
+        """Delete a pod without a grace period."""
+        self.do("pod-kill", pod)
+
+    @precondition(lambda self: bool(self._subject.menu))
+    @rule(target=under_way, step=st.runner().flatmap(lambda self: st.sampled_from(self._subject.menu)))
+    def inject(self, step: Step) -> MultipleResults[int]:
+        """Inject one of the class's faults, or do one of its operations, on one of its targets."""
+        index = self._do_drawn(step)
+        return multiple() if step.do in DONE_AT_ONCE else multiple(index)
+
+    @precondition(lambda self: bool(self._subject.menu))
+    @rule(step=st.runner().flatmap(lambda self: st.sampled_from(self._subject.menu)), seconds=st.sampled_from(WAITS_S))
+    def inject_for(self, step: Step, seconds: float) -> None:
+        """Inject a fault, wait, and undo it."""
+        index = self._do_drawn(step)
+        self.sleep(min(seconds, self._subject.store.longest_wait_s))
+        self.undo(index)
+
+    @rule(step=consumes(under_way))
+    def heal(self, step: int) -> None:
+        """Undo a fault or an operation: power on, uncordon, scale back."""
+        self.undo(step)
+
+    @precondition(lambda self: "scale" in self._subject.faults and self._subject.scaled)
+    @rule(
+        workload=st.runner().flatmap(lambda self: st.sampled_from(self._subject.scaled)),
+        replicas=st.sampled_from(REPLICAS),
+    )
+    def scale(self, workload: str, replicas: int) -> None:
+        """Permanently change a workload's number of replicas."""
+        self.do("scale", workload, replicas=replicas)
+
+    @precondition(lambda self: "apply" in self._subject.faults)
+    @rule(obj=objects)
+    def apply(self, obj: Obj | str) -> None:
+        """Apply an object or YAML text, like kubectl."""
+        for one in _objects(obj, self._subject.stand_ins):
+            self.do("apply", as_target(one), object=one)
+
+    @precondition(lambda self: "delete" in self._subject.faults)
+    @rule(obj=objects)
+    def delete(self, obj: Obj | str) -> None:
+        """Delete an object, given as itself or as ``Kind/namespace/name``."""
+        self.do("delete", obj if isinstance(obj, str) else as_target(obj))
+
+    # -- checks --------------------------------------------------------------------------------------------------------
+
+    @after_each_rule()
+    def nothing_is_broken(self) -> None:
+        """Fail if any property has been violated so far."""
+        trial = self._trial
+        if trial is None:
+            self._judge(self._session.violations)
+        elif trial.forked or any(self._subject.counts(*one) for one in trial.violations):
+            self._judge_on_etcd(trial)
+            reject()  # the whole run has excused it, but cannot go on
+
+    def _judge_on_etcd(self, trial: Trial) -> None:
+        """End the run first: only then is etcd's side of a violation known."""
+        __tracebackhide__ = True
+        trial.end_or_raise()
+        self._judge(trial.failures(self._subject.counts))
+
+    def _teardown_on_etcd(self, trial: Trial) -> None:
+        error = None if sys.exc_info()[1] is self._outer_exception else sys.exc_info()[1]
+        try:
+            if error is None:
+                self._judge_on_etcd(trial)
+            else:
+                trial.abort(type(error).__name__)
+        except BaseException as raised:
+            error = raised
+            raise
+        finally:
+            self._on_ended(trial, error)
+
+    def _judge(self, violations: Sequence[tuple[Property, Violation]]) -> None:
+        __tracebackhide__ = True
+        while self._judged < len(violations):
+            prop, violation = violations[self._judged]
+            self._judged += 1
+            if self._subject.counts(prop, violation):
+                broken = type_for(prop.id)(prop, violation, self._session.scenario)
+                self._on_broken(broken)
+                raise broken
+
+    def teardown(self) -> None:
+        """Heal everything, let the cluster settle, and check the whole run. After a failure, only end the run."""
+        try:
+            if self._trial is not None:
+                self._teardown_on_etcd(self._trial)
+            elif sys.exc_info()[1] is self._outer_exception:
+                outcome = self._session.finish()
+                self._on_finished(outcome)
+                self._judge(outcome.violations)
+        finally:
+            self._session.close()
+
+
+def _ignore(_: object) -> None:
+    """Do nothing. This is the default callback."""
+
+
+def _require_verdict(trial: Trial, error: BaseException | None) -> None:
+    """Fail an example that proves nothing. This is the callback of a machine that runs outside a search."""
+    if error is None and trial.unknown:
+        raise Undecided(f"the run on etcd could not be judged: {trial.unknown}")
+
+
+def _objects(obj: Obj | str, stand_ins: StandIns) -> list[Obj]:
+    """Parse YAML text into objects, or wrap a single object in a list."""
+    if not isinstance(obj, str):
+        return [obj]
+    loaded = load([Text("apply", obj.encode("utf-8"))], stand_ins=stand_ins)
+    for note in loaded.notes:
+        if note.level == "error":
+            raise InvalidScenario(note.message, hint=note.hint)
+    return [one.obj for one in loaded.manifests]

@@ -1,0 +1,73 @@
+"""The simulated stores, memory and raft, as tests use them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+
+from kchaos.engine.campaign.sweep import parse_faults, sweep
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.simulation.scenario_checks import (
+    check_now,
+    members_missing,
+    refuse_etcd_fault,
+    simulated_kind,
+    validated_system,
+)
+from kchaos.engine.simulation.session import ClusterCheck, Session
+from kchaos.engine.simulation.system import RAFT, raft_members
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.faults.catalog import catalog
+from kchaos.nemesis.fault import Kind
+from kchaos.scenario import Scenario, Step
+
+
+class Store:
+    """What a test does differently on each store. This class is the store in memory."""
+
+    real = False
+    members = 0
+    """The size of the simulated etcd; 0 on any other store."""
+    subfolder = ""
+    """Where in a test's corpus folder the failures are. No store sees those of another."""
+    longest_wait_s = math.inf
+    """The limit for the waits of a state machine's built-in rules."""
+
+    def kind(self, name: str) -> Kind[Cluster]:
+        """Return a fault. Raises InvalidScenario if this store has none of that name."""
+        return simulated_kind(name, self.members)
+
+    def faults(self, names: str | None) -> list[str]:
+        """Expand names and groups of faults; None gives the default ones. Raises InvalidScenario."""
+        for name in names.split(",") if names else ():
+            refuse_etcd_fault(name.strip(), self.members)
+        return [one for one in parse_faults(names, catalog(self.members)) if not members_missing(one, self.members)]
+
+    def menu(self, names: Sequence[str], system: System, booted: Boot) -> tuple[Step, ...]:
+        """Return a step for each fault and each of its targets."""
+        return tuple(steps[0] for steps in sweep(system, booted, names).level1 if steps)
+
+    def least_s(self, step: Step) -> float:
+        """Return how long a fault of the store itself must last to be felt; 0 for any other step."""
+        return 0.0
+
+    def system_of(self, scenario: Scenario) -> System:
+        """Validate a saved scenario and return its system. Raises InvalidScenario."""
+        return validated_system(scenario)
+
+    def start(self, system: System, booted: Boot, scenario: Scenario, look: ClusterCheck | None = None) -> Session:
+        """Start a run, which the caller must close."""
+        return Session(system, booted, scenario, look=look)
+
+    def check(self, step: Step, system: System, session: Session) -> None:
+        """Raise InvalidScenario if a step cannot run now."""
+        check_now(step, system, session.cluster.control.store)
+
+
+class RaftStore(Store):
+    """The store of simulated members. Raises InvalidScenario for a size that it cannot have."""
+
+    subfolder = RAFT
+
+    def __init__(self, members: int) -> None:
+        self.members = raft_members(members)

@@ -1,0 +1,91 @@
+"""What the searches on both stores share: options, the ways they end, and the settings of Hypothesis."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import hypothesis
+from hypothesis.stateful import run_state_machine_as_test
+
+from kchaos.engine.modes.statemachine.stores import Choice
+from kchaos.errors import HarnessError
+from kchaos.harness.pools.pool import Pool
+from kchaos.scenario import Scenario
+
+if TYPE_CHECKING:
+    from kchaos.engine.modes.statemachine.machine import ClusterMachine
+
+DEFAULT_STEPS = 20
+
+
+class Overrides(NamedTuple):
+    """Options of a test run that override those of the class. None keeps the class's value."""
+
+    seed: int | None = None
+    """Seed for generating examples."""
+    examples: int | None = None
+    seconds: float | None = None
+    """No new example starts after this many seconds of real time."""
+    corpus: Path | None = None
+    replay: Path | None = None
+    """Run only this saved failure."""
+    store: Choice | None = None
+    out: Path = Path(".kchaos")
+    """Where the histories of failures on etcd are kept."""
+    workers: Callable[[], AbstractContextManager[Pool]] | None = None
+    """Connects to the workers that search in memory."""
+
+
+class Failed(AssertionError):
+    """A ClusterMachine found a violation. The message is the full report."""
+
+
+class Stopped(KeyboardInterrupt):
+    """A search was interrupted after it found a violation. The failure is saved, and the message reports it."""
+
+
+class BudgetSpent(BaseException):
+    """The time or the shrinking tries are spent. Not an Exception, which Hypothesis would count as a failure."""
+
+
+def only_on_worker(what: str, error: str) -> HarnessError:
+    """Return the error for a failure that this process cannot repeat."""
+    return HarnessError(
+        f"{what} failed on a worker ({error}), but not here: "
+        "rules must not depend on this computer, on chance or on earlier examples"
+    )
+
+
+def size_of(scenario: Scenario) -> tuple[int, float]:
+    """Return what makes one scenario smaller than another."""
+    return len(scenario.steps), scenario.budget.chaos_at_least_s
+
+
+def search_with(make: Callable[[], ClusterMachine], settings: hypothesis.settings) -> None:
+    """Run the state machine with at least half of its steps. Hypothesis often stops too early to find anything."""
+    least = settings.stateful_step_count // 2
+    run_state_machine_as_test(make, settings=settings, _min_steps=least)  # type: ignore[arg-type]  # any factory will do
+
+
+def profile(machine: type[ClusterMachine], base: hypothesis.settings | None) -> hypothesis.settings:
+    """Return the Hypothesis settings for a run, independent of the loaded profile.
+
+    Under CI=1, Hypothesis loads a profile that generates the same examples every time, but a chaos test should keep
+    trying new ones. ``base`` is the user's ``TestShop.settings``; it supplies the number of examples and steps, the
+    phases and the verbosity.
+    """
+    fixed: dict[str, Any] = {
+        "derandomize": False,
+        "database": None,
+        "deadline": None,
+        "print_blob": False,
+        "report_multiple_bugs": False,
+        "suppress_health_check": list(hypothesis.HealthCheck),
+    }
+    if base is not None:
+        return hypothesis.settings(base, **fixed)
+    phases = (hypothesis.Phase.generate, hypothesis.Phase.shrink)
+    return hypothesis.settings(max_examples=machine.examples, stateful_step_count=machine.steps, phases=phases, **fixed)

@@ -1,0 +1,38 @@
+"""Blocking requests to etcd's JSON gateway, for faults that act as an operator."""
+
+from __future__ import annotations
+
+import json
+import urllib.error
+from collections.abc import Mapping
+from http.client import HTTPException
+from typing import Any
+
+from kchaos.errors import HarnessError
+from kchaos.etcd.cluster.probe import DIRECT, TIMEOUT_S
+
+
+class NotNow(HarnessError):
+    """A member refused a request or did not answer. It may succeed later."""
+
+
+def request(endpoint: str, path: str, body: Mapping[str, Any] | None, timeout_s: float = TIMEOUT_S) -> bytes:
+    """Return the answer to a POST, or to a GET if there is no body. Raises NotNow."""
+    data = None if body is None else json.dumps(body).encode()
+    try:
+        try:
+            with DIRECT.open(f"http://{endpoint}/{path}", data, timeout_s) as response:
+                return bytes(response.read())
+        except urllib.error.HTTPError as error:
+            with error:
+                raise NotNow(f"{endpoint} refused /{path}: {json.load(error).get('message')}") from error
+    except (OSError, HTTPException, ValueError) as error:
+        raise NotNow(f"{endpoint} did not answer /{path}: {error}") from error
+
+
+def ask(endpoint: str, path: str, timeout_s: float = TIMEOUT_S, **body: Any) -> Any:
+    """Return the decoded answer to ``/v3/path``. Raises NotNow."""
+    try:
+        return json.loads(request(endpoint, f"v3/{path}", body, timeout_s))
+    except ValueError as error:  # the member ended while it answered
+        raise NotNow(f"{endpoint} broke off its answer to /v3/{path}") from error

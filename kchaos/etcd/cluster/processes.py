@@ -1,0 +1,490 @@
+"""An etcd cluster of local processes, with one proxy per directed pair.
+
+Needs any etcd binary, but no root or Docker.
+
+Members advertise unroutable addresses (192.0.2.0/24, RFC 5737 TEST-NET-1) and dial their peers through a SOCKS5 front
+(:mod:`kchaos.etcd.cluster.socks`), each on its own port. So the front knows who dials whom, and hands the connection to that
+pair's Toxiproxy proxy, which forwards it to the peer's real address. The reasons are in
+docs/adr/0007-peer-proxies-of-processes.md.
+"""
+
+from __future__ import annotations
+
+import atexit
+import json
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import uuid
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from kchaos.errors import HarnessError
+from kchaos.etcd.client.leases import Hook, Lease, remove, sweep
+from kchaos.etcd.cluster import binaries, restore_tool
+from kchaos.etcd.cluster.base import STOPS_WITHIN_S, Base, from_outside, paused_from_outside
+from kchaos.etcd.cluster.cluster import Clients
+from kchaos.etcd.cluster.database_file import database_exists
+from kchaos.etcd.cluster.launch import Launch, Setup
+from kchaos.etcd.cluster.links import ToxicLinks
+from kchaos.etcd.cluster.logs import TAKEN, ended_on_full_disk, exited, reason
+from kchaos.etcd.cluster.ports import HOST, Ports
+from kchaos.etcd.cluster.startup import STARTED, not_serving, reads
+from kchaos.etcd.cluster.toxiproxy import Toxiproxy
+from kchaos.etcd.cluster.traffic import Traffic
+
+PEER_PORT = 2380
+READY_WITHIN_S = 30.0
+POLL_S = 0.01
+RECOVERS_WITHIN_S = 0.5
+"""How long to watch a restarted member while it reads its data (measured: 10 to 25 ms for little data)."""
+TRIES = 3
+"""Attempts to start, each with new ports, in case another program takes one first."""
+
+
+class _PortTaken(HarnessError):
+    """Another program has taken a port between its choice and its use."""
+
+
+@dataclass
+class Member:
+    """One etcd server: its ports, and its current process if it has one."""
+
+    name: str
+    log: Path
+    client: int
+    peer: int
+    front: int
+    process: subprocess.Popen[bytes] | None = None
+    paused: bool = False
+    killed: bool = False
+
+
+class ProcessCluster(Base):
+    """Implements :class:`kchaos.etcd.cluster.cluster.Cluster` on local processes.
+
+    ``binary`` and ``toxiproxy`` are paths, or names on PATH. ``hook`` removes what dead runs of the other backend have
+    left, by label.
+    """
+
+    def __init__(
+        self,
+        size: int = 3,
+        binary: str = "etcd",
+        *,
+        toxiproxy: str = "toxiproxy-server",
+        flags: Sequence[str] = (),
+        hook: Hook | None = None,
+        clients: Clients | None = None,
+        setup: Setup | None = None,
+    ) -> None:
+        super().__init__(size, flags, clients, setup)
+        self._binary = binary
+        self._toxiproxy = toxiproxy
+        self._hook = hook
+        self._reset()
+
+    def _reset(self) -> None:
+        self._lease: Lease | None = None
+        self._folder: Path | None = None
+        self._ports = Ports()
+        self._parts: dict[str, subprocess.Popen[bytes]] = {}
+        self._running: dict[str, Member] = {}
+        self._dialled: dict[tuple[str, str], int] = {}
+        """The local port behind what a member dials for a peer."""
+        self._links = None
+
+    # start and stop
+
+    def _bring_up(self) -> None:
+        if self._lease is not None:
+            raise HarnessError("the cluster is started already")
+        self._binary, version = binaries.etcd(self._binary)
+        server = binaries.toxiproxy(self._toxiproxy)
+        sweep(hook=self._hook)
+        for attempt in range(TRIES):
+            try:
+                atexit.register(self.stop)
+                self._versions |= {"etcd": version, "backend": "process"}
+                self._start(server)
+                return
+            except HarnessError as error:
+                self._clean()
+                # the latter is Toxiproxy's error for a proxy's port
+                taken = isinstance(error, _PortTaken) or TAKEN in str(error)
+                if not taken or attempt == TRIES - 1:
+                    raise
+            except OSError as error:
+                self._clean()
+                raise HarnessError(
+                    f"the cluster can't be started: {error.strerror or error} ({error.filename or 'no file'})"
+                ) from error
+            except BaseException:  # Ctrl-C included, at any moment
+                self._clean()
+                raise
+
+    def _end_all(self) -> None:
+        """Kill all known processes at once, then wait for each."""
+        processes = [member.process for member in self._running.values() if member.process is not None]
+        processes += self._parts.values()
+        for process in processes:
+            process.kill()
+        for process in processes:
+            process.wait()
+            if process.stdin is not None:
+                process.stdin.close()
+            if process.stdout is not None:
+                process.stdout.close()
+
+    def _clean(self) -> None:
+        lease, folder, ports = self._lease, self._folder, self._ports
+        try:
+            self._end_all()
+            if lease is not None:
+                lease.clean(self._hook)
+            if folder is not None:
+                remove(folder)
+        finally:
+            ports.close()
+            self._reset()
+            atexit.unregister(self.stop)
+
+    def _start(self, server: str) -> None:
+        lease = self._lease = Lease()
+        folder = self._folder = Path(tempfile.gettempdir()).absolute() / f"kchaos-etcd-{lease.id}"
+        lease.own_folder(folder)
+        front = self._run(
+            "front", [sys.executable, "-m", "kchaos.etcd.cluster.socks"], subprocess.PIPE, subprocess.PIPE
+        )
+        api = self._ports.take()
+        self._run(
+            "toxiproxy", [server, "-host", HOST, "-port", str(api), "-proxy-metrics"], extra={"LOG_LEVEL": "warn"}
+        )
+        peers = {name: self._ports.take() for name in self.members}
+        clients = {name: self._ports.take() for name in self.members}
+        toxiproxy = Toxiproxy(HOST, api)
+        self._versions["toxiproxy"] = self._wait_for_toxiproxy(toxiproxy)
+        pairs = [(a, b) for a in self.members for b in self.members if a != b]
+        proxies = {
+            (a, b): toxiproxy.create(f"{a}-{b}", f"{HOST}:{self._ports.take()}", f"{HOST}:{peers[b]}") for a, b in pairs
+        }
+        self._take_link_ports(self._ports)
+        for (a, b), port in self._link_ports.items():
+            proxies[a, b] = toxiproxy.create(f"{a}-{b}", f"{HOST}:{port}", f"{HOST}:{clients[b]}")
+        self._traffic = Traffic({name: f"{HOST}:{port}" for name, port in clients.items()})
+        self._links = ToxicLinks(
+            {pair: (toxiproxy, proxy.name) for pair, proxy in proxies.items()},
+            self._traffic,
+            lambda name: name in self._running and self._running[name].paused,
+        )
+        self._dialled = {pair: int(proxies[pair].listen.rpartition(":")[2]) for pair in pairs}
+        self._dialled |= {(name, name): port for name, port in peers.items()}
+        fronts = self._wait_for_front(front)
+        for name in self.members:
+            self._running[name] = Member(name, folder / f"{name}.log", clients[name], peers[name], fronts[name])
+        for member in self._running.values():
+            self._launch(member)
+        self._wait_for_members(lambda member: STARTED in self._text(member.name))
+        self._send_to_front(front, "open")  # no need to wait for the reply: members dial again
+        self._wait_for_members(lambda member: reads(HOST, member.client))
+
+    def _peer_address(self, number: int, address: int) -> str:
+        return f"192.0.2.{10 * address + number}:{PEER_PORT}"
+
+    def _routes(self) -> str:
+        addresses = {name: self.peer_url(name).removeprefix("http://") for name in self.members}
+        return json.dumps({a: {addresses[b]: self._dialled[a, b] for b in self.members} for a in self.members})
+
+    def _program(self, member: str) -> str:
+        return self.setup.upgrades.get(self.launch(member).version, self._binary)
+
+    def _run(
+        self,
+        name: str,
+        command: Sequence[str],
+        stdin: int = subprocess.DEVNULL,
+        stdout: int | None = None,
+        extra: Mapping[str, str] | None = None,
+    ) -> subprocess.Popen[bytes]:
+        """Start one of the helpers; its log is ``name.log``."""
+        assert self._lease is not None and self._folder is not None
+        with (self._folder / f"{name}.log").open("ab") as log:
+            environ = {**binaries.environment(), **self._lease.environment(), **(extra or {})}
+            process = subprocess.Popen(
+                command,
+                stdin=stdin,
+                stdout=log if stdout is None else stdout,
+                stderr=log,
+                env=environ,
+                start_new_session=True,
+            )
+        self._parts[name] = process
+        self._lease.own_process(process.pid)
+        return process
+
+    def _launch(self, member: Member) -> None:
+        assert self._lease is not None and self._folder is not None
+        command = [
+            self._program(member.name),
+            *("--data-dir", str(self._folder / member.name)),
+            *("--listen-peer-urls", f"http://{HOST}:{member.peer}"),
+            *("--listen-client-urls", f"http://{HOST}:{member.client}"),
+            *("--advertise-client-urls", f"http://{HOST}:{member.client}"),
+            *self._launch_flags(member.name, self._lease.id),
+        ]
+        # http only: etcd's own client connections, and gRPC, look at HTTPS_PROXY
+        proxy = {"HTTP_PROXY": f"socks5://{HOST}:{member.front}"}
+        with member.log.open("ab") as log:
+            # a session of its own: Ctrl-C in a terminal is for kchaos, which then ends its members
+            member.process = subprocess.Popen(
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env=binaries.environment() | self._lease.environment() | proxy,
+                cwd=self._folder,
+                start_new_session=True,
+            )
+        member.paused = member.killed = False
+        self._lease.own_process(member.process.pid)
+
+    def _wait_for_toxiproxy(self, toxiproxy: Toxiproxy) -> str:
+        process = self._parts["toxiproxy"]
+        host, _, port = toxiproxy.address.rpartition(":")
+
+        def ready() -> bool:
+            if process.poll() is not None:
+                self._ended("Toxiproxy", "toxiproxy")
+            return _listens(host, int(port))
+
+        _until(ready, "Toxiproxy does not answer")
+        if process.poll() is not None:  # another program answered on its port
+            self._ended("Toxiproxy", "toxiproxy")
+        return toxiproxy.version()
+
+    def _send_to_front(self, front: subprocess.Popen[bytes], line: str) -> None:
+        assert front.stdin is not None
+        try:
+            front.stdin.write(line.encode() + b"\n")
+            front.stdin.flush()
+        except BrokenPipeError:
+            self._ended("the SOCKS front", "front")
+
+    def _wait_for_front(self, front: subprocess.Popen[bytes]) -> Mapping[str, int]:
+        assert front.stdout is not None
+        self._send_to_front(front, self._routes())
+        line = front.stdout.readline()
+        if not line:
+            self._ended("the SOCKS front", "front")
+        ports: dict[str, int] = json.loads(line)
+        return ports
+
+    def _ended(self, what: str, log: str) -> None:
+        why = reason(self._text(log))
+        raise (_PortTaken if "taken by another program" in why else HarnessError)(f"{what} has ended: {why}")
+
+    def _wait_for_members(self, good: Callable[[Member], bool]) -> None:
+        waiting = dict(self._running)
+
+        def ready() -> bool:
+            self._check_not_stopping()
+            for name, member in tuple(waiting.items()):
+                if member.process is not None and member.process.poll() is not None:
+                    if full := ended_on_full_disk(name, member.log):
+                        raise HarnessError(full)
+                    self._ended(f"etcd {name}", name)
+                if good(member):
+                    del waiting[name]
+            return not waiting
+
+        try:
+            _until(ready, "")
+        except TimeoutError:
+            raise not_serving(waiting, READY_WITHIN_S, self._text(next(iter(waiting)))) from None
+
+    # members
+
+    def endpoint(self, member: str) -> str:
+        """Return a member's client address as host:port; it survives restarts."""
+        return f"{HOST}:{self._member(member).client}"
+
+    def kill(self, member: str) -> None:
+        """Send SIGKILL to a member, if it is running, and wait until it is gone."""
+        with self._lock:
+            process = self._process(member)
+            if process.poll() is None:  # if it is already dead, kchaos did not kill it
+                self._member(member).killed = True
+            process.kill()
+            process.wait()
+
+    def shut_down(self, member: str) -> bool:
+        """As in :class:`kchaos.etcd.cluster.cluster.Cluster`."""
+        with self._lock:
+            process = self._process(member)
+            self._member(member).killed |= process.poll() is None
+            process.terminate()
+        try:
+            process.wait(STOPS_WITHIN_S)
+        except subprocess.TimeoutExpired:
+            self.kill(member)
+            return False
+        return True
+
+    def configure(self, member: str, launch: Launch) -> None:
+        """As in :class:`kchaos.etcd.cluster.cluster.Cluster`."""
+        super().configure(member, launch)
+        self._send_to_front(self._parts["front"], self._routes())
+
+    def cannot_restore(self) -> str:
+        """As in :class:`kchaos.etcd.cluster.cluster.Cluster`."""
+        version = self.version("m1")
+        return "" if restore_tool.find(self._program("m1"), version) else restore_tool.missing(version)
+
+    def restore(self, snapshot: bytes) -> None:
+        """As in :class:`kchaos.etcd.cluster.cluster.Cluster`."""
+        assert self._folder is not None
+        tool, file = restore_tool.find(self._program("m1"), self.version("m1")), self._folder / "snapshot.db"
+        file.write_bytes(snapshot)
+        token = uuid.uuid4().hex  # the members' ids follow from it
+        for member in self.members:
+            self.wipe(member)
+            restore_tool.run(tool, file, self._folder / member, self._identity_flags(member, token))
+
+    def database_exists(self, member: str) -> bool | None:
+        """As in :class:`kchaos.etcd.cluster.cluster.Cluster`."""
+        process = self._process(member)
+        return database_exists(process.pid) if process.poll() is None else None
+
+    def restart(self, member: str) -> None:
+        """Restart a stopped member, and wait until it has read its data. Raises HarnessError if it exits at once."""
+        with self._lock:
+            found = self._member(member)
+            if self._process(member).poll() is None:
+                return
+            before = found.log.stat().st_size
+            self._launch(found)
+            process = self._process(member)
+
+            def ready() -> bool:
+                ended = process.poll() is not None
+                with found.log.open("rb") as log:
+                    log.seek(before)
+                    text = log.read().decode(errors="replace")
+                if ended:
+                    full = ended_on_full_disk(member, found.log)
+                    raise HarnessError(full) if full else exited(member, text)
+                return STARTED in text
+
+            with suppress(TimeoutError):  # much data or a slow machine: callers check whether it serves
+                _until(ready, "", RECOVERS_WITHIN_S)
+
+    def wipe(self, member: str) -> None:
+        """As in :class:`kchaos.etcd.cluster.cluster.Cluster`."""
+        with self._lock:
+            self.kill(member)
+            assert self._folder is not None
+            remove(self._folder / member)
+            self.configure(member, self.launch(member)._replace(joins=self.members))
+        self._traffic.replaced(member)
+
+    def pause(self, member: str) -> None:
+        """Send SIGSTOP to a member, if it is running, and wait until it has stopped."""
+        self._signal(member, signal.SIGSTOP, True)
+
+    def resume(self, member: str) -> None:
+        """Send SIGCONT to a member, unless it has exited."""
+        self._signal(member, signal.SIGCONT, False)
+
+    def _signal(self, member: str, number: int, stopped: bool) -> None:
+        import psutil
+
+        with self._lock:
+            process = self._process(member)
+            if process.poll() is not None:
+                return
+            process.send_signal(number)
+            self._member(member).paused = stopped
+            with suppress(psutil.NoSuchProcess, TimeoutError):
+                watched = psutil.Process(process.pid)
+                _until(lambda: (watched.status() == psutil.STATUS_STOPPED) == stopped, "", 1.0)
+
+    def state(self, member: str) -> str:
+        """Return running, paused or exited. Raises HarnessError if Toxiproxy or the SOCKS front has ended."""
+        found = self._member(member)
+        for name, process in self._parts.items():
+            if process.poll() is not None:
+                raise HarnessError(f"{name} of the cluster has ended by itself: {reason(self._text(name))}")
+        if self._process(member).poll() is not None:
+            return "exited"
+        return "paused" if found.paused else "running"
+
+    def disturbed(self, member: str) -> str:
+        """As in :class:`kchaos.etcd.cluster.cluster.Cluster`."""
+        import psutil
+
+        with self._lock:
+            found, process = self._member(member), self._process(member)
+            code = process.poll()
+            if code is not None:
+                return "" if found.killed else from_outside(member, code) or ended_on_full_disk(member, found.log)
+            with suppress(psutil.NoSuchProcess):
+                if not found.paused and psutil.Process(process.pid).status() == psutil.STATUS_STOPPED:
+                    return paused_from_outside(member)
+            return ""
+
+    def log(self, member: str) -> str:
+        """Return a member's log, across all restarts."""
+        return self._text(self._member(member).name)
+
+    def keep_logs(self, folder: Path) -> Sequence[Path]:
+        """Copy the logs of all members and proxies into a folder, creating it if needed."""
+        if self._folder is None:
+            raise HarnessError("the cluster is not started, and has no logs")
+        try:
+            folder.mkdir(parents=True, exist_ok=True)
+            return [Path(shutil.copy2(path, folder)) for path in sorted(self._folder.glob("*.log"))]
+        except OSError as error:
+            raise HarnessError(f"the logs can't be saved in {folder}: {error.strerror}") from error
+
+    def _text(self, name: str) -> str:
+        if self._folder is None:
+            raise HarnessError("the cluster is not started, and has no logs")
+        return (self._folder / f"{name}.log").read_text(encoding="utf-8", errors="replace")
+
+    def _member(self, member: str) -> Member:
+        self._check_member(member)
+        if member not in self._running:
+            raise HarnessError("the cluster is not started")
+        return self._running[member]
+
+    def _process(self, member: str) -> subprocess.Popen[bytes]:
+        process = self._member(member).process
+        if process is None:
+            raise HarnessError("the cluster is not started")
+        return process
+
+
+def _until(ready: Callable[[], bool], late: str, within_s: float = 0.0) -> None:
+    """Poll until ``ready`` is true, for at most ``within_s`` (0: :data:`READY_WITHIN_S`).
+
+    Then raise HarnessError with the message ``late``, or TimeoutError if that is empty.
+    """
+    within_s = within_s or READY_WITHIN_S
+    until = time.monotonic() + within_s
+    while not ready():
+        if time.monotonic() > until:
+            raise HarnessError(f"{late} within {within_s:g} s") if late else TimeoutError
+        time.sleep(POLL_S)
+
+
+def _listens(host: str, port: int) -> bool:
+    import socket
+
+    with socket.socket() as probe:
+        probe.settimeout(1.0)
+        return probe.connect_ex((host, port)) == 0

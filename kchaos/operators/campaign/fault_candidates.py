@@ -1,0 +1,276 @@
+"""The faults to try, worked out from a run without faults: all crash points, and the others worst first."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from typing import TypeVar
+
+from kchaos.history.operator.steps import CRASHES, KINDS, Fault
+from kchaos.history.operator.trace import ACTOR, HOUSEKEEPING, WRITES, Call, Trace
+from kchaos.models.api.tree import Obj, get
+from kchaos.operators.proxy.recording import key_of_call
+from kchaos.operators.trial.external_actors import foreign_change
+
+T = TypeVar("T")
+Faults = tuple[Fault, ...]
+SHARES = {"stale-view": 4, "old-list": 2, "missed-events": 2, "conflict": 2, "timeout": 2, "server-error": 3}
+"""How many of a kind are tried in each round; else one."""
+ONCE = ("lost-leadership", "node-loss", "bookmarks-only")
+"""These take long or seldom differ, so all but the first come last."""
+LONGEST_LEASE_S = 150
+_NOT_RESTORED = frozenset({"pods", "jobs", "persistentvolumeclaims", "persistentvolumes", "namespaces", "nodes"})
+"""A controller is right not to make these again, or another fault covers them."""
+
+
+def candidates(baseline: Trace, twins: Sequence[Trace] = ()) -> dict[str, list[Faults]]:
+    """Return all that can be tried, by kind. ``twins`` are other runs without faults, which show what is random."""
+    plan = _Plan(baseline, twins)
+    found: dict[str, list[Faults]] = {
+        **{kind: [(plan.at(kind, call),) for call in plan.writes] for kind in CRASHES},
+        "stale-view": [(one, Fault(kind="resync", operation=one.operation)) for one in plan.stale_views()],
+        **{kind: [(one,) for one in dict.fromkeys(faults)] for kind, faults in plan.others()},
+    }
+    found["timeout"] = _in_turn(found["timeout"], plan.unseen_creates())
+    return {kind: found[kind] for kind in KINDS if found.get(kind)}
+
+
+def in_order(possible: dict[str, list[Faults]], others: int | None) -> list[Faults]:
+    """Return all crash points and so many other faults, taking turns, so that a short budget sees all kinds."""
+    crashes = _in_turn(*(possible.get(kind, []) for kind in CRASHES))
+    ranked = [
+        (len(faults) + at if at and kind in ONCE else at // SHARES.get(kind, 1), kind not in ONCE, one)
+        for kind, faults in possible.items()
+        if kind not in CRASHES
+        for at, one in enumerate(faults)
+    ]
+    rest = [one for *_, one in sorted(ranked, key=lambda entry: entry[:2])][:others]
+    return _in_turn(crashes, rest)
+
+
+def last_operation(faults: Faults, baseline: Trace) -> int:
+    """Return how far a run goes: one operation beyond its faults, which shows what they have left in memory.
+
+    After a crash at the last write of an operation it goes to the end, to show what a new start has forgotten.
+    """
+    fault, end = faults[0], len(baseline.stages) - 1
+    writes = [call.point for call in baseline.calls if call.operation == fault.operation and _is_write(call)]
+    if fault.kind == "crash-answered" and writes[-1:] == [fault.at]:
+        return end
+    return min(end, max(one.until or one.operation for one in faults) + 1)
+
+
+def _is_write(call: Call) -> bool:
+    return call.point is not None and call.verb in WRITES
+
+
+def _in_turn(*lists: Sequence[T]) -> list[T]:
+    return [one for turn in itertools.zip_longest(*lists) for one in turn if one is not None]
+
+
+def _varied(items: Iterable[T], sort: Callable[[T], Hashable]) -> list[T]:
+    """Return the first of each sort, then the second of each, and so on."""
+    seen: Counter[Hashable] = Counter()
+    ranked = []
+    for item in items:
+        ranked.append((seen[sort(item)], item))
+        seen[sort(item)] += 1
+    return [item for _, item in sorted(ranked, key=lambda entry: entry[0])]
+
+
+class _Plan:
+    def __init__(self, baseline: Trace, twins: Sequence[Trace]) -> None:
+        self._trace, self._twins = baseline, twins
+        self._last = len(baseline.stages) - 1
+        writes = sorted(filter(_is_write, baseline.calls), key=lambda call: not call.revision)
+        self.writes = _varied(writes, lambda call: (self._sort(call), not call.revision))
+        points = [{(call.operation, call.point) for call in twin.calls} for twin in twins]
+        self._usual = [
+            call
+            for call in baseline.calls
+            if call.operation and call.point and all((call.operation, call.point) in one for one in points)
+        ]
+        """The requests that do not depend on timing."""
+        self._working = [call for call in self._usual if call.verb in WRITES]
+        watches = (call for call in baseline.calls if (call.verb, call.code) == ("watch", 200))
+        self._watched = {call.resource for call in watches} - HOUSEKEEPING
+        creates = (call for call in self._working if call.verb == "create" and self._is_random(call))
+        self._random_creates = _varied(creates, lambda call: call.resource)
+        done = [at for at, stage in enumerate(baseline.stages) if at and stage.ended != "refused"]
+        self._operations = _varied(done, lambda at: baseline.operations[at].verb)
+
+    @staticmethod
+    def at(kind: str, call: Call, resource: str = "", until: int | None = None, key: str = "") -> Fault:
+        return Fault(kind=kind, operation=call.operation, at=call.point, resource=resource, until=until, key=key)
+
+    def _sort(self, call: Call) -> Hashable:
+        return self._trace.operations[call.operation].verb, call.verb, call.resource, call.subresource
+
+    def _worst_first(self, calls: Iterable[Call]) -> list[Call]:
+        def harm(call: Call) -> int:
+            return (
+                0 if call.verb == "create" and self._is_random(call) else {"delete": 1, "create": 2}.get(call.verb, 3)
+            )
+
+        return _varied(sorted(calls, key=harm), self._sort)
+
+    def _is_random(self, call: Call) -> bool:
+        return self._is_random_key(call.resource, key_of_call(call))
+
+    def _is_random_key(self, resource: str, key: str) -> bool:
+        return any(
+            all((commit.resource, commit.key) != (resource, key) for commit in twin.commits) for twin in self._twins
+        )
+
+    def _changed(self, operation: int) -> list[str]:
+        """Return the watched tables that change in an operation, the first change first."""
+        stages = self._trace.stages
+        low, high = stages[operation - 1].revision, stages[operation].revision
+        changed = (commit.resource for commit in self._trace.commits if low < commit.rv <= high)
+        return [resource for resource in dict.fromkeys(changed) if resource in self._watched]
+
+    def stale_views(self) -> list[Fault]:
+        own = self._worst_first(call for call in self._working if call.revision and call.resource in self._watched)
+        short = [self.at("stale-view", call, call.resource) for call in own]
+        long = [
+            self.at("stale-view", call, call.resource, call.operation + 1)
+            for call in own
+            if call.operation < self._last and self._trace.operations[call.operation].verb != "delete"
+        ]
+        beneath = [
+            Fault(kind="stale-view", operation=at, resource=resource)
+            for at in self._operations
+            for resource in self._changed(at)[1:]
+            if not any((call.operation, call.resource) == (at, resource) for call in own)
+        ]
+        return list(dict.fromkeys(_in_turn(short[::2], short[1::2], long, beneath)))
+
+    def others(self) -> Iterator[tuple[str, Iterable[Fault]]]:
+        writes, operations = self._worst_first(self._working), self._operations
+        reads = [call for call in self._usual if call.verb not in WRITES]
+        requests = _varied([*writes, *reads], self._sort)
+        firsts = _varied(self._working, lambda call: call.operation)[: len({one.operation for one in self._working})]
+        watching = operations if self._watched else []
+        changes = [(at, resource, rank) for at in operations for rank, resource in enumerate(self._changed(at))]
+        changes = _varied(
+            sorted(changes, key=lambda one: (bool(one[2]), self._trace.operations[one[0]].verb != "delete")),
+            lambda one: (self._trace.operations[one[0]].verb, one[1]),
+        )
+        written = {(call.operation, call.resource) for call in writes}
+        yield "old-list", self._old_lists(firsts)
+        missed = [Fault(kind="missed-events", operation=at, resource=one) for at, one, _ in changes]
+        yield "missed-events", _in_turn(missed, list(self._replacements("missed-events")))
+        yield (
+            "late-events",
+            (
+                Fault(kind="late-events", operation=at, resource=one)
+                for at, one, _ in sorted(changes, key=lambda change: (change[0], not change[2]))
+                if (at, one) in written
+            ),
+        )
+        whole = [Fault(kind="downtime", operation=at) for at in self._deletes_first(operations)]
+        yield "downtime", _in_turn(whole, list(self._before_finalizers()), list(self._replacements("downtime")))
+        for kind in ("doubled-events", "bookmarks-only", "resync"):
+            yield kind, (Fault(kind=kind, operation=at) for at in watching)
+        yield "expired-watch", (self.at("expired-watch", call) for call in firsts if self._watched)
+        yield "conflict", (self.at("conflict", call) for call in writes if call.versioned)
+        yield "timeout", (self.at("timeout", call) for call in writes)
+        for kind in ("server-error", "throttled"):
+            yield kind, (self.at(kind, call) for call in requests)
+        yield "webhook-down", (self.at("webhook-down", call) for call in _varied(writes, lambda call: call.resource))
+        yield "lost-leadership", (self.at("lost-leadership", call) for call in writes if self._holds_a_lease())
+        yield from self._foreign()
+
+    def _deletes_first(self, operations: list[int]) -> list[int]:
+        return sorted(operations, key=lambda at: self._trace.operations[at].verb != "delete")
+
+    def _replacements(self, kind: str) -> Iterator[Fault]:
+        """Yield a fault that hides both a deletion and the next create, unless a finalizer is in the way of that."""
+        operations, stages = self._trace.operations, self._trace.stages
+        for at in range(1, self._last):
+            if (operations[at].verb, operations[at + 1].verb) == ("delete", "apply"):
+                first = next((one for one in self._trace.commits if one.rv > stages[at - 1].revision), None)
+                if first is not None and first.type == "DELETED" and (kind == "downtime" or self._changed(at)):
+                    resource = "" if kind == "downtime" else first.resource
+                    yield Fault(kind=kind, operation=at, resource=resource, until=at + 1)
+
+    def _before_finalizers(self) -> Iterator[Fault]:
+        """Yield a stop until the deletion at each create that the controller must undo, and has no finalizer for."""
+        trace = self._trace
+        deletion = min((at for at in self._operations if trace.operations[at].verb == "delete"), default=0)
+        commits = {one.rv: one for one in trace.commits}
+        unguarded: list[Call] = []
+        for call in self._working:
+            if (commit := commits.get(call.revision)) is None or call.operation >= deletion:
+                continue
+            meta = commit.obj["metadata"]
+            if commit.prev is not None and meta.get("finalizers") and not commit.prev["metadata"].get("finalizers"):
+                yield from (self.at("downtime", one, until=deletion) for one in unguarded)
+                return
+            goes = commit.key not in trace.stages[deletion].state.get(commit.resource, ())
+            if commit.prev is None and goes and not meta.get("ownerReferences"):
+                unguarded.append(call)
+
+    def _holds_a_lease(self) -> bool:
+        leases = (one.obj for one in self._trace.commits if (one.resource, one.actor) == ("leases", ACTOR))
+        return any(0 < get(lease, "spec", "leaseDurationSeconds", default=0) <= LONGEST_LEASE_S for lease in leases)
+
+    def _old_lists(self, firsts: list[Call]) -> Iterator[Fault]:
+        """Yield first the moments of a deletion, shown when an object of that name is back."""
+        if not any(call.cached and call.verb != "get" for call in self._trace.calls):
+            return
+        stages = self._trace.stages
+        deletions = [call for call in self._working if call.verb in ("delete", "deletecollection")]
+        yield from (self.at("old-list", call) for call in self._random_creates[:1])
+        for call in _varied(deletions, lambda one: one.operation):
+            key, later = key_of_call(call), range(call.operation + 1, self._last + 1)
+            back = (at for at in later if key in stages[at].state.get(call.resource, ()))
+            if (until := next(back, later[0] if later else None)) is not None:
+                first = next(one for one in firsts if one.operation == call.operation)
+                yield self.at("old-list", first, until=until)
+                yield self.at("old-list", call, until=until)
+        yield from (self.at("old-list", call) for call in self._random_creates[1:2])
+        for call in sorted(firsts, key=lambda one: self._trace.operations[one.operation].verb != "delete"):
+            yield self.at("old-list", call, until=min(call.operation + 1, self._last))
+        yield from (self.at("old-list", call) for call in self._worst_first(self._working))
+
+    def unseen_creates(self) -> list[Faults]:
+        """Return the one pair that is tried: a create that seems to fail sets no expectation against a stale view."""
+        watched = (call for call in self._random_creates if call.resource in self._watched)
+        return [(self.at("timeout", call), self.at("stale-view", call, call.resource)) for call in watched]
+
+    def _foreign(self) -> Iterator[tuple[str, Iterable[Fault]]]:
+        made = [
+            (call, obj, self._pattern(call.resource, key_of_call(call), obj))
+            for call in self._working
+            for commit in self._trace.commits
+            if (commit.rv, commit.type) == (call.revision, "ADDED")
+            and (obj := self._trace.stages[call.operation].state.get(call.resource, {}).get(commit.key)) is not None
+        ]
+        made = _varied(made, lambda one: one[0].resource)
+        for kind, fits in (
+            ("foreign-delete", lambda resource, _: resource not in _NOT_RESTORED),
+            ("foreign-change", foreign_change),
+        ):
+            chosen = [(call, key) for call, obj, key in made if fits(call.resource, obj)]
+            resting = [Fault(kind=kind, operation=one.operation, resource=one.resource, key=key) for one, key in chosen]
+            yield kind, [*resting, *(self.at(kind, call, call.resource, key=key) for call, key in chosen)]
+        pods = [
+            (at, self._pattern("pods", key, pod))
+            for at in sorted(self._operations)
+            for key, pod in sorted(self._trace.stages[at].state.get("pods", {}).items())
+            if get(pod, "status", "phase") == "Running"
+        ]
+        first = {key: at for at, key in reversed(pods)}
+        for kind in ("pod-loss", "node-loss"):
+            yield kind, [Fault(kind=kind, operation=first[key], resource="pods", key=key) for _, key in pods]
+
+    def _pattern(self, resource: str, key: str, obj: Obj) -> str:
+        """Return a key with a star for the part that differs from run to run."""
+        if not obj["metadata"].get("generateName") and not self._is_random_key(resource, key):
+            return key
+        others = [one.key for twin in self._twins for one in twin.commits if one.resource == resource]
+        stems = [key[: found.end()] for found in re.finditer(r"[-/.]", key)]
+        return next((stem for stem in reversed(stems) if any(one.startswith(stem) for one in others)), "") + "*"

@@ -1,0 +1,77 @@
+"""How much a campaign on a controller tries, and what it tells its caller meanwhile."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.errors import InvalidScenario
+from kchaos.harness.durations import seconds_of
+from kchaos.history.operator.steps import FAMILIES, KINDS, Fault
+from kchaos.history.operator.trace import Problem
+from kchaos.operators.campaign.outcome import CampaignOutcome, Tried
+from kchaos.operators.trial.job import DOUBT_S, PATIENCE_S
+
+OTHERS = 60
+"""How many faults are tried beside the crash points, unless a budget is given."""
+REPEATS = 20
+GROUPS = {**FAMILIES, "none": (), "all": tuple(KINDS)}
+
+
+class Options(NamedTuple):
+    """``budget`` is None for all crash points and :data:`OTHERS`; one without limits means all there is."""
+
+    kinds: frozenset[str] = frozenset(KINDS)
+    budget: BudgetOption | None = None
+    patience_s: float = PATIENCE_S
+    repeats: int = REPEATS
+    jobs: int | None = None
+
+    @classmethod
+    def of(
+        cls,
+        faults: str | Sequence[str] | None = None,
+        budget: str | int | None = None,
+        patience: str | float | None = None,
+        repeats: int | None = None,
+        jobs: int | None = None,
+    ) -> Options:
+        """Read the values of the command's options. Raises InvalidScenario."""
+        patience_s = PATIENCE_S if patience is None else seconds_of(str(patience), "--patience")
+        if patience_s < DOUBT_S:
+            raise InvalidScenario(f"--patience {patience} is too short to tell", hint=f"write {DOUBT_S:g}s or more")
+        return cls(
+            frozenset(KINDS) if faults is None else _kinds(faults.split(",") if isinstance(faults, str) else faults),
+            None if budget is None else BudgetOption() if budget == "all" else BudgetOption.of(str(budget)),
+            patience_s,
+            REPEATS if repeats is None else repeats,
+            jobs,
+        )
+
+
+def _kinds(names: Sequence[str]) -> frozenset[str]:
+    found: set[str] = set()
+    for name in map(str.strip, names):
+        if name not in KINDS and name not in GROUPS:
+            close = difflib.get_close_matches(name, [*KINDS, *GROUPS], 1)
+            hint = f"did you mean {close[0]}?" if close else f"write some of {', '.join([*GROUPS, *KINDS])}"
+            raise InvalidScenario(f"no fault of a controller is called {name!r}", hint=hint)
+        found.update(GROUPS.get(name, (name,)))
+    return frozenset(found)
+
+
+class Listener(NamedTuple):
+    """Gets the news of a campaign."""
+
+    learnt: Callable[[CampaignOutcome], None] = lambda _: None
+    """After the runs without faults."""
+    found: Callable[[Problem, str], None] = lambda *_: None
+    """With a new problem and what has struck, before it is shrunk and repeated."""
+    progress: Callable[[str], None] = lambda _: None
+    """With what is being done."""
+    began: Callable[[tuple[Fault, ...], int], None] = lambda *_: None
+    """With the faults of a run of the sweep, and the number of all that are planned."""
+    tried: Callable[[Tried], None] = lambda _: None
+    """With what has come of them."""

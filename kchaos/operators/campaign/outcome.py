@@ -1,0 +1,73 @@
+"""All that a campaign on a controller has found out. ``result.py`` makes the published document of it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Literal, NamedTuple
+
+from kchaos.history.operator.steps import Fault
+from kchaos.history.operator.trace import Problem, Trace
+from kchaos.operators.setup import Case, Setup
+
+if TYPE_CHECKING:
+    from kchaos.operators.checks.role import RoleResult
+
+
+class Tried(NamedTuple):
+    """One run with faults. ``text`` says what struck; ``root`` is that of its worst problem."""
+
+    faults: tuple[Fault, ...]
+    ended: Literal["held", "problem", "healed late", "not reached", "not run"]
+    text: str = ""
+    id: str = ""
+    root: str = ""
+
+
+@dataclass(slots=True)
+class Proof:
+    """A finding, with the smallest case that shows it."""
+
+    problem: Problem
+    case: Case
+    trace: Trace
+    """A run of ``case`` that shows ``problem``."""
+    repeats: tuple[int, int] = (0, 0)
+    """How often it came when ``case`` was run again, of how many runs."""
+    controls: tuple[int, int] = (0, 0)
+    """The same without the faults."""
+    control: Trace | None = None
+    """A run of the case without its faults."""
+    waited_s: float = 0.0
+    """If it may heal: the longest time for which it was seen not to."""
+    also: list[tuple[Fault, ...]] = field(default_factory=list)
+    """All faults that have shown it. They refer to the campaign's operations, not to the case's."""
+    instead: list[Problem] = field(default_factory=list)
+    """In a replay that does not show the finding: the other errors that it shows."""
+
+
+@dataclass(slots=True)
+class CampaignOutcome:
+    """Filled in as the campaign goes on, so that it can be reported after Ctrl-C."""
+
+    setup: Setup
+    baseline: Trace | None = None
+    """The run without faults whose writes are the crash points."""
+    references: int = 0
+    """How many runs without faults were made."""
+    left_out: tuple[str, ...] = ()
+    """The fields that differ between them, and so are not compared."""
+    tried: list[Tried] = field(default_factory=list)
+    possible: dict[str, int] = field(default_factory=dict)
+    """By kind of fault, how many there are to try."""
+    proofs: list[Proof] = field(default_factory=list)
+    role: RoleResult | None = None
+    waits: list[str] = field(default_factory=list)
+    """Sentences on how the controller's own waits have bounded what was tried."""
+    notes: list[str] = field(default_factory=list)
+    reasons: list[str] = field(default_factory=list)
+    """Why the verdict cannot be pass, apart from findings."""
+    interrupted: bool = False
+    signal: KeyboardInterrupt | None = None
+    """What has interrupted it."""
+    jobs: int = 1
+    duration_s: float = 0.0

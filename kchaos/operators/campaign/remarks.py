@@ -1,0 +1,69 @@
+"""What a campaign must say about itself: what it could not try, and how the controller's waits have bounded it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+
+from kchaos.harness.words import counted, listed
+from kchaos.history.operator.steps import CRASHES
+from kchaos.history.operator.trace import Trace
+from kchaos.operators.campaign.outcome import CampaignOutcome
+from kchaos.operators.trial.job import Pace
+from kchaos.operators.trial.refusals import missing_kinds
+
+NOTABLE_S = 0.9
+
+
+def notes_of(baseline: Trace) -> Iterator[str]:
+    """Yield what a run without faults shows of the inputs."""
+    for operation, stage in zip(baseline.operations, baseline.stages, strict=False):
+        if stage.ended == "refused":
+            yield f"The generated operation “{operation.title}” was refused, and had no effect: {stage.why}"
+    if missing := missing_kinds(baseline):
+        yield f"It looked for {listed(missing, 4)}, which no CustomResourceDefinition declares, and went on without."
+
+
+def gaps_of(outcome: CampaignOutcome, kinds: Collection[str]) -> Iterator[str]:
+    """Yield why a campaign that has run to its end cannot pass."""
+    baseline = outcome.baseline
+    assert baseline is not None
+    if len(baseline.stages) < len(baseline.operations):
+        title = baseline.operations[len(baseline.stages) - 1].title
+        yield f"even without faults the run ends at “{title}”, so later operations were not tried"
+    left = sum(one.ended == "not run" and one.faults[0].kind in CRASHES for one in outcome.tried)
+    if left:
+        yield f"the budget ended with {counted(left, 'crash point')} left; raise it, or leave it out"
+    if kinds and not any(one.ended not in ("not run", "not reached") for one in outcome.tried):
+        yield "none of the chosen faults could strike this controller"
+
+
+def waits_of(
+    outcome: CampaignOutcome, pace: Pace, healed_s: Mapping[str, float], late_s: Mapping[int, float], patience_s: float
+) -> list[str]:
+    """Return sentences on the controller's back-offs and timers."""
+    found, baseline = [], outcome.baseline
+    assert baseline is not None
+    if (pause_s := max(pace.pauses_s)) > NOTABLE_S:
+        found.append(
+            f"Without faults it pauses for up to {pause_s:.0f} s between two changes, which each run waited for."
+        )
+    for operation, seconds in sorted(late_s.items()):
+        found.append(
+            f"After “{baseline.operations[operation].title}” it made further changes after a pause of {seconds:.0f} s. "
+            "They were no crash points: give --ready a condition that holds only then."
+        )
+    if healed_s:
+        kinds = sorted(healed_s, key=lambda kind: -healed_s[kind])
+        found.append(
+            f"After {listed(kinds, 4)} it took up to {healed_s[kinds[0]]:.0f} s to reach the right state, "
+            "by a back-off or a timer."
+        )
+    if any(one.waited_s and one.problem.severity != "info" and one.case.faults for one in outcome.proofs):
+        found.append(
+            f"A wrong end state was given {patience_s:g} s to heal. If its back-off or resync is longer, "
+            "raise --patience."
+        )
+    if len(baseline.stages) > 1:
+        shortest_s = min(stage.waited_s for stage in baseline.stages[1:] if stage.ended != "refused")
+        found.append(f"What it does after more than {shortest_s:.0f} s of silence may not have been tried.")
+    return found

@@ -1,0 +1,58 @@
+"""The mistakes that `kchaos run` finds in manifests, looked for in the objects that a controller has made."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+import yaml
+
+from kchaos.engine.lint.manifests import manifest_notes
+from kchaos.engine.simulation.boot import Boot, ready_counts, services_of
+from kchaos.models.api.ids import object_id
+from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.manifests.load import Loaded, Manifest
+from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.stand_ins import StandIns
+
+_AROUND = (
+    *("services", "configmaps", "secrets", "serviceaccounts", "persistentvolumeclaims", "namespaces", "pods"),
+    *("deployments", "statefulsets", "daemonsets", "networkpolicies", "roles", "clusterroles"),
+)
+"""What the objects may refer to."""
+_NO_FILE = yaml.compose("{}")
+_WORDS = {" of these files": "", "is not in these files": "does not exist", "; assumed to exist": ""}
+_OF_SAMPLES = ("KC325",)
+"""Autoscalers need the requests that samples tend to leave out."""
+
+
+def lint(cluster: Cluster, made: Iterable[tuple[str, str]]) -> Iterator[Note]:
+    """Yield the notes on these objects, by table and key. What production may well provide is only info."""
+    store = cluster.control.store
+    found = [(table, obj) for table, key in made if (obj := store.get(table, key)) is not None]
+    own = {object_id(obj): Manifest(obj, "", 0, _NO_FILE) for table, obj in found if "." not in table}
+    if not own:
+        return
+    around = [obj for table in _AROUND for obj in store.table(table).values() if object_id(obj) not in own]
+    # As with any operator, pods may get their labels later, so only a likely typo in a selector counts.
+    operator = {"apiVersion": "kchaos.dev/v1", "kind": "Controller", "metadata": {"name": "controller"}}
+    image = cluster.image()
+    resources = [obj for name, table in image.store.tables.items() if "." in name for obj in table.values()]
+    custom = tuple(Manifest(obj, "", 0, _NO_FILE, pods=obj is operator) for obj in (operator, *resources))
+    services, backing, pods_behind = services_of(cluster)
+    booted = Boot(image, (), True, ready_counts(store), services, backing, {}, {}, pods_behind)
+    for note in manifest_notes(Loaded(tuple(own.values()), (), custom, (), (), StandIns()), booted, around):
+        if note.rule == "KC311" and note.object in own:
+            yield _reworded(note._replace(rule="KC310", message=note.message.rpartition(": ")[0]))
+        elif note.level in ("error", "warning") and note.rule != "KC311":
+            is_slip = note.rule == "KC319" and note.hint.startswith(("did you mean", "its keys are"))
+            counts = is_slip or (note.level == "error" and note.rule not in _OF_SAMPLES)
+            yield _reworded(note if counts else note._replace(level="info"))
+
+
+def _reworded(note: Note) -> Note:
+    message = note.message
+    for old, new in _WORDS.items():
+        message = message.replace(old, new)
+    return note._replace(
+        message=message, hint="" if "--context" in note.hint or "--topology" in note.hint else note.hint
+    )

@@ -1,0 +1,78 @@
+"""Reads the values of a saved case's Secrets again, from the files in which the user wrote them."""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+from pathlib import Path
+
+from kchaos.errors import InvalidScenario, Location
+from kchaos.models.api.ids import given_name, given_namespace, object_id
+from kchaos.models.api.tree import Obj, get, put
+from kchaos.models.manifests.stand_ins import is_secret
+from kchaos.operators.inputs.files import read_objects
+from kchaos.operators.inputs.steps import read_steps
+from kchaos.operators.setup import Setup
+
+PLACE = re.compile(r"(.+?)((?: \(rendered\))?:([0-9]+))")
+"""The file, all that follows it, and the line."""
+_VALUES = ("data", "stringData")
+
+
+class SecretFiles:
+    """Each file is read once, since a chart may make up other values each time."""
+
+    def __init__(self, setup: Setup, case: Path) -> None:
+        self._setup, self._case = setup, case
+        self._written = cache(self._read)
+
+    def revealed(self, secret: Obj, step: str) -> Obj:
+        """Return a Secret with the values that its file has now. ``step`` is its place in --then, if it has one."""
+        notes = get(secret, "metadata", "annotations", default={})
+        hidden = [key for key, text in notes.items() if re.match(r'stand-in:|\{"stand-in":', str(text))]
+        if not hidden and not any(secret.get(part) for part in _VALUES):
+            return secret
+        written = self._find(secret, step)
+        secret = {key: value for key, value in secret.items() if key not in _VALUES}
+        for key in hidden:
+            secret = put(
+                secret, get(written, "metadata", "annotations", key, default=""), "metadata", "annotations", key
+            )
+        return secret | {part: written[part] for part in _VALUES if written.get(part)}
+
+    def _find(self, secret: Obj, step: str) -> Obj:
+        name, place = given_name(secret), PLACE.fullmatch(step or self._setup.places.get(object_id(secret), ""))
+
+        def missing(why: str, hint: str = "put it back, or run `kchaos operator` again") -> InvalidScenario:
+            message = f"the values of Secret {name} are not saved in a case, and {why}"
+            return InvalidScenario(message, location=Location(str(self._case)), hint=hint)
+
+        if place is None or place[1] == "-":
+            raise missing("they came from no file", "put the Secret into a file, and run `kchaos operator` again")
+        path = Path(place[1])
+        if "(rendered)" in place[2]:  # a subchart needs the values of the chart around it
+            path = next((one for one in reversed(path.parents) if (one / "Chart.yaml").is_file()), path)
+        if not path.is_file() and not path.is_dir():
+            raise missing(f"{path} is gone")
+        found = [
+            (line, obj)
+            for line, obj in self._written(path, bool(step))
+            if given_name(obj) in (name, "") and given_namespace(obj) in (given_namespace(secret), "")
+        ]
+        exact = [obj for line, obj in found if line == int(place[3])]
+        if exact or (found and (len(found) == 1 or not step)):
+            return (exact or [obj for _, obj in found])[-1]
+        raise missing(f"{path} no longer has it" + (f" in line {place[3]}" if found else ""))
+
+    def _read(self, path: Path, has_steps: bool) -> list[tuple[int, Obj]]:
+        if not has_steps:  # its warnings were given when the case was found
+            found = read_objects([str(path)], self._setup.namespace, lambda _: None, needed=("Secret",))
+            return [(one.line, one.obj) for one in found if is_secret(one.obj)]
+        written = []
+        for step in read_steps(str(path)):
+            for text, one in step.targets:
+                obj = put(one.obj, re.split(r"[/\s]", text)[-1], "metadata", "name") if text else one.obj
+                kind = str(obj.get("kind") or (re.split(r"[/\s]", text)[0] if re.search(r"[/\s]", text) else "Secret"))
+                if kind.lower() in ("secret", "secrets") and step.verb != "delete":
+                    written.append((step.where.line, obj))
+        return written

@@ -1,0 +1,393 @@
+"""The result of a campaign on a controller: one versioned JSON document, from which all reports are built.
+
+Its reference is generated from the docstrings of these classes and their fields.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from pathlib import PurePath
+
+import msgspec
+
+from kchaos import __version__
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding, Verdict, fingerprint
+from kchaos.history.operator.steps import CRASHES, KINDS, Fault
+from kchaos.history.operator.trace import ACTOR, WRITES, Call, Trace
+from kchaos.models.security.attributes import VIRTUAL
+from kchaos.operators.campaign.outcome import CampaignOutcome, Proof, Tried
+from kchaos.operators.checks.cluster import accepted
+from kchaos.operators.checks.role import RoleResult
+from kchaos.operators.result.agreement import NOT_MODELLED, Compared, agreement
+from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.story import story
+from kchaos.operators.result.story_views import Past, ProblemWindow
+from kchaos.operators.result.view_chart import ViewChart, view_chart
+from kchaos.properties.operator.declared import END_STATE
+
+FORMAT = "kchaos-operator/1"
+CASE = ".case.json"
+"""The ending of a saved case."""
+NOT_RUN = "not run"
+OUTPUT_LINES, LINE = 30, 500
+"""Of each process, the last lines that are kept, and the characters of each."""
+
+
+class Output(msgspec.Struct, frozen=True, kw_only=True):
+    """What one process of the controller printed last."""
+
+    process: int
+    """Which start of the controller it was, from 1."""
+    lines: tuple[str, ...]
+    """Its last lines, of standard output and standard error."""
+
+
+class OperatorFinding(Finding, frozen=True, kw_only=True):
+    """One mistake of the controller, with its proof."""
+
+    fault: str = ""
+    """The kinds of the fewest faults that show it; empty if it needs none."""
+    t: float = 0.0
+    """When it showed, in real seconds since its run began."""
+    faults: tuple[str, ...] = ()
+    """The kind of the first fault of each run that has shown it, once each."""
+    examples: int = 1
+    """How many runs of the search showed it."""
+    replay: str = ""
+    """Case file for ``kchaos replay``; empty if there is none."""
+    test: str = ""
+    """A pytest file that fails while the finding shows; empty if there is none."""
+    details: tuple[str, ...] = ()
+    """Such as the fields that differ."""
+    repeats: tuple[int, int] = (0, 0)
+    """Runs of the case, as [showed it, all]."""
+    controls: tuple[int, int] = (0, 0)
+    """Runs of the case without its faults, as [showed it, all]."""
+    waited_s: float = 0.0
+    """For how long it was seen not to heal; 0 if waiting cannot help."""
+    chart: ViewChart | None = None
+    """The controller's view against the truth."""
+    output: tuple[Output, ...] = ()
+    """What the controller printed last in the run that the story tells."""
+
+
+class WriteResult(msgspec.Struct, frozen=True, kw_only=True):
+    """One write of the run without faults, and what a crash there did."""
+
+    operation: int
+    """The index of its operation."""
+    text: str
+    """What it writes."""
+    revision: int
+    """The revision that it committed; 0 if it changed nothing."""
+    unanswered: str
+    """After a crash before the answer: ``held``, ``healed late``, ``not reached``, ``not run``, or a finding's id."""
+    answered: str
+    """The same after a crash just after the answer."""
+
+
+class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
+    """One operation of the run without faults."""
+
+    title: str
+    """What the user does."""
+    verb: str
+    """``start``, ``apply``, ``patch`` or ``delete``."""
+    ended: str
+    """``quiet``, ``restless``, ``not-ready``, ``refused`` or ``not run``."""
+    why: str = ""
+    """What was not ready, or the refusal."""
+    duration_s: float = 0.0
+    """Real seconds until all was quiet."""
+    made: tuple[str, ...] = ()
+    """The objects that the controller had made and that existed then, as ``Kind/namespace/name``."""
+
+
+class WithoutFaults(msgspec.Struct, frozen=True, kw_only=True):
+    """The run without faults, with which all others are compared."""
+
+    runs: int
+    """How often it was made."""
+    start_s: float
+    """Real seconds from the start of the command to its first request."""
+    requests: int
+    """All requests of the controller."""
+    operations: tuple[OperationResult, ...]
+    """Each operation and its end state."""
+    writes: tuple[WriteResult, ...]
+    """Every write that succeeded, apart from housekeeping. Each is two crash points."""
+    refused: int
+    """Writes that the API server refused, as with a conflict. They change nothing, and are no crash points."""
+    housekeeping: dict[str, int]
+    """The other writes that are no crash points: ``events``, ``leases``, ``reviews`` (of tokens and rights), and
+    ``repeats`` of a write that it makes again and again."""
+    left_out: tuple[str, ...]
+    """Fields that differ between these runs, and so are not compared."""
+
+
+class FaultCount(msgspec.Struct, frozen=True, kw_only=True):
+    """One kind of fault."""
+
+    kind: str
+    """Its name, as ``--faults`` takes it."""
+    summary: str
+    """What it does."""
+    real: str
+    """Where a real cluster does the same."""
+    possible: int
+    """How many there were to try."""
+    tried: int
+    """How many struck."""
+    not_reached: int
+    """Runs in which the request that it waited for never came."""
+    found: dict[str, int]
+    """Runs that showed a problem, by its id."""
+
+
+class RunResult(msgspec.Struct, frozen=True, kw_only=True):
+    """One run with faults."""
+
+    fault: str
+    """The kinds of its faults."""
+    operation: int
+    """The index of the operation in which the first begins."""
+    text: str
+    """What struck."""
+    ended: str
+    """``held``, ``healed late``, ``not reached``, or a finding's id."""
+
+
+class OperatorResult(msgspec.Struct, frozen=True, kw_only=True):
+    """The document that ``kchaos operator --json`` prints and ``-o json`` writes to ``result.json``."""
+
+    format: str = FORMAT
+    """Always ``kchaos-operator/1``. The number changes when a field is removed or changes its meaning."""
+    kchaos: str = __version__
+    """Version of kchaos."""
+    verdict: str
+    """``pass``, ``fail`` or ``unknown``."""
+    exit_code: int
+    """Exit code for the verdict."""
+    reasons: tuple[str, ...] = ()
+    """Why the run cannot pass, apart from its findings."""
+    interrupted: bool = False
+    """Whether it was stopped early, for example by Ctrl-C."""
+    fail_on: Severity = Severity.ERROR
+    """Lowest severity that fails the run."""
+    name: str
+    """The controller's name."""
+    controller: str
+    """The command that starts the controller; empty if it ran inside a test."""
+    findings: tuple[OperatorFinding, ...] = ()
+    """All findings, the worst first."""
+    without_faults: WithoutFaults | None = None
+    """The run without faults; null if it was not finished."""
+    faults: tuple[FaultCount, ...] = ()
+    """Each kind of fault that was possible, the worst first."""
+    runs: tuple[RunResult, ...] = ()
+    """Each run of the search with a fault."""
+    role: RoleResult | None = None
+    """The smallest role; null if it was not found out."""
+    waits: tuple[str, ...] = ()
+    """How the controller's own waits have bounded what was tried."""
+    notes: tuple[str, ...] = ()
+    """Whatever else limits the result."""
+    agreement: tuple[Compared, ...] = ()
+    """How far the API server, and the built-in controllers that it met, agree with a real Kubernetes."""
+    not_modelled: tuple[str, ...] = ()
+    """What the cluster does not do."""
+    files: dict[str, str] = {}
+    """The paths of ``role.yaml`` and ``made.yaml`` by name, if they were written."""
+    jobs: int = 1
+    """How many runs were made at a time."""
+    duration_s: float = 0.0
+    """Real time that the campaign took, in seconds."""
+
+    def to_json(self) -> bytes:
+        """Return the document as indented JSON."""
+        return msgspec.json.format(msgspec.json.encode(self), indent=2) + b"\n"
+
+
+def result_of(outcome: CampaignOutcome, fail_on: Severity | str, replays: Mapping[int, str]) -> OperatorResult:
+    """Return the result. ``replays`` has the case file of each proof that has one, by its index."""
+    hider, level = Hider(outcome), Severity(fail_on)
+    findings = [finding_of(one, outcome, hider, replays.get(index, "")) for index, one in enumerate(outcome.proofs)]
+    # The other oracles name a cause, of which a wrong end state may be the consequence.
+    findings.sort(key=lambda one: (bool(one.accepted), one.severity.rank, one.id == END_STATE.id))
+    reasons = [*outcome.reasons, *(["interrupted before all faults were tried"] if outcome.interrupted else [])]
+    if outcome.baseline is None and not reasons:
+        reasons.append("no run without faults was finished")
+    failed = any(one.fails(level) for one in findings)
+    verdict = Verdict.FAIL if failed else Verdict.UNKNOWN if reasons else Verdict.PASS
+    return OperatorResult(
+        verdict=verdict.value,
+        exit_code=int(verdict.exit_code),
+        reasons=tuple(map(hider.quoted, reasons)),
+        interrupted=outcome.interrupted,
+        fail_on=level,
+        name=outcome.setup.name,
+        controller=hider.text(shlex.join(outcome.setup.command)),
+        findings=tuple(findings),
+        without_faults=None if outcome.baseline is None else _without_faults(outcome, outcome.baseline, hider),
+        faults=tuple(_fault_counts(outcome)),
+        runs=tuple(
+            RunResult(
+                fault=_kinds(one.faults),
+                operation=one.faults[0].operation,
+                text=hider.text(one.text),
+                ended=_ended(one),
+            )
+            for one in outcome.tried
+            if one.faults and one.ended != NOT_RUN
+        ),
+        role=outcome.role and msgspec.structs.replace(outcome.role, verdict=hider.quoted(outcome.role.verdict)),
+        waits=tuple(map(hider.text, outcome.waits)),
+        notes=tuple(map(hider.text, outcome.notes)),
+        agreement=agreement(outcome.baseline),
+        not_modelled=NOT_MODELLED,
+        jobs=outcome.jobs,
+        duration_s=round(outcome.duration_s, 3),
+    )
+
+
+def file_stem(proof: Proof) -> str:
+    """Return the name of a finding's files, without their endings. It is the same in every campaign."""
+    plain = "".join(one if one.isascii() and one.isalnum() else "_" for one in proof.problem.id)
+    return f"{plain}-{fingerprint(proof.problem.id, proof.problem.root)[:8]}"
+
+
+def pytest_file_of(case: str) -> str:
+    """Return the path of the pytest file that lies beside a case file."""
+    path = PurePath(case)
+    return str(path.with_name(f"test_{path.name.removesuffix(CASE).replace('-', '_').lower()}.py"))
+
+
+def finding_of(proof: Proof, outcome: CampaignOutcome, hider: Hider, replay: str = "") -> OperatorFinding:
+    """Return the finding of a proof."""
+    problem, scene = proof.problem, ProblemWindow(proof.trace, proof.problem, hider.quoted)
+    chart = view_chart(scene)
+    file, _, line = outcome.setup.places.get(problem.object, "").rpartition(":")
+    shown_by = proof.also or [proof.case.faults]
+    return OperatorFinding(
+        id=problem.id,
+        property=problem.name,
+        severity=Severity(problem.severity),
+        summary=hider.text(problem.summary),
+        object=problem.object,
+        fingerprint=fingerprint(problem.id, problem.root),
+        file=file if line.isdecimal() else "",
+        line=int(line) if line.isdecimal() else 0,
+        fault=_kinds(proof.case.faults),
+        t=round(problem.t, 3),
+        affected=(problem.object,) if problem.object else (),
+        faults=tuple(dict.fromkeys(one.kind for faults in shown_by for one in faults[:1])),
+        examples=len(shown_by),
+        advice=hider.text(problem.advice),
+        story=tuple(map(hider.text, story(scene, proof.control or outcome.baseline, proof.waited_s))),
+        replay=replay,
+        test=pytest_file_of(replay) if replay else "",
+        accepted=accepted(outcome.setup, problem),
+        details=tuple(hider.quoted(one) for one in problem.details if one not in problem.summary),
+        repeats=proof.repeats,
+        controls=proof.controls,
+        waited_s=round(proof.waited_s, 1),
+        chart=chart and msgspec.convert(hider.tree(msgspec.to_builtins(chart)), ViewChart),
+        output=tuple(
+            Output(process=process, lines=tuple(hider.quoted(one)[:LINE] for one in lines[-OUTPUT_LINES:]))
+            for process, lines in sorted(proof.trace.output.items())[-3:]
+            if lines
+        ),
+    )
+
+
+def _kinds(faults: tuple[Fault, ...]) -> str:
+    return " + ".join(one.kind for one in faults)
+
+
+def _ended(one: Tried) -> str:
+    return one.id or one.ended if one.ended == "problem" else one.ended
+
+
+def _without_faults(outcome: CampaignOutcome, trace: Trace, hider: Hider) -> WithoutFaults:
+    past = Past(trace, hider.quoted)
+    crashes = {
+        (fault.kind, fault.operation, fault.at): _ended(one)
+        for one in outcome.tried
+        for fault in one.faults
+        if len(one.faults) == 1 and one.ended != NOT_RUN
+    }
+    succeeded = [one for one in trace.calls if one.verb in WRITES and 200 <= one.code < 300]
+    writes = [
+        WriteResult(
+            operation=call.operation,
+            text=hider.text(past.did(call)),
+            revision=call.revision,
+            unanswered=crashes.get((CRASHES[0], call.operation, call.point), NOT_RUN),
+            answered=crashes.get((CRASHES[1], call.operation, call.point), NOT_RUN),
+        )
+        for call in succeeded
+        if call.point is not None
+    ]
+    return WithoutFaults(
+        runs=outcome.references,
+        start_s=round(trace.start_s, 3),
+        requests=len(trace.calls),
+        operations=tuple(_operations(past, hider)),
+        writes=tuple(writes),
+        refused=sum(past.is_write(one) and one.code >= 400 for one in trace.calls),
+        housekeeping=dict(Counter(_routine(past, one) for one in succeeded if one.point is None)),
+        left_out=outcome.left_out,
+    )
+
+
+def _routine(past: Past, call: Call) -> str:
+    if past.is_write(call):
+        return "repeats"
+    return "events" if call.resource == "events" else "reviews" if call.resource in VIRTUAL else "leases"
+
+
+def made_by_controller(trace: Trace, operation: int) -> Iterator[tuple[str, str]]:
+    """Yield table and key of each object that the controller has made and that exists after an operation."""
+    stage = trace.stages[operation]
+    makers = {
+        (one.resource, one.key): one.actor for one in trace.commits if one.type == "ADDED" and one.rv <= stage.revision
+    }
+    yield from (
+        ident for ident, actor in makers.items() if actor == ACTOR and ident[1] in stage.state.get(ident[0], {})
+    )
+
+
+def _operations(past: Past, hider: Hider) -> Iterator[OperationResult]:
+    trace = past.trace
+    for index, (one, stage) in enumerate(zip(trace.operations, trace.stages, strict=False)):
+        yield OperationResult(
+            title=hider.text(one.title),
+            verb=one.verb,
+            ended=stage.ended,
+            why=hider.quoted(stage.why),
+            duration_s=round(stage.ended_s - stage.began_s, 3),
+            made=tuple(
+                f"{past.kind(table)}/{'/' * ('/' not in key)}{key}" for table, key in made_by_controller(trace, index)
+            ),
+        )
+    for one in trace.operations[len(trace.stages) :]:
+        yield OperationResult(title=hider.text(one.title), verb=one.verb, ended=NOT_RUN)
+
+
+def _fault_counts(outcome: CampaignOutcome) -> Iterator[FaultCount]:
+    for kind, words in KINDS.items():
+        runs = [one for one in outcome.tried if one.faults and one.faults[0].kind == kind and one.ended != NOT_RUN]
+        not_reached = sum(one.ended == "not reached" for one in runs)
+        if possible := max(len(runs), outcome.possible.get(kind, 0)):
+            yield FaultCount(
+                kind=kind,
+                summary=words.summary,
+                real=words.real,
+                possible=possible,
+                tried=len(runs) - not_reached,
+                not_reached=not_reached,
+                found=dict(Counter(one.id for one in runs if one.ended == "problem")),
+            )

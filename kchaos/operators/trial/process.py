@@ -1,0 +1,273 @@
+"""Starts the controller's command, and ends it with all that it has started."""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import os
+import re
+import shlex
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple, Protocol
+
+from kchaos.errors import InvalidScenario
+from kchaos.up.clients.settings import OF_A_POD
+
+PROC = Path("/proc")
+MARK = "KCHAOS_PROCESS"
+"""In the environment of all that a command starts, so that a child that leaves its process group is found too."""
+OUTPUT_BYTES, OUTPUT_LINES, LINE_CHARACTERS = 256 * 1024, 200, 2000
+RESCAN_S = 0.5
+FLOOD_BYTES, FLOOD_S = 16 * 1024 * 1024, 5.0
+"""A log is emptied at this size. A command that fills it so quickly does nothing that is worth waiting for."""
+_COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+_LISTENING = "0A"
+_SET_CHILD_SUBREAPER = 36
+
+
+class Start(NamedTuple):
+    """What one start of a controller is given."""
+
+    kubeconfig: Path
+    environment: Mapping[str, str]
+    """To add to the environment. KUBECONFIG is among it."""
+    log: Path
+    """A new file for its output."""
+
+
+class Running(Protocol):
+    """One start of a controller. No method may block for long."""
+
+    def exit_code(self) -> int | None:
+        """Return how it has ended by itself, negative for a signal; None while it runs."""
+
+    def kill(self) -> None:
+        """End it at once. It may have ended already. Its connections are cut by the caller."""
+
+    def is_busy(self) -> bool:
+        """Return whether it is computing, or waits for a processor; False if that is not known."""
+
+    def output(self) -> list[str]:
+        """Return its last lines."""
+
+    def ports(self) -> tuple[int, ...]:
+        """Return the ports that it has chosen to listen on."""
+
+    def peers(self) -> tuple[str, ...]:
+        """Return the addresses that it has connected to."""
+
+
+class Launcher(Protocol):
+    """Starts a controller, again and again."""
+
+    def start(self, start: Start) -> Running:
+        """Raises InvalidScenario if it cannot be started."""
+
+
+class Command(NamedTuple):
+    """The launcher of a program."""
+
+    words: Sequence[str]
+    folder: str
+
+    def start(self, start: Start) -> Running:
+        """Raises InvalidScenario if it cannot be started."""
+        return _Process(
+            [word.replace("{kubeconfig}", str(start.kubeconfig)) for word in self.words], self.folder, start
+        )
+
+
+class _Process:
+    def __init__(self, words: list[str], folder: str, start: Start) -> None:
+        self._log = start.log
+        self._mark = f"{MARK}={start.log}\0".encode()
+        own = {name: value for name, value in os.environ.items() if name not in OF_A_POD}
+        # Without the first, SIGKILL would take the last lines of a Python program with it.
+        environment = {"PYTHONUNBUFFERED": "1", **own, **start.environment, MARK: str(start.log)}
+        for name in ("no_proxy", "NO_PROXY"):  # clients in Python send even this to a proxy
+            if (direct := own.get(name) or own.get(name.swapcase())) != "*":
+                environment[name] = f"{direct},127.0.0.1" if direct else "127.0.0.1"
+        with start.log.open("ab") as log:
+            try:
+                self._main = subprocess.Popen(
+                    words,
+                    cwd=folder,
+                    env=environment,
+                    stdin=subprocess.DEVNULL,
+                    stdout=log,
+                    stderr=subprocess.STDOUT,
+                    process_group=0,
+                )
+            except OSError as error:
+                raise _does_not_start(words, folder, error) from error
+        # Its input ends when this process does, even by SIGKILL.
+        self._guard = subprocess.Popen(
+            ["/bin/sh", "-c", "read _; kill -KILL 0"],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            process_group=self._main.pid,
+        )
+        self._members: list[int] = []
+        self._scanned_s = 0.0
+        self._killed = False
+        self._earlier: list[str] = []
+        self._flooded_s = -FLOOD_S
+
+    def exit_code(self) -> int | None:
+        if self._log.stat().st_size > FLOOD_BYTES:  # this is asked many times a second
+            self._earlier, self._flooded_s = last_lines(self._log), time.monotonic()
+            os.truncate(self._log, 0)
+        return self._main.poll()
+
+    def kill(self) -> None:
+        if self._killed:
+            return
+        self._killed = True
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(self._main.pid, signal.SIGKILL)  # the guard keeps this number from being given to others
+        self._main.kill()
+        for pid in self._scan():
+            with suppress(ProcessLookupError, PermissionError):
+                os.kill(pid, signal.SIGKILL)
+        self._main.wait()
+        self._guard.communicate()
+
+    def is_busy(self) -> bool:
+        for pid in self._known() if time.monotonic() - self._flooded_s > FLOOD_S else ():
+            with suppress(OSError):  # it has just ended
+                for thread in (PROC / f"{pid}/task").iterdir():
+                    if (thread / "stat").read_bytes().rpartition(b") ")[2][:1] in (b"R", b"D"):
+                        return True
+        return False
+
+    def output(self) -> list[str]:
+        return [*self._earlier, *last_lines(self._log)][-OUTPUT_LINES:]
+
+    def ports(self) -> tuple[int, ...]:
+        found = {int(row[1].rpartition(":")[2], 16) for row in self._sockets() if row[3] == _LISTENING}
+        if not found:
+            return ()
+        low, high = map(int, (PROC / "sys/net/ipv4/ip_local_port_range").read_bytes().split())
+        return tuple(sorted(port for port in found if not low <= port <= high))
+
+    def peers(self) -> tuple[str, ...]:
+        return tuple(sorted({_address(row[2]) for row in self._sockets() if row[3] != _LISTENING}))
+
+    def _sockets(self) -> Iterator[list[str]]:
+        """Yield its rows of /proc/net/tcp (proc_net(5))."""
+        for pid in self._scan():
+            held = set()
+            with suppress(OSError):
+                for handle in (PROC / f"{pid}/fd").iterdir():
+                    with suppress(OSError):
+                        held.add(str(handle.readlink()))
+            for table in ("tcp", "tcp6"):
+                with suppress(OSError):  # it has just ended, or there is no IPv6
+                    rows = map(str.split, (PROC / f"{pid}/net/{table}").read_text(encoding="ascii").splitlines()[1:])
+                    yield from (row for row in rows if f"socket:[{row[9]}]" in held)
+
+    def _known(self) -> list[int]:
+        if time.monotonic() - self._scanned_s > RESCAN_S:
+            self._members, self._scanned_s = self._scan(), time.monotonic()
+        return self._members
+
+    def _scan(self) -> list[int]:
+        """Return its processes; none where there is no /proc."""
+        found = []
+        for pid in _all_processes():
+            with suppress(OSError):  # it has just ended, or is somebody else's
+                group = os.getpgid(pid)
+                if group == self._main.pid or (group and self._mark in (PROC / f"{pid}/environ").read_bytes()):
+                    found.append(pid)
+        return found
+
+
+def adopt_orphans() -> None:
+    """Become the parent of each daemon below this process, even of one that has dropped its environment (prctl(2))."""
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (1, 0, 0, 0)))
+
+
+def end_orphans() -> None:
+    """End all children of this process, and theirs. Only for a process that has no other use for children."""
+    while children := _children():
+        for pid in children:
+            try:
+                os.kill(pid, signal.SIGKILL)
+            except PermissionError:  # it has become another user
+                return
+            os.waitpid(pid, 0)
+
+
+def _children() -> list[int]:
+    found = []
+    for pid in _all_processes():
+        with suppress(OSError):  # it has just ended
+            if (PROC / f"{pid}/stat").read_bytes().rpartition(b") ")[2].split()[1:2] == [b"%d" % os.getpid()]:
+                found.append(pid)
+    return found
+
+
+def _all_processes() -> Iterator[int]:
+    return map(int, filter(str.isdecimal, os.listdir(PROC) if PROC.is_dir() else ()))  # noqa: PTH208  # faster
+
+
+def last_lines(log: Path) -> list[str]:
+    """Return the last lines of a program's output, without colours."""
+    with log.open("rb") as file:
+        cut = file.seek(max(0, log.stat().st_size - OUTPUT_BYTES))
+        lines = _COLOURS.sub("", file.read(OUTPUT_BYTES).decode(errors="replace")).splitlines()
+    whole = lines[1:] if cut and len(lines) > 1 else lines
+    return [line.rstrip()[:LINE_CHARACTERS] for line in whole if line.strip()][-OUTPUT_LINES:]
+
+
+def _address(text: str) -> str:
+    import ipaddress
+
+    host, _, port = text.partition(":")
+    packed = bytes.fromhex(host)
+    found = ipaddress.ip_address(b"".join(packed[at : at + 4][::-1] for at in range(0, len(packed), 4)))
+    plain = getattr(found, "ipv4_mapped", None) or found
+    return f"[{plain}]:{int(port, 16)}" if plain.version == 6 else f"{plain}:{int(port, 16)}"
+
+
+def _lacks_interpreter(program: Path) -> tuple[str, str]:
+    line = b""
+    with suppress(OSError), program.open("rb") as file:  # it may be executable and not readable
+        line = file.readline(256)
+    if not line.startswith(b"#!"):
+        return "the loader that it is linked with is missing", "build it for this machine"
+    if line.endswith(b"\r\n"):
+        return "its lines end as on Windows", "save it with LF"
+    return "the interpreter in its first line is missing", "write the interpreter before it"
+
+
+def _does_not_start(words: Sequence[str], folder: str, error: OSError) -> InvalidScenario:
+    program, there = words[0], Path(folder, words[0])
+    why, hint = error.strerror or str(error), "give the program that you start on your own machine, after --"
+    if not Path(folder).is_dir():
+        why, hint = f"its folder {folder} is gone", "give the command again, after --"
+    elif not program:
+        program, why = '""', "its first word is empty"
+    elif there.is_dir() and ("/" in program or isinstance(error, FileNotFoundError)):
+        why = "it is a folder"
+    elif isinstance(error, FileNotFoundError) and there.is_file():
+        why, hint = _lacks_interpreter(there) if "/" in program else ("it is not on PATH", f"write ./{program}")
+    elif error.errno == errno.ENOEXEC:
+        why, hint = "it is no program for this machine", "build it for this one, or write its interpreter before it"
+    elif isinstance(error, FileNotFoundError):
+        why = "there is no such program"
+        if re.match(r"\w+=", program):
+            hint = f"write env {shlex.join(words)}"
+        elif " " in program:
+            hint = "leave out the quotes around the command"
+    elif there.is_file():
+        hint = "make it executable, or write its interpreter before it"
+    return InvalidScenario(f"the command does not start: {program}: {why}", hint=hint)

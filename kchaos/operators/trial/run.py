@@ -1,0 +1,283 @@
+"""One run of a controller on a cluster of its own."""
+
+from __future__ import annotations
+
+import asyncio
+import tempfile
+import time
+from pathlib import Path
+
+import msgspec
+
+from kchaos.errors import InvalidScenario, Location
+from kchaos.history.operator.steps import Operation
+from kchaos.history.operator.trace import ACTOR, WRITES, Call, Stage, Trace
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.ids import object_id
+from kchaos.models.cluster.simulated import SOON_S
+from kchaos.operators.checks.cluster import Checks, application_of
+from kchaos.operators.checks.role import rights_objects
+from kchaos.operators.inputs.operations import subjects
+from kchaos.operators.inputs.ready import why_not_ready
+from kchaos.operators.proxy.recording import Recording
+from kchaos.operators.proxy.stale_views import Views
+from kchaos.operators.result.moment import record_around
+from kchaos.operators.setup import Setup
+from kchaos.operators.trial import job as waits
+from kchaos.operators.trial.external_actors import ExternalActors
+from kchaos.operators.trial.fault_injector import FaultInjector
+from kchaos.operators.trial.job import Job, Linger
+from kchaos.operators.trial.refusals import check_start
+from kchaos.operators.trial.replicas import Place, Replica, Replicas
+from kchaos.operators.trial.settle import POLL_S, Ending, Quiet
+from kchaos.up.cluster.local import LocalCluster, start_local
+from kchaos.up.webhooks.hosts import read_reach
+
+START_S, BUSY_START_S = 15.0, 600.0
+"""How long a start may take after the command was last seen busy, and at most: it may have to be compiled."""
+MAX_EXITS = 4
+"""After so many, a run ends."""
+UNREADY_S = 40.0
+"""How long a run without faults waits for --ready, or for a deletion, while nothing changes."""
+DISCOVERY_S = 5.0
+
+
+async def run_trial(setup: Setup, job: Job, place: Place, linger: Linger) -> Trace:
+    """Make one run, and leave nothing of it behind. Raises KchaosError."""
+    setup = msgspec.structs.replace(setup, operations=job.operations, rights=job.rights or setup.rights)
+    local = await start_local(application_of(setup), place.pki, setup.speed, read_reach(setup.webhooks, (), True))
+    try:
+        await _install(local, setup)
+        with tempfile.TemporaryDirectory(prefix=place.prefix, ignore_cleanup_errors=True) as folder:
+            return await _Trial(setup, job, place, Path(folder), local, linger).run()
+    finally:
+        await local.close()
+
+
+async def _install(local: LocalCluster, setup: Setup) -> None:
+    for obj in (*setup.installed, *rights_objects(setup.rights)):
+        try:
+            await local.apply(obj, setup.namespace)
+        except ApiError as error:
+            place = setup.places.get(object_id(obj)) or setup.rights.places.get(object_id(obj))
+            raise InvalidScenario(
+                f"{obj['kind']} {obj['metadata'].get('name')} is refused: {error.message}",
+                location=Location(place) if place else None,
+                hint="correct it, or leave it out",
+            ) from error
+    assert local.live.cluster is not None
+    until_s = time.monotonic() + START_S
+    while not local.live.cluster.still(SOON_S) and time.monotonic() < until_s:
+        await asyncio.sleep(POLL_S)  # what follows from the cluster's start belongs to no run
+
+
+class _Trial:
+    def __init__(self, setup: Setup, job: Job, place: Place, folder: Path, local: LocalCluster, linger: Linger) -> None:
+        self._setup, self._job, self._local, self._linger = setup, job, local, linger
+        live, began_s = local.live, time.monotonic()
+        assert live.cluster is not None
+        self._trace = Trace(operations=job.operations, faults=job.faults)
+        self._recording = recording = Recording(self._trace, live.control.store, lambda: time.monotonic() - began_s)
+        self._views = views = Views(recording)
+        self._replicas = replicas = Replicas(setup, place, folder, live, recording, views)
+        self._strikes = FaultInjector(job.faults, recording, views, replicas, ExternalActors(live, recording))
+        self._quiet = Quiet(live.cluster, recording, views, replicas, self._tend)
+        self._checks = Checks(local, setup, recording.now, lint=job.reference is None)
+        self._subjects: list[tuple[str, str]] = []
+        self._starting: Replica | None = None
+        self._busy_s = 0.0
+        self._verdict = (-1, -1, False)
+        self._void = False
+        """Whether a fault has made its own webhook refuse an operation, so that the run shows nothing."""
+
+    async def run(self) -> Trace:
+        trace, strangers = self._trace, 0
+        peers: tuple[str, ...] = ()
+        self._recording.attach()
+        assert self._local.live.cluster is not None
+        record_around(trace, self._local.live.cluster, with_definitions=self._job.reference is None)
+        try:
+            for index, operation in enumerate(self._job.operations):
+                if not await self._stage(index, operation):
+                    break
+            for replica in self._replicas.alive if self._job.reference is None else ():
+                trace.ports, peers, strangers = replica.running.ports(), replica.running.peers(), replica.gate.strangers
+            self._replicas.reap()
+        finally:
+            await self._replicas.close()
+        trace.struck = not (self._strikes.pending or self._void)
+        trace.start_s = trace.calls[0].t - trace.marks[0].t if trace.calls else 0.0
+        trace.problems, trace.exercised = self._checks.finish(), self._checks.exercised()
+        if self._job.probe:
+            check_start(trace, peers, strangers)
+        return trace
+
+    # -- operations ----------------------------------------------------------------------------------------------------
+
+    async def _stage(self, index: int, operation: Operation) -> bool:
+        """Carry out an operation and its faults. Return whether the run goes on."""
+        recording, strikes = self._recording, self._strikes
+        recording.begin(index)
+        began_s = recording.now()
+        self._checks.begin(index)
+        strikes.begin()
+        try:
+            await self._carry_out(operation)
+        except ApiError as error:
+            self._trace.stages.append(msgspec.structs.replace(self._ended(began_s), ended="refused", why=error.message))
+            self._void = strikes.active and "webhook" in error.message
+            return not (self._job.probe or self._void)
+        while True:
+            ending = await self._settle(index)
+            if ending == "wrong" and self._job.reference is not None and await self._linger(self._so_far(began_s)):
+                ending = await self._quiet.wait(self._job.pace.alert_s(index), self._is_right, self._job.patience_s)
+            if ending == "wrong" or self._gave_up or not await strikes.at_rest():
+                break
+        if self._job.wait_out and index == len(self._job.operations) - 1:
+            await self._quiet.wait(0.0, lambda: False, self._job.patience_s)
+        if not strikes.active:
+            self._checks.ended(index)
+        stage = self._ended(began_s)
+        if ending == "restless":
+            stage.ended, stage.why = "restless", ""
+        self._trace.stages.append(stage)
+        endless = ending == "restless" and not (recording.beats and self._is_right())
+        return not (ending == "wrong" or endless or strikes.missed or self._gave_up)
+
+    async def _carry_out(self, operation: Operation) -> None:
+        local, namespace = self._local, self._setup.namespace
+        for obj in operation.objects:
+            await {"apply": local.apply, "patch": local.patch, "delete": local.delete}[operation.verb](obj, namespace)
+        done = self._job.operations[: self._recording.operation + 1]
+        self._subjects = [await local.locate(obj, namespace) for obj in subjects(done)]
+
+    async def _settle(self, index: int) -> Ending:
+        job, strikes = self._job, self._strikes
+        if job.reference is None:
+            return await self._learn(index)
+        disturbed = strikes.last_struck == index or any(one.operation == index and one.at for one in strikes.pending)
+        silence_s = job.pace.alert_s(index) if disturbed else waits.CALM_S
+        ending = await self._quiet.wait(
+            silence_s, lambda: strikes.active or self._is_right(), job.pace.doubt_s, strikes.has_done_enough
+        )
+        if strikes.hold_s > silence_s and ending == "quiet":
+            return await self._quiet.wait(strikes.hold_s, None, 0.0, strikes.has_done_enough)
+        return ending
+
+    async def _learn(self, index: int) -> Ending:
+        """Wait for a silence that is clearly longer than any that the controller has broken."""
+        if self._is_polling():
+            await self._quiet.wait(waits.LOOK_S, self._has_looked, self._job.patience_s)
+            return await self._quiet.wait(waits.LOOK_S, self._is_right, min(UNREADY_S, self._job.patience_s))
+        least_s = 0.0 if not index else waits.FIRST_LEARNING_S if index == 1 else waits.LEARNING_S
+        if self._job.pace.never_pauses:
+            least_s = 0.0
+        silence_s = 0.0
+        ending: Ending = "quiet"
+        while ending == "quiet":
+            pauses = [stage.longest_pause_s for stage in self._trace.stages[1:]]
+            longest_s = max([*pauses, self._recording.longest_pause_s if index else 0.0])
+            if index == 1 and silence_s and least_s and self._has_not_reacted():
+                least_s = waits.UNANSWERED_S
+            wanted_s = min(max(least_s, 1.2 * longest_s + 1), waits.LONGEST_LEARNING_S)
+            if wanted_s <= silence_s:
+                break
+            silence_s = wanted_s
+            ending = await self._quiet.wait(silence_s, self._is_right, min(UNREADY_S, self._job.patience_s))
+        return ending
+
+    def _reads_of_samples(self) -> list[Call]:
+        tables = {table for table, _ in self._subjects}
+        return [call for call in self._trace.calls if call.resource in tables and call.verb not in WRITES]
+
+    def _is_polling(self) -> bool:
+        """Return whether it reads the samples and has no watch on them, so that its silence says nothing."""
+        verbs = {call.verb for call in self._reads_of_samples()}
+        return bool(verbs) and "watch" not in verbs
+
+    def _has_looked(self) -> bool:
+        """Return whether it has read the samples since the last change, and has had the time to act."""
+        after = (call.t for call in self._reads_of_samples() if call.t > self._recording.changed_s + waits.CALM_S)
+        return self._recording.now() - next(after, float("inf")) > waits.LOOK_S
+
+    def _has_not_reacted(self) -> bool:
+        """Return whether a controller that reports a status has written nothing since the cluster's last change."""
+        commits = [one for one in self._trace.commits if (one.resource, one.key) not in self._recording.locks]
+        objects = (self._recording.store.get(*one) or {} for one in self._subjects)
+        if all(one.actor != ACTOR for one in commits):
+            return True  # it may poll
+        return commits[-1].actor != ACTOR and any(obj.get("status") for obj in objects)
+
+    def _is_right(self) -> bool:
+        recording, reference = self._recording, self._job.reference
+        if self._gave_up:
+            return True  # there is nothing to wait for
+        if self._verdict[:2] != (recording.operation, len(self._trace.commits)):
+            if reference is not None:
+                right = reference.matches(recording.operation, recording.state())
+            else:
+                objects = (recording.store.get(*one) for one in recording.made)
+                leaving = any(obj is not None and obj["metadata"].get("deletionTimestamp") for obj in objects)
+                right = not leaving and not self._why_not_ready()
+            self._verdict = (recording.operation, len(self._trace.commits), right)
+        return self._verdict[2]
+
+    def _why_not_ready(self) -> str:
+        objects = filter(None, (self._recording.store.get(*one) for one in self._subjects))
+        staying = (obj for obj in objects if not obj["metadata"].get("deletionTimestamp"))
+        return next(filter(None, (why_not_ready(self._setup.ready, obj) for obj in staying)), "")
+
+    def _ended(self, began_s: float) -> Stage:
+        recording = self._recording
+        why = "" if self._strikes.active else self._why_not_ready()
+        return Stage(
+            began_s=began_s,
+            ended_s=recording.now(),
+            ended="not-ready" if why else "quiet",
+            why=why,
+            revision=recording.store.revision,
+            state=recording.state(),
+            waited_s=recording.now() - recording.changed_s,
+            longest_pause_s=recording.longest_pause_s,
+            judged=not self._strikes.active,
+        )
+
+    def _so_far(self, began_s: float) -> Trace:
+        trace = self._trace
+        output = {**trace.output, **{one.gate.process: one.running.output() for one in self._replicas.alive}}
+        return msgspec.structs.replace(
+            trace, stages=[*trace.stages, self._ended(began_s)], output=output, struck=not self._strikes.pending
+        )
+
+    # -- processes -----------------------------------------------------------------------------------------------------
+
+    @property
+    def _gave_up(self) -> bool:
+        exits = sum(mark.what == "exited" and not mark.data["expected"] for mark in self._trace.marks)
+        return exits >= (1 if self._job.probe else MAX_EXITS)
+
+    async def _tend(self) -> bool:
+        """Start the controller as a kubelet would. Return whether a start or a fault is under way."""
+        replicas, now = self._replicas, self._recording.now
+        replicas.reap()
+        if not (self._strikes.down or self._gave_up or any(not one.deposed for one in replicas.alive)):
+            self._starting, self._busy_s = await replicas.start(self._strikes), now()
+        if (starting := self._starting) is not None:
+            if self._strikes.holding or (now() - self._busy_s > START_S / 10 and self._is_loading(starting)):
+                self._busy_s = now()
+            late = now() - self._busy_s > START_S or now() - starting.started_s > BUSY_START_S
+            if late or starting not in replicas.alive or self._has_started(starting):
+                self._starting = None
+                self._recording.disturbed()
+        return self._starting is not None or self._strikes.holding
+
+    def _is_loading(self, replica: Replica) -> bool:
+        """Return whether it is busy with its start. One that works on another cluster must not get more time."""
+        running = replica.running
+        return running.is_busy() and not (self._job.probe and not self._trace.calls and running.peers())
+
+    def _has_started(self, replica: Replica) -> bool:
+        calls = self._trace.calls
+        if self._job.reference is None and calls and self._recording.now() - calls[-1].t > DISCOVERY_S:
+            return True  # it may never get beyond discovery
+        return replica.gate.asked_for_objects and self._job.pace.watched <= self._views.watched_by(replica.gate.process)

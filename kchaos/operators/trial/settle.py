@@ -1,0 +1,108 @@
+"""Waits until a run is quiet: no request under way, no event on its way, and no change for a while."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Literal
+
+from kchaos.models.cluster.simulated import SOON_S, Cluster
+from kchaos.operators.proxy.recording import Recording
+from kchaos.operators.proxy.stale_views import Views
+from kchaos.operators.trial.replicas import Replicas
+
+POLL_S, LONGEST_POLL_S = 0.02, 0.1
+RESTLESS_S = 30.0
+"""Changes that go on for so long, after the last fault, will not end."""
+HOT_BEATS, HOT_S = 10, 2.0
+"""So many routine changes in so long a time are a loop, and no heartbeat."""
+NEXT_REQUEST_S = 0.35
+"""client-go's default limit lets one pass every 0.2 s."""
+IDLE_LOOKS = 3
+"""How often in a row the controller must be seen idle. One that waits for a processor is silent, but not done."""
+SPINNING_S = 8.0
+"""A controller that is silent and busy for so long always is."""
+CLUSTER_S = 3 * SOON_S
+TIMERS_S, TIMERS_IF_RIGHT_S = 330.0, 30.0
+"""On the cluster's clock: how long its own timers are waited for. A kubelet's back-off is 300 s at most."""
+
+Ending = Literal["quiet", "wrong", "restless"]
+
+
+class Quiet:
+    """``tend`` is called at each look, and returns whether something is still to come, such as a start."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        recording: Recording,
+        views: Views,
+        replicas: Replicas,
+        tend: Callable[[], Awaitable[bool]],
+    ) -> None:
+        self._cluster, self._recording, self._views, self._replicas = cluster, recording, views, replicas
+        self._tend = tend
+        self._spins = False
+        self._change = (-1.0, 0.0)
+        """When the last change was, in real time and on the cluster's clock."""
+
+    async def wait(
+        self,
+        silence_s: float,
+        is_right: Callable[[], bool] | None,
+        patience_s: float,
+        enough: Callable[[], bool] = lambda: False,
+    ) -> Ending:
+        """Wait for a silence, or until it is ``enough``.
+
+        While the state is not right, also wait for ``patience_s`` since the last change.
+        """
+        recording = self._recording
+        began_s, idle, busy_since_s = recording.now(), 0, None
+        while True:
+            await asyncio.sleep(min(max(POLL_S, (recording.now() - recording.active_s) / 10), LONGEST_POLL_S))
+            if await self._tend():
+                recording.active_s = began_s = recording.now()
+            elif enough():
+                return "quiet"
+            now_s = recording.now()
+            if recording.active_s - began_s > RESTLESS_S + (patience_s if is_right is not None else 0.0):
+                return "restless"
+            unchanged_s = self._unchanged_s()
+            asking = recording.under_way or now_s - recording.asked_s < min(silence_s, NEXT_REQUEST_S)
+            if asking or self._views.delaying or now_s - recording.active_s < silence_s:
+                idle, busy_since_s = 0, None
+                continue
+            if unchanged_s < CLUSTER_S:
+                continue
+            right = is_right is None or is_right()
+            timers_s = TIMERS_IF_RIGHT_S if right and silence_s < 1 else TIMERS_S
+            if unchanged_s < timers_s and not self._cluster.quiet(0.0):
+                continue
+            if not right and now_s - recording.changed_s < patience_s:
+                continue
+            if (ending := self._looping(now_s)) != "quiet":
+                if ending is not None:
+                    return ending
+                continue
+            busy_since_s = busy_since_s or now_s
+            self._spins |= now_s - busy_since_s > SPINNING_S
+            idle = 0 if not self._spins and any(one.running.is_busy() for one in self._replicas.alive) else idle + 1
+            if idle >= IDLE_LOOKS:
+                return "quiet" if right else "wrong"
+
+    def _unchanged_s(self) -> float:
+        """Return for how long nothing has changed on the cluster's clock, which lags when the machine is busy."""
+        now_s = self._cluster.world.loop.time()
+        if self._change[0] != self._recording.changed_s:
+            self._change = (self._recording.changed_s, now_s)
+        return now_s - self._change[1]
+
+    def _looping(self, now_s: float) -> Ending | None:
+        """Say whether the controller repeats one change as fast as it can; None if it is too early to tell."""
+        beats = self._recording.beats
+        if not beats or now_s - beats[-1] > 2 * HOT_S / HOT_BEATS:
+            return "quiet"
+        if now_s - beats[0] < HOT_S:
+            return None
+        return "restless" if len(beats) >= HOT_BEATS and now_s - beats[-HOT_BEATS] < HOT_S else "quiet"

@@ -1,0 +1,35 @@
+"""What a served cluster is made of: its nodes, how containers behave, and the objects to apply at the start."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+from kchaos.models.api.versions import Constants
+from kchaos.models.node.assumption_table import AssumptionTable
+from kchaos.models.node.topology import Topology
+from kchaos.models.security.webhooks import WebhookTable
+
+if TYPE_CHECKING:
+    from kchaos.engine.simulation.boot import System
+    from kchaos.models.manifests.load import Manifest
+
+NODES = 3
+
+
+class Application(NamedTuple):
+    """A cluster without files or settings has no ``system``: the modules that read those take long to import."""
+
+    topology: Topology
+    constants: Constants = Constants()
+    assumptions: AssumptionTable = AssumptionTable()
+    webhooks: Mapping[str, WebhookTable] = {}
+    system: System | None = None
+    manifests: Sequence[Manifest] = ()
+    files: Sequence[str] = ()
+    """The files that the user has named one by one, rather than by their folder."""
+
+    @classmethod
+    def of(cls, system: System, manifests: Sequence[Manifest] = (), files: Sequence[str] = ()) -> Application:
+        """Return the application of a system."""
+        return cls(system.topology, system.constants, system.assumptions, system.webhooks, system, manifests, files)

@@ -1,0 +1,210 @@
+"""One trace, sorted for the oracles: its commits by operation, its faults, and the words for its writes."""
+
+from __future__ import annotations
+
+import base64
+import binascii
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from functools import cached_property
+from math import inf
+
+from kchaos.check.property import Property
+from kchaos.history.operator.steps import CRASHES, Fault
+from kchaos.history.operator.trace import ACTOR, Call, Problem, Trace
+from kchaos.history.record import Write
+from kchaos.models.api.ids import object_id
+from kchaos.models.api.tree import Obj, as_mapping, get
+from kchaos.models.apiserver.store import key_of
+
+USER = "user"
+LOCK = "control-plane.alpha.kubernetes.io/leader"
+"""The annotation of older leader elections, on a ConfigMap or Endpoints."""
+
+RESTARTS = frozenset({*CRASHES, "downtime", "lost-leadership"})
+STALE = frozenset({"stale-view", "old-list", "late-events", "bookmarks-only"})
+UNSEEN = frozenset({"missed-events", "downtime", "expired-watch", "bookmarks-only"})
+REFUSALS = frozenset({"conflict", "timeout", "throttled", "server-error", "webhook-down"})
+REPEATS = frozenset({"doubled-events", "resync", "expired-watch"})
+FOREIGN = frozenset({"foreign-delete", "foreign-change"})
+LOSSES = frozenset({"pod-loss", "node-loss"})
+
+_CAUSES = {
+    "crash-unanswered": "a crash",
+    "crash-answered": "a crash",
+    "stale-view": "a stale view",
+    "old-list": "a restart with an old list",
+    "missed-events": "missed events",
+    "downtime": "downtime",
+    "late-events": "late events",
+    "doubled-events": "doubled events",
+    "bookmarks-only": "a watch that brought only bookmarks",
+    "expired-watch": "an expired watch",
+    "conflict": "a conflict",
+    "timeout": "a time-out",
+    "throttled": "a 429",
+    "server-error": "a 500",
+    "webhook-down": "a refusal by a webhook",
+    "lost-leadership": "a change of leader",
+    "foreign-delete": "a deletion by another client",
+    "foreign-change": "a change by another client",
+    "pod-loss": "the loss of a pod",
+    "node-loss": "the loss of a node",
+    "resync": "a resync",
+}
+_SHORTEST_SECRET = 4
+"""Shorter values, such as ``1``, would be found in every text."""
+_LONGEST_TEXT = 120
+_ENDS = 15
+
+
+def is_lock(table: str, obj: Obj) -> bool:
+    """Return whether an object is that of a leader election."""
+    return table == "leases" or LOCK in (get(obj, "metadata", "annotations") or ())
+
+
+def title(obj: Obj) -> str:
+    """Return ``Pod default/a``."""
+    return f"{obj['kind']} {key_of(obj)}"
+
+
+def decoded(value: str) -> str:
+    """Return a value of a Secret's data as text."""
+    try:
+        return base64.b64decode(value).decode(errors="replace")
+    except (binascii.Error, ValueError):
+        return value
+
+
+class IndexedTrace:
+    """What happened in one run."""
+
+    def __init__(self, trace: Trace) -> None:
+        self.trace = trace
+        self.faults = frozenset(one.kind for one in trace.faults)
+        self._ends = [one.revision for one in trace.stages]
+        self.commits = [one for one in trace.commits if not is_lock(one.resource, one.obj)]
+        self._calls = {one.revision: index for index, one in enumerate(trace.calls) if one.revision}
+        strikes = [one.t for one in trace.marks if one.what == "fault"] + [one.t for one in trace.calls if one.fault]
+        begins = [trace.stages[one.operation].began_s for one in trace.faults if one.operation < len(trace.stages)]
+        self.struck_s = min(strikes or begins or [0.0]) if trace.struck else inf
+        """When the first fault struck; 0 in a run without faults."""
+
+    def operation_of(self, commit: Write) -> int:
+        """Return the index of the operation in which something was committed."""
+        return bisect_left(self._ends, commit.rv)
+
+    def during(self, span: range) -> list[Write]:
+        """Return the commits of some operations."""
+        return [one for one in self.commits if self.operation_of(one) in span]
+
+    def spans(self) -> Iterator[range]:
+        """Yield the operations from one end state to the next: several if a fault went on through them."""
+        first = 0
+        for index, stage in enumerate(self.trace.stages):
+            if stage.judged:
+                yield range(first, index + 1)
+                first = index + 1
+
+    def watches(self, table: str) -> bool:
+        """Return whether the controller has watched a kind."""
+        return any(one.verb == "watch" and one.resource == table for one in self.trace.calls)
+
+    def call_of(self, commit: Write) -> Call | None:
+        """Return the request of the controller that has caused a commit."""
+        return self.trace.calls[self._calls[commit.rv]] if commit.rv in self._calls else None
+
+    def last_write(self, table: str, key: str, operation: int) -> Write | None:
+        """Return the controller's last commit to an object, up to the end of an operation."""
+        own = [one for one in self.commits if (one.actor, one.resource, one.key) == (ACTOR, table, key)]
+        return next((one for one in reversed(own) if self.operation_of(one) <= operation), None)
+
+    @cached_property
+    def edits(self) -> list[Write]:
+        """Return the controller's changes and deletions. Of a long series only the ends, since a loop has thousands."""
+        series = defaultdict[tuple[int, str, str], list[Write]](list)
+        for one in self.commits:
+            if one.actor == ACTOR and one.prev is not None:
+                series[self.operation_of(one), one.resource, one.key].append(one)
+        return [one for each in series.values() for one in (*each[:_ENDS], *each[_ENDS:][-_ENDS:])]
+
+    @cached_property
+    def struck(self) -> Call | None:
+        """Return the first request that a fault has struck."""
+        return next((one for one in self.trace.calls if one.fault), None)
+
+    def request(self, call: Call) -> str:
+        """Return ``create of Pod default/a``, or ``update of the status of Cache default/a``."""
+        kind = next((one.obj["kind"] for one in self.commits if one.resource == call.resource), call.resource)
+        name = "/".join(one for one in (call.namespace, call.name) if one)
+        what = f"{kind} {name}" if call.name else call.resource or "a path"
+        return f"{call.verb} of {f'the {call.subresource} of ' if call.subresource else ''}{what}"
+
+    def after(self, sentence: str) -> str:
+        """Return a sentence that begins with the faults, if any: ``After a crash at "create pods", ...``."""
+        if not self.faults:
+            return f"{sentence[0].upper()}{sentence[1:]}."
+        return f"After {' and '.join(dict.fromkeys(map(self._cause, self.trace.faults)))}, {sentence}."
+
+    def _cause(self, fault: Fault) -> str:
+        cause = _CAUSES[fault.kind]
+        if fault.kind in ("stale-view", "late-events", "missed-events") and fault.resource:
+            return f"{cause} of {fault.resource.partition('.')[0]}"
+        call = next((one for one in self.trace.calls if one.fault == fault.kind and one.resource), None)
+        if call is None or fault.kind not in RESTARTS | REFUSALS:
+            return cause
+        target = f"{call.resource.partition('.')[0]}/{call.subresource}".rstrip("/")
+        return f'{cause} at "{call.verb} {target}"'
+
+    @cached_property
+    def _secrets(self) -> list[str]:
+        objects = [one.obj for one in self.commits if one.resource == "secrets"]
+        objects += [one for step in self.trace.operations for one in step.objects if one.get("kind") == "Secret"]
+        found = {str(value) for one in objects for value in as_mapping(one.get("stringData")).values()}
+        for value in (str(value) for one in objects for value in as_mapping(one.get("data")).values()):
+            found |= {value, decoded(value).strip()}
+        return sorted((one for one in found if len(one) >= _SHORTEST_SECRET), key=lambda one: (-len(one), one))
+
+    def quote(self, text: str) -> str:
+        """Return a value or a line of output, shortened, and without the values of Secrets."""
+        for secret in self._secrets:
+            text = text.replace(secret, "(hidden)")
+        text = " ".join(text.split())
+        return text if len(text) <= _LONGEST_TEXT else text[: _LONGEST_TEXT - 3] + "..."
+
+    def problem(
+        self,
+        prop: Property,
+        about: Write | tuple[str, Obj] | None,
+        summary: str,
+        *,
+        root: str,
+        advice: str,
+        operation: int,
+        severity: str = "error",
+        may_heal: bool = False,
+        details: Iterable[str] = (),
+    ) -> Problem:
+        """Return a problem that a commit has caused, or one of an object of a table at the end of an operation."""
+        stages = self.trace.stages
+        table, obj, call, t = "", None, None, stages[min(operation, len(stages) - 1)].ended_s if stages else 0.0
+        if isinstance(about, Write):
+            table, obj, call, t = about.resource, about.obj, self._calls.get(about.rv), about.t
+        elif about is not None:
+            table, obj = about
+        return Problem(
+            id=prop.id,
+            name=prop.name,
+            severity=severity,
+            object=object_id(obj) if obj is not None else "Process//controller",
+            summary=summary,
+            root=root,
+            advice=advice,
+            operation=operation,
+            t=t,
+            may_heal=may_heal,
+            call=call,
+            resource=table,
+            details=tuple(details),
+        )

@@ -1,0 +1,81 @@
+"""Long runs on real etcd: no false alarms, the newest version survives all faults, and lost writes are caught."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from kchaos.check.verdict import fingerprint
+from kchaos.cli import run_cli
+from kchaos.etcd_campaigns.real.result import EtcdResult
+from tests.conftest import TOOLS
+
+pytestmark = [pytest.mark.soak, pytest.mark.needs("etcd", "etcd-3.5.1", "toxiproxy")]
+NOT_FIXED = {fingerprint("KC418", "new-member-needs-write"), fingerprint("KC417", "demoted-in-raft")}
+"""Proven faults of the newest etcd: see docs/etcd/upgrades.md."""
+KILLED = ("--members", "1", "--faults", "kill-loop", "--clients", "8")
+
+
+@pytest.fixture(autouse=True)
+def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+def run_etcd(*arguments: str) -> EtcdResult:
+    """Run the command; return its result."""
+    run_cli(["etcd", "--out", "out", "-q", *arguments])
+    return msgspec.json.decode(Path("out/result.json").read_bytes(), type=EtcdResult)
+
+
+@pytest.mark.parametrize("seed", range(60))
+def test_a_healthy_cluster_causes_no_false_alarms(seed: int) -> None:
+    result = run_etcd("--faults", "none", "--budget", "10s", "--seed", str(seed))
+    assert (result.verdict, result.findings) == ("pass", ())
+
+
+def roots(result: EtcdResult) -> set[str]:
+    return {one.fingerprint for one in result.findings}
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_the_newest_survives_ten_minutes_of_all_faults(seed: int) -> None:
+    result = run_etcd("--budget", "10m", "--seed", str(seed))
+    assert result.verdict != "unknown" and roots(result) <= NOT_FIXED, result.reasons
+    assert len(result.faults) >= 30 and not result.coverage.faults_never
+
+
+@pytest.mark.needs("etcd-3.5.37")
+def test_half_an_hour_with_everything_on() -> None:
+    result = run_etcd("--upgrade", "3.5.37..etcd", "--budget", "30m", "--rate", "400")
+    assert result.verdict != "unknown" and roots(result) <= NOT_FIXED, result.reasons
+    assert not result.coverage.faults_never and "not exercised" not in result.coverage.properties.values()
+    assert not [one for one in result.coverage.remarks if "not finished" in one or "no faults" in one]
+
+
+@pytest.mark.needs("etcd-3.5.16", "etcd-3.6.4")
+@pytest.mark.parametrize(
+    "which, known",
+    [
+        ("--binary=etcd-3.6.4", [("KC419", "database-gone"), ("KC417", "promoted-unasked"), ("KC417", "extra-member")]),
+        ("--upgrade=3.5.16..3.6.4", [("KC417", "demoted")]),
+    ],
+)
+def test_the_default_schedule_finds_known_faults(which: str, known: list[tuple[str, str]]) -> None:
+    """docs/etcd/upgrades.md lists them."""
+    result = run_etcd(which, "--budget", "280s")
+    assert [one for one in known if fingerprint(*one) not in roots(result)] == [], result.reasons
+
+
+def test_a_version_that_loses_acknowledged_writes_is_caught() -> None:
+    """etcd 3.5.0 to 3.5.2 can lose acknowledged writes when killed: https://github.com/etcd-io/etcd/issues/13766"""
+    result = run_etcd("--binary", str(TOOLS / "etcd-3.5.1"), *KILLED, "--budget", "10m", "--seed", "3")
+    durable = next(one for one in result.findings if one.id == "KC402")
+    assert result.verdict == "fail" and 2 <= len(durable.witness) <= 4
+
+
+def test_the_newest_loses_nothing_to_the_same_kills() -> None:
+    result = run_etcd(*KILLED, "--budget", "10m", "--seed", "3")
+    assert (result.verdict, result.findings) == ("pass", ())
