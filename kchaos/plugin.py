@@ -305,7 +305,7 @@ def kube_api(kchaos_kube_api: KubeApi) -> KubeApi:
 
 @pytest.fixture(scope="session")
 def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """A real etcd cluster with Toxiproxy between its members, one per session and xdist worker; see docs/applications/pytest.md."""
+    """A real etcd cluster with Toxiproxy between its members, one per session and xdist worker."""
     from kchaos.testing.real_servers import check_logs, fail_on_setup_error
 
     options = request.config.stash[_OPTIONS].etcd

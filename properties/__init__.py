@@ -1,8 +1,7 @@
 """The properties that kchaos checks: each has a statement, a source and a monitor that reads a recorded Run.
 
 ``catalog`` lists the Kubernetes properties, ``advice`` and ``advice_texts`` say what to change, ``etcd`` has the etcd
-properties and ``user`` the user-defined ones. May import ``kchaos.models``, ``kchaos.check`` and the layers below them,
-but not the engine, fixtures, reports or commands.
+properties and ``user`` the user-defined ones.
 """
 
 if __name__ != "kchaos.properties":

@@ -1,7 +1,7 @@
 """Checks that a workload's data survives a drain, an update or a lost node.
 
-:mod:`kchaos.models.datastores.detect` knows which programs store data and where. This module decides whether a run actually
-separated a pod from its data.
+:mod:`kchaos.models.datastores.detect` knows which programs store data and where. This module decides whether a run
+actually separated a pod from its data.
 """
 
 from __future__ import annotations

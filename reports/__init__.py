@@ -1,7 +1,4 @@
-"""Renders results for the terminal and as HTML, Markdown, JUnit, SARIF and JSON.
-
-May import the engine and the layers below it, but not the commands, ``kchaos.testing`` or ``kchaos.fix``.
-"""
+"""Renders results for the terminal and as HTML, Markdown, JUnit, SARIF and JSON."""
 
 if __name__ != "kchaos.reports":
     raise ImportError(

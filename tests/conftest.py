@@ -45,6 +45,7 @@ ON_REQUEST = ("kube-apiserver", "kube-controller-manager", "kubeadm", "opensearc
 hypothesis.settings.register_profile("seeded", derandomize=True, deadline=None, max_examples=100)
 hypothesis.settings.register_profile("free", derandomize=False, deadline=None, max_examples=1000)
 hypothesis.settings.load_profile("seeded")
+os.environ["KCHAOS_PROGRESS"] = "1h"  # what a command prints must not depend on the speed of the machine
 
 
 def tool(name: str) -> str | None:

@@ -8,7 +8,6 @@ from typing import Any
 
 import msgspec
 
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.pipeline import execute
@@ -16,6 +15,7 @@ from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.harness.budget import BudgetOption
 from kchaos.models.manifests.load import Loaded, Text, load
 from kchaos.scenario import Scenario, Step
 

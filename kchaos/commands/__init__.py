@@ -1,4 +1,4 @@
-"""The implementation of each command. ``kchaos.cli`` imports a module only when its command runs.
+"""The commands. Each folder declares its command in ``options.py``, and does the work in ``command.py``.
 
-May import the reports, ``kchaos.fix``, the engine and the layers below it, but not ``kchaos.testing``.
+Declarations import the work only when the command runs, so that `--help` stays fast.
 """

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import Example
-from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun
+from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import Replay
@@ -16,6 +16,7 @@ from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import Boot, System
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import IN_PROCESS, Pool
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Loaded, Text

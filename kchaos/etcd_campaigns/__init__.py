@@ -1,0 +1,1 @@
+"""`kchaos etcd` and its subcommands: campaigns against real and simulated members."""

@@ -1,4 +1,1 @@
-"""Deals with the operating system: signals (Ctrl-C), worker processes and output folders.
-
-It may import no other part of the engine.
-"""
+"""What every campaign needs: a budget, shrinking, a summary of its result, worker pools, signals and output folders."""

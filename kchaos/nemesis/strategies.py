@@ -16,9 +16,12 @@ from contextvars import ContextVar
 from typing import Any, TypeVar
 
 from hypothesis import HealthCheck, Phase, Verbosity, given, settings
+from hypothesis import strategies as st
 from hypothesis.internal.conjecture.providers import AVAILABLE_PROVIDERS, PrimitiveProvider
 from hypothesis.internal.intervalsets import IntervalSet
 from hypothesis.strategies import SearchStrategy
+
+from kchaos.nemesis.arguments import Argument
 
 T = TypeVar("T")
 BACKEND = "kchaos"
@@ -114,3 +117,13 @@ def draw(strategy: SearchStrategy[T], count: int, seed: str) -> Sequence[T]:
     with seeded(seed, max_examples=count, verbosity=Verbosity.quiet) as chosen:
         chosen(keep)()
     return found
+
+
+def values_of(argument: Argument) -> SearchStrategy[Any]:
+    """Return a strategy for an argument."""
+    if argument.choices:
+        return st.sampled_from(argument.choices)
+    low, high = argument.drawn
+    return (
+        st.integers(int(low), int(high)) if argument.whole else st.floats(low, high).map(lambda value: round(value, 2))
+    )

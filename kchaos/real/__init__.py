@@ -1,4 +1,1 @@
-"""Real systems: etcd clusters as processes or containers, their client, Toxiproxy, and the Runtime on plain asyncio.
-
-May import only :mod:`kchaos.runtime`, :mod:`kchaos.scenario` and the layers below them; nothing of the simulation.
-"""
+"""The Runtime on plain asyncio, in real time. It imports nothing of the simulation."""

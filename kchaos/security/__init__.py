@@ -1,0 +1,1 @@
+"""The security tools: `kchaos rbac`, `kchaos certs` and `kchaos security`."""

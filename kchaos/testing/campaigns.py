@@ -13,7 +13,6 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import name_of
@@ -29,6 +28,7 @@ from kchaos.engine.results.saved_failure import FailureToSave, test_name_of, wri
 from kchaos.engine.simulation.judging import built_in
 from kchaos.engine.simulation.session import run
 from kchaos.errors import InvalidScenario
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import IN_PROCESS
 from kchaos.harness.replay_command import replay_options
 from kchaos.harness.system.signals import handling_signals

@@ -11,7 +11,6 @@ import msgspec
 
 from kchaos.check.property import Property, Violation
 from kchaos.check.verdict import Finding
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.modes.on_etcd.checks import check_steps
 from kchaos.engine.modes.on_etcd.pipeline import execute
 from kchaos.engine.modes.on_etcd.result import result_of
@@ -27,6 +26,7 @@ from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.saved_failure import FailureToSave, write
 from kchaos.errors import InvalidScenario
+from kchaos.harness.budget import BudgetOption
 from kchaos.history.record import Run
 from kchaos.properties import store as of_store
 from kchaos.properties.catalog import CATALOG

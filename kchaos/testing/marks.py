@@ -83,7 +83,7 @@ def chaos(
     - ``faults``: names and groups from `kchaos faults`, as a list or with commas. None means all of level 1.
     - ``examples``: how many to run at least. Level 1 always runs in full; None adds some pairs and random scenarios.
     - ``nodes`` and ``zones``, or a ``topology`` file: the cluster's nodes.
-    - ``autoscale`` (``"3..10"``), ``node_delay`` and ``node_size`` (``"4/16Gi"``): see docs/applications/autoscalers.md.
+    - ``autoscale`` (``"3..10"``), ``node_delay`` and ``node_size`` (``"4/16Gi"``): docs/applications/autoscalers.md.
     - ``context``: objects that exist but are not under test.
     - ``config``: a kchaos.yaml; by default the one next to the manifests or the test, or in rootdir.
     - ``fail_on``: the lowest severity that fails the test.

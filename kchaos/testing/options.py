@@ -221,8 +221,8 @@ def _reports(option: str, given: list[str], base: Path) -> tuple[Path, ...]:
 
 
 def _check_budget(text: str) -> None:
-    from kchaos.engine.campaign.rounds import BudgetOption
     from kchaos.errors import InvalidScenario
+    from kchaos.harness.budget import BudgetOption
 
     try:
         BudgetOption.of(text)

@@ -6,8 +6,8 @@ import os
 from pathlib import Path
 from typing import Any
 
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.modes.statemachine.searching import Failed, Overrides, Stopped
+from kchaos.harness.budget import BudgetOption
 from kchaos.testing.files import display_path
 from kchaos.testing.options import Options
 

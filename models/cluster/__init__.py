@@ -1,0 +1,1 @@
+"""Assembles a simulated cluster of control plane, machines, traffic and add-ons."""

@@ -1,0 +1,1 @@
+"""Infers where a workload stores its data, and plans a volume for it."""

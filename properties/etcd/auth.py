@@ -1,4 +1,4 @@
-"""The property of etcd's own users and roles. Only `kchaos etcd auth` checks it (`kchaos.etcd_campaigns.auth.search`)."""
+"""The property of etcd's own users and roles. Only `kchaos etcd auth` checks it."""
 
 from __future__ import annotations
 

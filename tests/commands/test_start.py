@@ -14,8 +14,16 @@ from tests.support import ROOT, SITUATIONS
 
 NEVER = (
     *("cel_expr_python", "cryptography", "dask", "grpc", "pytest", "re2", "uvicorn", "uvloop", "websockets", "xml"),
-    *("rich.live", "rich.progress", "kchaos.fix", "kchaos.pki", "kchaos.real", "kchaos.up.http", "kchaos.testing"),
-    *(f"kchaos.engine.{name}" for name in ("certs", "operator", "rbac", "remote", "security", "statemachine", "up")),
+    *(
+        "rich.live",
+        "rich.progress",
+        "kchaos.fix",
+        "kchaos.pki",
+        "kchaos.etcd.cluster",
+        "kchaos.etcd.client",
+        "kchaos.testing",
+    ),
+    *(f"kchaos.{name}" for name in ("engine.modes.statemachine", "harness.pools.dask", "operators", "security", "up")),
     *(f"kchaos.models.{name}" for name in ("cel", "crd", "fields", "rest", "served", "tables")),
     *("kchaos.etcd.checkers", "kchaos.properties.user.reads", "kchaos.reports.etcd", "kchaos.etcd.wal"),
 )

@@ -1,4 +1,4 @@
-"""The CI recipes in docs/applications/ci: well-formed, and their kchaos commands write the files that the recipes then use."""
+"""The CI recipes are well-formed, and their kchaos commands write the files that the recipes then use."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.harness.budget import BudgetOption
 from tests.marks import soak
 from tests.support import SITUATIONS, ask, one, step, system_of
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.harness.budget import BudgetOption
 from tests.fix.test_search import campaign_of, change_of
 from tests.support import SITUATIONS
 

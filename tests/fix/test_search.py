@@ -9,7 +9,6 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings.read import Accept, Settings
 from kchaos.engine.pipeline import execute, prepare
@@ -20,6 +19,7 @@ from kchaos.fix.files import Draft
 from kchaos.fix.search import net_edits
 from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.fix.trial import Attempt, Lab, Meter
+from kchaos.harness.budget import BudgetOption
 from kchaos.models.manifests.load import Text
 from kchaos.properties.user.declared import Declared
 from tests.engine.campaign.wide_applications import service, text_of, workload

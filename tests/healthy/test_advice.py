@@ -9,9 +9,9 @@ import pytest
 
 from kchaos.check.verdict import with_consequences
 from kchaos.engine.campaign.examples import THEN
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.findings.grouping import NO_CAUSE
 from kchaos.engine.pipeline import execute_verdict_only
+from kchaos.harness.budget import BudgetOption
 from tests.field import answers
 from tests.healthy.apps import MANIFESTS, App, answer, texts
 from tests.healthy.following import Files, follow

@@ -30,8 +30,8 @@ the mutant. *Example* is the one that found it. *Steps* are counted after shrink
 """
 RACING = """## Races
 
-These show only when a fault fires at the right event (`tests/engine/campaign/races/`). `--sweep triggers` finds them and shrinks
-them to at most eight steps; the plain sweep misses them.
+These show only when a fault fires at the right event (`tests/engine/campaign/races/`). `--sweep triggers` finds them
+and shrinks them to at most eight steps; the plain sweep misses them.
 """
 MECHANICAL = """## Mechanical
 

@@ -12,13 +12,14 @@ import pytest
 
 from kchaos.check.property import Severity, Violation
 from kchaos.engine.campaign.examples import Example, Variants, label_of
-from kchaos.engine.campaign.rounds import BudgetOption, campaign
+from kchaos.engine.campaign.rounds import campaign
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
 from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.harness.budget import BudgetOption
 from kchaos.models.faults.catalog import catalog
 from kchaos.properties.catalog import CATALOG
 from kchaos.scenario import Scenario

@@ -9,7 +9,7 @@ from kchaos.history.record import Mark
 from kchaos.operators.campaign.lab import Lab, together
 from kchaos.operators.campaign.sweep import ATTEMPTS, WAITERS, Sweep
 from kchaos.operators.setup import Setup
-from kchaos.operators.trial.job import Pace
+from kchaos.operators.trial.timeouts import Pace
 
 OPERATIONS = (START, Operation(verb="apply", title="create it"))
 WRONG = Problem(

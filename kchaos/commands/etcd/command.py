@@ -18,12 +18,12 @@ from kchaos.commands.saved.file_types import CLUSTER_RUN, ETCD_RUN, RUN_FILE, re
 from kchaos.commands.shared.dashboard import published
 from kchaos.commands.shared.extras import require_extra
 from kchaos.commands.shared.printing import warn
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.modes.on_etcd.options import SYSTEM as ON_ETCD
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, KchaosError
 from kchaos.etcd.cluster.launch import Setup
 from kchaos.etcd_campaigns.real.result import EtcdResult
 from kchaos.etcd_campaigns.real.run_folder import REPORT, RESULT, refuse_foreign
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.workers import gc_paused
 from kchaos.harness.system.folder_lock import claimed
 from kchaos.harness.system.output import command_line, terminal_safe

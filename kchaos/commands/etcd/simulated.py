@@ -25,7 +25,6 @@ from kchaos.commands.etcd.output import (
 )
 from kchaos.commands.etcd.wal import contents
 from kchaos.commands.shared.printing import warn
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.etcd_campaigns.real.run_folder import refuse_foreign
 from kchaos.etcd_campaigns.real.schedule import applicable
@@ -34,6 +33,7 @@ from kchaos.etcd_campaigns.simulated.generate import scenarios
 from kchaos.etcd_campaigns.simulated.imported import prepared
 from kchaos.etcd_campaigns.simulated.search import Example, Search, example, shrunk
 from kchaos.etcd_campaigns.simulated.steps import catalog, parts_of, told
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.system.folder_lock import claimed
 from kchaos.harness.system.output import command_line, terminal_safe, write_all, write_atomically
 from kchaos.harness.system.signals import handling_signals

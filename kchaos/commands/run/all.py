@@ -24,7 +24,6 @@ from kchaos.commands.run.process import Failure, RunProcess, Send
 from kchaos.commands.shared.application import reading_of
 from kchaos.commands.shared.dashboard import published, relayed
 from kchaos.commands.shared.printing import encodable, tell, warn
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.findings.grouping import findings_from_notes
 from kchaos.engine.inputs.deploy.documents import WORKLOADS, objects
 from kchaos.engine.pipeline import SHRINKING
@@ -38,6 +37,7 @@ from kchaos.engine.results.repository import (
     together,
 )
 from kchaos.errors import ExitCode
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.cpu_count import processors
 from kchaos.harness.system.output import command_line, discard_stdout, output_name, write_all
 from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals

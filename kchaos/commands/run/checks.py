@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.inputs.files import check_namespace
 from kchaos.engine.simulation.scenario_checks import etcd_words, refuse_too_few_members, stores_needed
 from kchaos.engine.simulation.system import RAFT, raft_members
 from kchaos.errors import InvalidScenario
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.replay_command import DEFAULTS
 from kchaos.models.api.versions import DEFAULT, constants
 from kchaos.models.faults.catalog import catalog

@@ -20,7 +20,6 @@ from kchaos.commands.run.progress import ProgressListener
 from kchaos.commands.saved.file_types import refuse_case
 from kchaos.commands.shared.application import Reading, application, node_options
 from kchaos.commands.shared.printing import print_result, warn
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.inputs.applications import REST
 from kchaos.engine.pipeline import execute
@@ -29,6 +28,7 @@ from kchaos.engine.results.baseline import baseline_for
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.local_pool import AUTO, LocalPool
 from kchaos.harness.pools.pool import Pool
 from kchaos.harness.system.output import FOLDER, output_name, terminal_safe

@@ -1,4 +1,4 @@
-"""What `kchaos run` shows on standard error while it runs: each finding at once, and a bar on a terminal."""
+"""What `kchaos run` shows on standard error while it runs: each finding at once, and its progress."""
 
 from __future__ import annotations
 
@@ -12,7 +12,9 @@ from rich.text import Text
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, fingerprints_in
 from kchaos.commands.shared.printing import tell
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.engine.campaign.examples import Example
+from kchaos.engine.campaign.rounds import ENDLESS
 from kchaos.engine.request import Listener, PartialResult
 from kchaos.engine.results.result import Result
 from kchaos.harness.system.signals import handling_signals
@@ -20,19 +22,16 @@ from kchaos.models.manifests.controls import replace_controls
 from kchaos.reports.headline import object_label, open_findings
 
 if TYPE_CHECKING:
-    from rich.progress import Progress
-
     from kchaos.dashboard.runs.of_run import CampaignNews
 
 LINE = 160
 """Most characters of a finding's line in a log. A terminal has its own width."""
-REDRAW_S = 0.1
 
 
 class ProgressListener(Listener):
     """Shows findings and progress, and passes partial results to ``keep``.
 
-    ``name`` is that of an application among several. Their lines share the screen, so they get no bar.
+    ``name`` is that of an application among several. Their lines share the screen, so they get no line of progress.
     """
 
     def __init__(
@@ -50,52 +49,28 @@ class ProgressListener(Listener):
         self._quiet = quiet
         self._keep = keep
         self._name = name
-        self._bar: Progress | None = None
-        self._began = self._drawn = time.monotonic()
-        self._ran = 0
+        self._progress = ProgressLine(console, quiet or bool(name))
+        self._began = time.monotonic()
+        self._ran = self._total = 0
         self._effective: set[str] = set()
         self._told: dict[str, Finding] = {}
 
     def planned(self, level1: int, total: int) -> None:
-        """Start the bar."""
+        """Note how many examples will run."""
         if self._news is not None:
             self._news.planned(total)
-        if self._quiet or self._name or not self._console.is_terminal:
-            return
-        from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
-
-        self._bar = Progress(
-            TextColumn("{task.description}"),
-            BarColumn(),
-            MofNCompleteColumn(),
-            TimeElapsedColumn(),
-            TextColumn("{task.fields[rate]}"),
-            console=self._console,
-            transient=True,
-            auto_refresh=False,  # its thread would keep workers from being forked
-        )
-        self._bar.start()
-        self._bar.add_task("examples", total=total, rate="")
-        self._began = time.monotonic()
+        self._total, self._began = total, time.monotonic()
 
     def ran(self, one: Example) -> None:
-        """Advance the bar."""
+        """Show the progress."""
         if self._news is not None:
             self._news.ran(one)
-        if self._bar is None:
-            return
         self._ran += 1
         self._effective.update(line["name"] for line in one.report if line["status"] == "bit")
-        now = time.monotonic()
-        if now - self._drawn < REDRAW_S:
-            return
-        self._drawn = now
-        rate = self._ran / max(1e-6, now - self._began)
-        self._bar.update(
-            self._bar.task_ids[0],
-            completed=self._ran,
-            rate=f"{rate:.0f} examples/s, {len(self._effective)} kinds of fault had an effect",
-            refresh=True,
+        rate = self._ran / max(1e-6, time.monotonic() - self._began)
+        total = f" of {self._total}" if self._ran <= self._total < ENDLESS else ""
+        self._progress(
+            f"example {self._ran}{total}, {rate:.0f} examples/s, {len(self._effective)} kinds of fault had an effect"
         )
 
     def found(self, finding: Finding) -> None:
@@ -120,9 +95,8 @@ class ProgressListener(Listener):
             raise one
 
     def stop(self) -> None:
-        """Remove the bar."""
-        if self._bar is not None:
-            self._bar.stop()
+        """Remove the line of progress."""
+        self._progress.stop()
 
     def correct(self, result: Result) -> None:
         """Say what became of the printed findings that the report shows under another object, or not at all."""

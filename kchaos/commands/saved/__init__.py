@@ -1,0 +1,1 @@
+"""The commands that read saved files: `kchaos replay`, `explain`, `shrink` and `report`."""

@@ -1,0 +1,1 @@
+"""`kchaos up` and `kchaos inject`."""

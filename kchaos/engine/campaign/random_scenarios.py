@@ -18,8 +18,7 @@ from hypothesis import strategies as st
 from kchaos.engine.campaign.examples import RandomScenario
 from kchaos.engine.campaign.search_space import SearchSpace, weight
 from kchaos.engine.campaign.trigger_sweep import MEMBER_FAULTS, EventPattern, faults_at
-from kchaos.nemesis.arguments import Argument
-from kchaos.nemesis.strategies import draw
+from kchaos.nemesis.strategies import draw, values_of
 from kchaos.scenario import At, Nth, Scenario, Step
 
 MOST_STEPS = 12
@@ -106,16 +105,6 @@ def _arguments(space: SearchSpace, name: str) -> st.SearchStrategy[dict[str, Any
     """Return a strategy for the arguments other than the target. Half of the time it uses the defaults."""
     known = {one.name: values_of(one) for one in space.arguments.get(name, ()) if not one.target}
     return st.one_of(st.just({}), st.fixed_dictionaries({}, optional=known)) if known else st.just({})
-
-
-def values_of(argument: Argument) -> st.SearchStrategy[Any]:
-    """Return a strategy for an argument."""
-    if argument.choices:
-        return st.sampled_from(argument.choices)
-    low, high = argument.drawn
-    return (
-        st.integers(int(low), int(high)) if argument.whole else st.floats(low, high).map(lambda value: round(value, 2))
-    )
 
 
 def _at_event(targeted: _TargetedFault) -> st.SearchStrategy[Step]:

@@ -6,7 +6,6 @@ collected in order, and each round is generated from the coverage of all earlier
 
 from __future__ import annotations
 
-import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
@@ -21,7 +20,7 @@ from kchaos.engine.campaign.sweep import Sweep
 from kchaos.engine.campaign.trigger_sweep import EventPattern
 from kchaos.engine.campaign.trigger_sweep import scenarios as trigger_sweep
 from kchaos.engine.simulation.boot import Boot, System
-from kchaos.errors import InvalidScenario
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import AHEAD, IN_PROCESS, Pool
 from kchaos.harness.pools.workers import here_to_stay
 from kchaos.harness.system.signals import Terminated
@@ -37,42 +36,6 @@ KEEP_S = 30.0
 """Seconds until the first partial result is saved. The interval then doubles, because reports are slow to write."""
 POOL = 12
 """How many of the latest scenarios that added coverage are kept for mutation."""
-
-
-class BudgetOption(NamedTuple):
-    """A limit in examples or in seconds of real time. The default is level 1, some pairs and random scenarios.
-
-    With ``level1``, all of level 1 runs even if it exceeds ``examples``.
-    """
-
-    examples: int | None = None
-    seconds: float | None = None
-    level1: bool = False
-
-    @classmethod
-    def of(cls, text: str | None) -> BudgetOption:
-        """Parse ``200``, ``10s`` or ``2m``. Raises InvalidScenario."""
-        if text is None:
-            return cls()
-        plain = text.strip().lower()
-        try:
-            if plain.endswith(("s", "m")):
-                seconds = float(plain[:-1]) * (60 if plain.endswith("m") else 1)
-                if 0 < seconds < math.inf:
-                    return cls(None, seconds)
-            elif int(plain) > 0:
-                return cls(int(plain), None)
-        except ValueError:
-            pass
-        raise InvalidScenario(
-            f"not a budget: {text}", hint="write a number of examples, such as 200, or a time, such as 10s or 2m"
-        )
-
-    def spent(self, examples: int, seconds: float) -> bool:
-        """Return whether this many examples or seconds use up the budget."""
-        return (self.examples is not None and examples >= self.examples) or (
-            self.seconds is not None and seconds >= self.seconds
-        )
 
 
 class CampaignRun(NamedTuple):

@@ -1,0 +1,1 @@
+"""Clients for etcd's API, by gRPC and by its JSON gateway."""

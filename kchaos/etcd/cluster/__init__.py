@@ -1,0 +1,1 @@
+"""Starts, watches and removes real etcd clusters, with Toxiproxy between the members."""

@@ -50,7 +50,7 @@ def environment() -> dict[str, str]:
 def find(name: str, label: str, install_hint: str) -> str:
     """Return the path of a program. Raises HarnessError."""
     path = shutil.which(name)
-    in_checkout = Path(__file__).parents[2] / ".tools" / "bin" / name  # where `make tools` of a checkout puts it
+    in_checkout = Path(__file__).parents[3] / ".tools" / "bin" / name  # where `make tools` of a checkout puts it
     if path is None and os.sep not in name and os.access(in_checkout, os.X_OK):
         return str(in_checkout)
     if path is None and Path(name).is_file() and os.access(name, os.X_OK):  # a file in this folder, given without ./

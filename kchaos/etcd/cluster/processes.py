@@ -3,8 +3,8 @@
 Needs any etcd binary, but no root or Docker.
 
 Members advertise unroutable addresses (192.0.2.0/24, RFC 5737 TEST-NET-1) and dial their peers through a SOCKS5 front
-(:mod:`kchaos.etcd.cluster.socks`), each on its own port. So the front knows who dials whom, and hands the connection to that
-pair's Toxiproxy proxy, which forwards it to the peer's real address. The reasons are in
+(:mod:`kchaos.etcd.cluster.socks`), each on its own port. So the front knows who dials whom, and hands the connection to
+that pair's Toxiproxy proxy, which forwards it to the peer's real address. The reasons are in
 docs/adr/0007-peer-proxies-of-processes.md.
 """
 

@@ -57,7 +57,7 @@ _TAKEN = "taken by another program"
 
 
 class ContainerCluster(Base):
-    """Implements :class:`kchaos.etcd.cluster.cluster.Cluster` on containers. ``image`` and ``toxiproxy`` are image names."""
+    """A ``Cluster`` of containers. ``image`` and ``toxiproxy`` are image names."""
 
     def __init__(
         self,

@@ -13,13 +13,12 @@ from typing import Any
 import msgspec
 from hypothesis import strategies as st
 
-from kchaos.engine.campaign.random_scenarios import values_of
 from kchaos.etcd_campaigns.auth.rights import ACCESS
 from kchaos.etcd_campaigns.simulated import workload
 from kchaos.etcd_campaigns.simulated.clients import GUEST
 from kchaos.etcd_campaigns.simulated.events import EVENTS
 from kchaos.nemesis.fault import Kind, Trait
-from kchaos.nemesis.strategies import draw
+from kchaos.nemesis.strategies import draw, values_of
 from kchaos.scenario import THAT, At, Budget, Nth, Scenario, Step
 
 CHAOS_S = 8.0

@@ -11,11 +11,11 @@ from typing import NamedTuple
 import msgspec
 
 from kchaos.check.property import Property, Violation
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.errors import InvalidScenario
 from kchaos.etcd.checkers.operations import OP
 from kchaos.etcd_campaigns.simulated.session import play
 from kchaos.etcd_campaigns.simulated.steps import parts_of
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.shrink import STEPS, Shrunk, TrialResult, shrink
 from kchaos.history.record import Run
 from kchaos.models.etcd.server import Image

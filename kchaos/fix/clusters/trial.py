@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict, known_from
 from kchaos.engine.campaign.examples import CaseKind, Example
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.modes.clusters.inputs.read import Spread, spread_of
 from kchaos.engine.modes.clusters.pipeline import execute_verdict_only
 from kchaos.engine.request import Listener, RunRequest
@@ -19,6 +18,7 @@ from kchaos.fix.clusters.files import request_of
 from kchaos.fix.files import Draft
 from kchaos.fix.trial import Meter
 from kchaos.fix.weakness import Weakness
+from kchaos.harness.budget import BudgetOption
 
 
 class Trial(NamedTuple):

@@ -1,0 +1,1 @@
+"""Connects to other people's servers: TLS, proxies and kubeconfigs."""

@@ -1,0 +1,1 @@
+"""Ctrl-C and SIGTERM, output folders and their locks."""

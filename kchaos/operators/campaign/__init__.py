@@ -1,0 +1,1 @@
+"""Chooses the faults to try on a controller, runs them, and repeats and shrinks what fails."""

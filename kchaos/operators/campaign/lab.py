@@ -16,9 +16,10 @@ from kchaos.history.operator.steps import START, Operation
 from kchaos.history.operator.trace import Problem, Trace
 from kchaos.operators.campaign.runners import Here, NoOwnNetwork, Pool, Runner
 from kchaos.operators.setup import Setup
-from kchaos.operators.trial.job import Job, Linger, Pace
+from kchaos.operators.trial.job import Job, Linger
 from kchaos.operators.trial.process import Launcher
 from kchaos.operators.trial.refusals import NotAController, lost_a_port
+from kchaos.operators.trial.timeouts import Pace
 from kchaos.properties.operator.oracles import judge
 from kchaos.properties.operator.reference import CLAIMS, Reference
 

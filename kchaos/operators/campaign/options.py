@@ -6,13 +6,13 @@ import difflib
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.errors import InvalidScenario
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.durations import seconds_of
 from kchaos.history.operator.steps import FAMILIES, KINDS, Fault
 from kchaos.history.operator.trace import Problem
 from kchaos.operators.campaign.outcome import CampaignOutcome, Tried
-from kchaos.operators.trial.job import DOUBT_S, PATIENCE_S
+from kchaos.operators.trial.timeouts import DOUBT_S, PATIENCE_S
 
 OTHERS = 60
 """How many faults are tried beside the crash points, unless a budget is given."""

@@ -8,8 +8,8 @@ from kchaos.harness.words import counted, listed
 from kchaos.history.operator.steps import CRASHES
 from kchaos.history.operator.trace import Trace
 from kchaos.operators.campaign.outcome import CampaignOutcome
-from kchaos.operators.trial.job import Pace
 from kchaos.operators.trial.refusals import missing_kinds
+from kchaos.operators.trial.timeouts import Pace
 
 NOTABLE_S = 0.9
 

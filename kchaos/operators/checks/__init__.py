@@ -1,0 +1,1 @@
+"""Checks the cluster's properties during a controller's run, and works out its smallest role."""

@@ -1,0 +1,1 @@
+"""Reads CRDs, samples, --then, --ready and saved cases."""

@@ -1,0 +1,1 @@
+"""The result of `kchaos operator`, and the story of each finding."""

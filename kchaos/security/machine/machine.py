@@ -62,7 +62,10 @@ class _TestCase:
 
 
 class SecurityMachine(RuleBasedStateMachine):
-    """Random requests, each compared with an independent evaluator. ``TestCase`` is the test. See docs/security/state-machine.md."""
+    """Random requests, each compared with an independent evaluator. ``TestCase`` is the test.
+
+    See docs/security/state-machine.md.
+    """
 
     steps: ClassVar[int] = 5000
     """Requests that rules are about. The last rule may send a few more."""

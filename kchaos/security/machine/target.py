@@ -147,7 +147,7 @@ class Target:
         )
         world.loop.soon(manager.start, (), world.processes[rt.address].owner)
         containers = Containers(self.store.table, lambda _: None, None, rt.wall, self.credentials.signer)
-        self._backend = _Backend(control, cast("Pump", _SamePump(world.loop)), Clock(0, 0), containers)
+        self._backend = _Backend(control, cast("RealTimeDriver", _SamePump(world.loop)), Clock(0, 0), containers)
         self._audit: list[Obj] = []
         log = Log(_AUDIT_POLICY, self._audit.append, lambda: "")
         self._handler = Handler(self._backend, "kchaos.invalid", True, None, Limits(), log)

@@ -1,0 +1,1 @@
+"""Boots the cluster to serve, applies its files, and keeps it in step with real time."""

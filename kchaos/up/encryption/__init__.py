@@ -1,0 +1,1 @@
+"""Encryption at rest: the EncryptionConfiguration and a served cluster's keys."""

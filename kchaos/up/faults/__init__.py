@@ -1,0 +1,1 @@
+"""The endpoint behind `kchaos inject`, and how its faults are written."""

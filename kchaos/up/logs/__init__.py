@@ -1,0 +1,1 @@
+"""Collects the logs of a served cluster's components, and ships them to a log store."""

@@ -1,0 +1,1 @@
+"""Serves a cluster's metrics and targets to Prometheus."""

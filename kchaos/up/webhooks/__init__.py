@@ -1,0 +1,1 @@
+"""Calls real admission and conversion webhooks for a served cluster."""

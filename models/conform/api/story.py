@@ -1,4 +1,4 @@
-"""A recorded story of API requests, and the HTTP message that each of them stands for. Format: docs/trust/conformance.md."""
+"""A recorded story of API requests, and the HTTP message of each. Format: docs/trust/conformance.md."""
 
 from __future__ import annotations
 

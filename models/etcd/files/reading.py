@@ -1,4 +1,4 @@
-"""Starts from a member's files. kchaos.etcd.wal.recovery decides; pieces that are still whole need no bytes for that."""
+"""Starts from a member's files. kchaos.etcd.wal.recovery decides; whole pieces need no bytes for that."""
 
 from __future__ import annotations
 

@@ -12,10 +12,11 @@ import pytest
 
 import kchaos.engine.campaign.rounds as campaigns
 from kchaos.check.property import Severity
-from kchaos.engine.campaign.rounds import BudgetOption, Example
+from kchaos.engine.campaign.rounds import Example
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import Listener, PartialResult, RunOutput, RunRequest
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.system.signals import Terminated
 from kchaos.models.manifests.load import Text
 from kchaos.reports.headline import headline

@@ -13,13 +13,14 @@ from hypothesis import strategies as st
 from kchaos.engine.campaign.coverage import Coverage, transitions
 from kchaos.engine.campaign.examples import CaseKind
 from kchaos.engine.campaign.random_scenarios import MOST_KINDS, MOST_STEPS, draw_scenarios
-from kchaos.engine.campaign.rounds import BudgetOption, campaign
+from kchaos.engine.campaign.rounds import campaign
 from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.campaign.sweep import search_space, sweep
 from kchaos.engine.campaign.trigger_sweep import event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import run
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.local_pool import LocalPool
 from kchaos.models.faults.catalog import catalog
 from kchaos.nemesis.strategies import draw

@@ -13,9 +13,10 @@ import pytest
 
 from kchaos.engine.campaign import rounds
 from kchaos.engine.campaign.examples import CaseKind, Example
-from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign
+from kchaos.engine.campaign.rounds import CampaignRun, campaign
 from kchaos.engine.campaign.sweep import search_space, sweep
 from kchaos.engine.simulation.boot import boot
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.local_pool import LocalPool
 from kchaos.harness.pools.pool import InProcess
 from tests.support import SITUATIONS, system_of

@@ -6,7 +6,6 @@ import msgspec
 import pytest
 
 from kchaos.check.verdict import fingerprint
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.findings.outages import describe_other_outages, other_outages
@@ -17,6 +16,7 @@ from kchaos.engine.results.baseline import apply_baseline
 from kchaos.engine.results.compare import with_comparison
 from kchaos.engine.results.merge_shards import merge
 from kchaos.engine.results.result import Result
+from kchaos.harness.budget import BudgetOption
 from kchaos.models.manifests.load import Text
 
 APP = """\

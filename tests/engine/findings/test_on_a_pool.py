@@ -13,7 +13,6 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.examples import Case, Variants
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.campaign.write_sweep import operations, sweep_writes
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.findings import shrink_system
@@ -22,6 +21,7 @@ from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
 from kchaos.engine.pipeline import execute, prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.session import run
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import IN_PROCESS, InProcess, Pending
 from kchaos.models.manifests.load import Text
 from kchaos.scenario import At, Scenario, Step

@@ -9,11 +9,11 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, with_consequences
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.findings.refused_budgets import naming_refused_budgets
 from kchaos.engine.pipeline import execute, prepare
 from kchaos.engine.request import RunRequest
+from kchaos.harness.budget import BudgetOption
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.manifests.load import Text
 from kchaos.properties.advice_texts import ADD_PDB, remedy

@@ -11,7 +11,7 @@ import pytest
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import CaseKind
-from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign, planned
+from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.campaign.sweep import search_space, sweep
 from kchaos.engine.environment.nodes import nodes_from_counts
@@ -21,6 +21,7 @@ from kchaos.engine.results.merge_shards import merge
 from kchaos.engine.results.result import CoverageResult, FaultResult, Result
 from kchaos.engine.simulation.boot import boot
 from kchaos.errors import InvalidScenario
+from kchaos.harness.budget import BudgetOption
 from kchaos.models.manifests.load import Text
 from kchaos.reports.headline import headline, inert_faults, untried_faults
 from tests.support import SITUATIONS, system_of

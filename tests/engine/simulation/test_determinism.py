@@ -11,10 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from kchaos.engine.campaign.rounds import BudgetOption, campaign
+from kchaos.engine.campaign.rounds import campaign
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.local_pool import LocalPool
 from kchaos.scenario import Scenario
 from tests.conftest import OTHER_PYTHON

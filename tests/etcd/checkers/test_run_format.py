@@ -24,11 +24,11 @@ from tests.reports.etcdrun import etcd_run
 def _recording_calls() -> Iterator[tuple[str, ast.Call]]:
     """Yield each call in the source that records a mark of an etcd run, with the mark's kind."""
     root = Path(kchaos.__file__).parent
-    below_kubernetes = [root / f"engine/on_etcd/{name}.py" for name in ("connection", "etcd", "recorded")]
+    below_kubernetes = [root / f"engine/modes/on_etcd/{name}.py" for name in ("connection", "etcd", "recorded")]
     for path in (
         *below_kubernetes,
-        *root.glob("engine/etcd/*.py"),
-        *root.glob("nemesis/etcd/*.py"),
+        *root.glob("etcd_campaigns/real/*.py"),
+        *root.glob("etcd/faults/*.py"),
         root / "nemesis/schedule.py",
     ):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):

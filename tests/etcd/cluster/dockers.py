@@ -17,7 +17,7 @@ from kchaos.etcd.containers.daemon import OWNER, RUN, Daemon, owner
 
 real = pytest.mark.needs("docker", "images")
 PLACE = "KCHAOS_TEST_PLACE"
-"""The variable that overrides :func:`kchaos.etcd.cluster.orphans.place`, so that concurrent tests don't sweep each other."""
+"""The variable that overrides ``orphans.place``, so that concurrent tests don't sweep each other."""
 ABSENT = "kchaos.invalid/etcd:v9"
 
 PROGRAM = """

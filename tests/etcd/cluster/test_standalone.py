@@ -53,7 +53,8 @@ def test_a_second_start_is_refused_and_the_first_stays_in_hand(place: Path) -> N
 
 def test_it_ends_with_a_program_that_forgets_it(place: Path) -> None:
     script = (
-        "import sys; from kchaos.etcd.cluster.standalone import ToxiproxyServer; server = ToxiproxyServer(sys.argv[1]); "
+        "import sys; from kchaos.etcd.cluster.standalone import ToxiproxyServer; "
+        "server = ToxiproxyServer(sys.argv[1]); "
         "server.start(); print('up')"
     )
     done = subprocess.run(

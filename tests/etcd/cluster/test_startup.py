@@ -43,7 +43,8 @@ def test_stop_ends_a_start_in_another_thread(backend: str, home: Path) -> None:
 @real
 def test_containers_that_nobody_stops_are_removed_at_exit(home: Path) -> None:
     program = (
-        "import os; from kchaos.real import containers, orphans; "
+        "import os; from kchaos.etcd.cluster import orphans; from kchaos.etcd.containers import cluster as containers; "
+        " "
         "orphans.place = lambda: os.environ['KCHAOS_TEST_PLACE']; containers.ContainerCluster(1).start()"
     )
     subprocess.run([sys.executable, "-c", program], check=True)

@@ -1,4 +1,4 @@
-"""The store alone. That its answers are etcd's is shown in tests/etcd_campaigns/differential; here is what that cannot time."""
+"""The store alone. tests/etcd_campaigns/differential holds its answers to etcd's; here is what that cannot time."""
 
 import pytest
 

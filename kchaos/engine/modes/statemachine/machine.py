@@ -91,7 +91,9 @@ def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
 
 
 class ClusterMachine(RuleBasedStateMachine):
-    """Base class for state machines over a cluster, in memory or on a real etcd. See docs/applications/state-machines.md.
+    """Base class for state machines over a cluster, in memory or on a real etcd.
+
+    See docs/applications/state-machines.md.
 
     A subclass specifies its ``manifests``, its ``faults`` (names and groups from `kchaos faults`, including user
     operations) and its properties (methods decorated with :func:`invariant` or :func:`eventually`). The built-in

@@ -1,0 +1,1 @@
+"""Explains a run under load in sentences, figures and a chart."""

@@ -1,10 +1,10 @@
 """Runs on a real etcd, as `kchaos run --store etcd` makes them."""
 
-from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.modes.on_etcd.options import EtcdOptions
 from kchaos.engine.modes.on_etcd.pipeline import execute
 from kchaos.engine.request import RunRequest
+from kchaos.harness.budget import BudgetOption
 from kchaos.models.manifests.load import Text
 from tests.support import GUESTBOOK
 

@@ -1,0 +1,1 @@
+"""Reads a helmfile's releases, and refuses templates that would run commands."""

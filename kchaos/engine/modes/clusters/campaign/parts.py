@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from kchaos.canonical import encode
 from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants
-from kchaos.engine.campaign.rounds import DEFAULT_PAIRS, DEFAULT_RANDOM, BudgetOption
+from kchaos.engine.campaign.rounds import DEFAULT_PAIRS, DEFAULT_RANDOM
 from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.campaign.sweep import Sweep
 from kchaos.engine.modes.clusters.campaign.run import Plan, Whole
@@ -19,6 +19,7 @@ from kchaos.engine.pipeline import plan_campaign
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.results.corpus import CorpusEntry, cases, replay_summary
 from kchaos.errors import InvalidScenario
+from kchaos.harness.budget import BudgetOption
 from kchaos.models.api.ids import object_id
 from kchaos.models.clusters.layout import Member
 from kchaos.models.faults.catalog import catalog

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import closing
 
 from kchaos.engine.campaign.examples import CaseKind, Example
-from kchaos.engine.campaign.rounds import KEEP_S, BudgetOption, CampaignRun, campaign, planned
+from kchaos.engine.campaign.rounds import KEEP_S, CampaignRun, campaign, planned
 from kchaos.engine.campaign.sweep import Sweep, parse_faults
 from kchaos.engine.findings.confirmation import confirmed
 from kchaos.engine.modes.clusters.campaign.parts import Earlier, Part, allotted, parts_of
@@ -19,6 +19,7 @@ from kchaos.engine.modes.clusters.session.boot import BootedClusters
 from kchaos.engine.pipeline import baseline_failures
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.clusters import Loss
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.system.signals import Terminated
 
 

@@ -1,0 +1,1 @@
+"""Reads and checks the clusters file and Karmada's policies."""

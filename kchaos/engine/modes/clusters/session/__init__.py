@@ -1,0 +1,1 @@
+"""Boots several clusters, and runs one scenario on them with one clock."""
