@@ -19,7 +19,7 @@ SERVERS := $(filter-out schemathesis operators $(LOG_STORES),$(ALSO))
 WHICH := import sys; print(sys.version, sys.base_prefix)
 NEEDED := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"])
 
-.PHONY: help screenshots venv demo test lint unit bench bench-ci soak mutants mutants-etcd docs tools wheel released reference clean
+.PHONY: help screenshots venv demo test lint unit bench bench-ci soak mutants mutants-etcd docs tools wheel reference clean
 
 help:
 	@echo "make demo        install what a run needs, and run a sample application"
@@ -31,7 +31,6 @@ help:
 	@echo "make wheel       build dist/kchaos-*.whl"
 	@echo "make docs        build the manual as site/index.html"
 	@echo "make reference   rewrite docs/reference from the declarations in the code"
-	@echo "make released    record the shipped models, after a change in models/"
 	@echo "make mutants     run all mutation tests, and write docs/trust/mutants.md"
 	@echo "make mutants-etcd the same for the simulated etcd, into docs/trust/etcd-mutants.md"
 	@echo "make screenshots retake docs/pictures (needs Chromium)"
@@ -94,9 +93,6 @@ wheel: $(RUNS)
 
 docs: venv
 	NO_MKDOCS_2_WARNING=1 $(BIN)/python -m mkdocs build --quiet
-
-released: venv
-	$(BIN)/python -m kchaos.properties.released
 
 reference: venv
 	$(BIN)/python -m tools.reference

@@ -1,13 +1,15 @@
 """Detects whether the models are the released ones. Only then is a broken Kubernetes rule a bug in kchaos.
 
-Two kinds of modification are detected: patches at run time (functions, methods, their code, constants) and edited files
-(`released.json` has the digests of the released ones). Without that list, the files count as unmodified.
+Two kinds of modification are detected: patches at run time (functions, methods, their code, constants) and edited
+files. An installed wheel is compared with its RECORD, a checkout with HEAD. Anything else counts as unedited.
 """
 
 from __future__ import annotations
 
+import base64
 import hashlib
-import json
+import os
+import subprocess
 import sys
 from collections.abc import Container, Iterator, Mapping
 from copy import copy
@@ -19,7 +21,6 @@ from typing import Any, NamedTuple
 import kchaos.models.cluster
 import kchaos.models.faults.catalog  # with these, all that a cluster consists of is loaded
 
-FILE = Path(__file__).with_name("released.json")
 MODELS = Path(kchaos.models.__path__[0])
 PREFIX = "kchaos.models."
 DUNDER = "__"
@@ -99,7 +100,7 @@ def replaced() -> list[str]:
     return [f"{snapshot.title}.{name}" for snapshot in _LOADED for name in _changed(snapshot)]
 
 
-def digests(folder: Path = MODELS) -> dict[str, str]:
+def digests(folder: Path) -> dict[str, str]:
     """Return the digest of each source file below a folder, ignoring the style of line endings."""
     return {
         path.relative_to(folder).as_posix(): hashlib.sha256(path.read_bytes().replace(b"\r\n", b"\n")).hexdigest()[:16]
@@ -107,25 +108,34 @@ def digests(folder: Path = MODELS) -> dict[str, str]:
     }
 
 
-def edited(file: Path = FILE, folder: Path = MODELS) -> list[str]:
-    """Return the model files that differ from the release."""
-    if not file.exists():
-        return []
-    known: Mapping[str, str] = json.loads(file.read_text(encoding="utf-8"))
-    found = digests(folder)
-    return sorted(name for name in {**known, **found} if known.get(name) != found.get(name))
+def _differs_from_record(record: Path) -> bool:
+    for row in record.read_text(encoding="utf-8").splitlines():
+        name, found, rest = row.partition(".py,sha256=")
+        if found and name.startswith("kchaos/models/") and (file := record.parents[1] / f"{name}.py").exists():
+            digest = base64.urlsafe_b64encode(hashlib.sha256(file.read_bytes()).digest()).decode().rstrip("=")
+            if digest != rest.partition(",")[0]:
+                return True
+    return False
+
+
+def _differs_from_head(folder: Path) -> bool:
+    command = ["git", "--no-optional-locks", "status", "--porcelain", "--", "*.py"]
+    # In a git hook, these variables point to the user's repository.
+    env = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
+    return bool(subprocess.run(command, cwd=folder, env=env, capture_output=True, timeout=30, check=False).stdout)
 
 
 @cache
-def _as_installed() -> bool:
-    """Return whether no model file was edited. Cached, because later edits do not affect the loaded code."""
-    return not edited()
+def edited(folder: Path = MODELS) -> bool:
+    """Return whether a model file was edited. Cached, because later edits do not affect the loaded code."""
+    try:
+        if (folder.resolve().parent / ".git").exists():
+            return _differs_from_head(folder)
+        return any(map(_differs_from_record, folder.parents[1].glob("kchaos-*.dist-info/RECORD")))
+    except (OSError, subprocess.TimeoutExpired):
+        return False
 
 
 def unaltered() -> bool:
     """Return whether the models that run here are those that kchaos ships."""
-    return _as_installed() and not replaced()
-
-
-if __name__ == "__main__":
-    FILE.write_text(json.dumps(digests(), indent=0) + "\n", encoding="utf-8")
+    return not replaced() and not edited()

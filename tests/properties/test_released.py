@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-import json
+import base64
+import hashlib
+import subprocess
 from pathlib import Path
 
 import pytest
 
 from kchaos.models.controllers import podgc, replicaset_victims
-from kchaos.properties.released import digests, edited, replaced, unaltered
+from kchaos.properties.released import edited, replaced, unaltered
 from tests.mutants.registry import MUTANTS
 from tests.races.planted import RACES
 
@@ -37,15 +39,39 @@ def test_exchanged_code_and_tables_that_are_changed_in_place_are_noticed(monkeyp
     assert replaced() == []
 
 
-def test_files_are_compared_whatever_their_line_ends(tmp_path: Path) -> None:
-    models, file = tmp_path / "models", tmp_path / "released.json"
-    (models / "node").mkdir(parents=True)
-    (models / "a.py").write_bytes(b"x = 1\n")
-    (models / "node" / "b.py").write_bytes(b"y = 1\n")
-    assert edited(file, models) == []  # no digests yet
-    file.write_text(json.dumps(digests(models)), encoding="utf-8")
-    (models / "a.py").write_bytes(b"x = 1\r\n")
-    assert edited(file, models) == []
-    (models / "node" / "b.py").write_bytes(b"y = 2\n")
-    (models / "c.py").write_bytes(b"")
-    assert edited(file, models) == ["c.py", "node/b.py"]
+def is_edited(models: Path) -> bool:
+    return edited.__wrapped__(models)
+
+
+def models_in(folder: Path) -> Path:
+    (folder / "models" / "node").mkdir(parents=True)
+    (folder / "models" / "node" / "a.py").write_bytes(b"x = 1\n")
+    return folder / "models"
+
+
+def test_an_installed_wheel_is_compared_with_its_record(tmp_path: Path) -> None:
+    models = models_in(tmp_path / "kchaos")
+    assert not is_edited(models)  # nothing to compare with
+    digest = base64.urlsafe_b64encode(hashlib.sha256(b"x = 1\n").digest()).decode().rstrip("=")
+    (tmp_path / "kchaos" / "cli.py").write_bytes(b"no model")
+    (tmp_path / "kchaos-1.0.dist-info").mkdir()
+    (tmp_path / "kchaos-1.0.dist-info" / "RECORD").write_text(
+        f"kchaos/cli.py,sha256={digest},6\nkchaos/models/a.pyc,,\nkchaos/models/node/a.py,sha256={digest},6\n", "utf-8"
+    )
+    assert not is_edited(models)
+    (models / "node" / "a.py").write_bytes(b"x = 2\n")
+    assert is_edited(models)
+
+
+@pytest.mark.needs("git")
+def test_a_checkout_is_compared_with_head(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    models = models_in(tmp_path)
+    for command in ("init", "add .", "-c user.name=a -c user.email=a@example.com commit --no-gpg-sign -m first"):
+        subprocess.run(["git", *command.split()], cwd=tmp_path, capture_output=True, check=True)
+    monkeypatch.setenv("GIT_DIR", str(tmp_path / "other"))  # as in a hook
+    (tmp_path / "cli.py").write_bytes(b"no model")
+    assert not is_edited(models)
+    (models / "node" / "a.py").write_bytes(b"x = 22\n")
+    assert is_edited(models)
+    monkeypatch.setenv("PATH", str(tmp_path))  # no git
+    assert not is_edited(models)
