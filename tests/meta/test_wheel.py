@@ -32,30 +32,16 @@ def setting(name: str) -> dict[str, list[str]]:
     return found
 
 
-def folder_of(package: str) -> Path:
-    """Return a package's folder, by the longest prefix in package-dir, as setuptools does."""
-    folders: dict[str, str] = {key: str(value) for key, value in setting("package-dir").items()}  # type: ignore[arg-type]
-    parts = package.split(".")
-    for size in range(len(parts), 0, -1):
-        head = ".".join(parts[:size])
-        if head in folders:
-            return ROOT / folders[head] / Path(*parts[size:])
-    return ROOT / Path(*parts)
-
-
 @cache
 def packed() -> set[str]:
-    """Return the files that go into a wheel, by their paths in the tree: modules of listed packages, and data by
-    pattern.
-    """
-    out: set[str] = set()
+    """Return the files that go into a wheel, by their paths in the tree: modules, and data by pattern."""
     patterns = setting("package-data")
-    for package in setting("packages"):
-        folder = folder_of(package)
-        assert folder.is_dir(), f"{package} is listed, and {folder} is not there"
-        for pattern in ("*.py", *patterns.get("*", []), *patterns.get(package, [])):
-            out.update(path.relative_to(ROOT).as_posix() for path in folder.glob(pattern) if path.is_file())
-    return out
+    return {
+        path.relative_to(ROOT).as_posix()
+        for package, folder in setting("package-dir").items()
+        for pattern in ("*.py", *patterns["*"], *patterns.get(package, []))
+        for path in (ROOT / str(folder)).rglob(pattern)
+    }
 
 
 def tree() -> set[str]:
