@@ -66,41 +66,6 @@ class Disconnected:
     host: str
 
 
-class Disk(Protocol):
-    """Files of one host. Paths are plain strings with ``/``; contents are bytes.
-
-    What survives a crash is what the last ``sync`` of that path made durable; see ``kchaos.sim.disk`` for the crash
-    model.
-    """
-
-    def read(self, path: str) -> bytes:
-        """Return the whole content. Raises FileNotFoundError, or OSError(EIO) under a fault."""
-
-    def append(self, path: str, data: bytes) -> None:
-        """Add ``data`` at the end, creating the file. Not durable before ``sync``. Raises OSError(ENOSPC|EIO)."""
-
-    def write(self, path: str, data: bytes) -> None:
-        """Replace the content in place (not atomic over a crash). Raises OSError(ENOSPC|EIO)."""
-
-    def sync(self, path: str) -> None:
-        """Make the file's content durable (fsync). Raises OSError(EIO); then nothing is promised for this file."""
-
-    def rename(self, old: str, new: str) -> None:
-        """Rename atomically; the new name is durable only after ``sync_dir``."""
-
-    def sync_dir(self) -> None:
-        """Make names (creations, renames, removals) durable (fsync of the directory)."""
-
-    def remove(self, path: str) -> None:
-        """Remove the file. Raises FileNotFoundError."""
-
-    def listdir(self) -> list[str]:
-        """Return all paths, sorted."""
-
-    def free_share(self) -> float:
-        """Return which part of the disk is free, from 0 to 1."""
-
-
 class Runtime(Protocol):
     """Everything that one process may use."""
 
@@ -112,9 +77,8 @@ class Runtime(Protocol):
     def address(self) -> str:
         """Return this process's network address, ``host/process``."""
 
-    @property
-    def disk(self) -> Disk:
-        """Return the host's disk."""
+    def free_disk_share(self) -> float:
+        """Return which part of the host's disk is free, from 0 to 1."""
 
     def now(self) -> float:
         """Return monotonic seconds on this host's clock."""

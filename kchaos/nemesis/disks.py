@@ -1,8 +1,7 @@
-"""The full-disk fault. Writes that need space fail with ENOSPC; files can still be read, shrunk and removed."""
+"""The full-disk fault."""
 
 from __future__ import annotations
 
-from kchaos.nemesis.fault import Evidence
 from kchaos.sim.world import World
 
 
@@ -11,9 +10,8 @@ class FullDisk:
 
     def __init__(self, world: World, host: str, free: float = 0.0) -> None:
         self._disk = world.hosts[host].disk
-        self._errors = self._disk.errors
         self._free = free
-        self._taken = self._peak = 0.0
+        self._taken = 0.0
         self._disk.fillers.append(self._fill)
         self._fill()
 
@@ -21,7 +19,6 @@ class FullDisk:
         """Use up the free space. Called at the start, and whenever another fault frees space."""
         more = max(0.0, self._disk.free_share() - self._free)
         self._taken += more
-        self._peak = max(self._peak, self._taken)
         self._disk.taken_share += more
 
     def undo(self) -> None:
@@ -31,7 +28,3 @@ class FullDisk:
             self._disk.taken_share = max(0.0, self._disk.taken_share - self._taken)
             for fill in self._disk.fillers:
                 fill()
-
-    def evidence(self) -> Evidence:
-        """Return the fraction of the disk that was filled and the number of failed writes."""
-        return {"share_taken": round(self._peak, 6), "writes_failed": self._disk.errors - self._errors}

@@ -1,4 +1,4 @@
-"""The Runtime on plain asyncio: a cluster's components as tasks of one event loop, in real time, with real files.
+"""The Runtime on plain asyncio: a cluster's components as tasks of one event loop, in real time.
 
 Messages between processes stay inside the program and arrive in order, one loop iteration later. Only the backends of
 real servers use sockets.
@@ -8,34 +8,25 @@ from __future__ import annotations
 
 import asyncio
 import random
+import shutil
 import time
 from collections.abc import Callable, Coroutine
-from pathlib import Path
 from typing import Any
 
-from kchaos.real.disk import RealDisk
 from kchaos.runtime import Handler, Refused
 
 
 class RealWorld:
-    """Hosts and processes in this program.
+    """Hosts and processes in this program. ``failure`` is the first error of a task or callback."""
 
-    ``folder`` holds the disks; ``failure`` is the first error of a task or callback.
-    """
-
-    def __init__(self, folder: Path, seed: int = 0) -> None:
+    def __init__(self, seed: int = 0) -> None:
         self.seed = seed
-        self._folder = folder
-        self._disks: dict[str, RealDisk] = {}
         self.processes: dict[str, RealRuntime] = {}
         self.failure: BaseException | None = None
 
     def start(self, host: str, name: str) -> RealRuntime:
-        """Start a process of a host; its disk stays when it ends."""
-        disk = self._disks.get(host)
-        if disk is None:
-            disk = self._disks[host] = RealDisk(self._folder / host)
-        process = self.processes[f"{host}/{name}"] = RealRuntime(self, host, name, disk)
+        """Start a process of a host."""
+        process = self.processes[f"{host}/{name}"] = RealRuntime(self, host, name)
         return process
 
     def failed(self, error: BaseException) -> None:
@@ -103,10 +94,9 @@ class RealGate:
 class RealRuntime:
     """The Runtime of one process, created by :meth:`RealWorld.start` inside a running loop."""
 
-    def __init__(self, world: RealWorld, host: str, name: str, disk: RealDisk) -> None:
+    def __init__(self, world: RealWorld, host: str, name: str) -> None:
         self._world = world
         self._loop = asyncio.get_running_loop()
-        self._disk = disk
         self._tasks: dict[asyncio.Task[None], None] = {}
         self._streams: dict[str, random.Random] = {}
         self.timers: dict[RealTimer, None] = {}
@@ -114,10 +104,10 @@ class RealRuntime:
         self.address = f"{host}/{name}"
         self.handler: Handler | None = None
 
-    @property
-    def disk(self) -> RealDisk:
-        """Return the host's disk."""
-        return self._disk
+    def free_disk_share(self) -> float:
+        """Return which part of the working directory's file system is free."""
+        usage = shutil.disk_usage(".")
+        return usage.free / usage.total
 
     def now(self) -> float:
         """Return monotonic seconds."""

@@ -10,7 +10,7 @@ from typing import Any
 
 from kchaos.errors import HarnessError
 from kchaos.runtime import Handler
-from kchaos.sim.disk import CrashModel, SimDisk
+from kchaos.sim.disk import SimDisk
 from kchaos.sim.errand import Errand
 from kchaos.sim.loop import Handle, Owner, SimLoop
 from kchaos.sim.network import SimNetwork
@@ -81,10 +81,9 @@ class SimRuntime:
         self.host: str = self._host_state.name
         self.address = process.address
 
-    @property
-    def disk(self) -> SimDisk:
-        """Return the host's disk."""
-        return self._host_state.disk
+    def free_disk_share(self) -> float:
+        """Return which part of the host's disk is free."""
+        return self._host_state.disk.free_share()
 
     def now(self) -> float:
         """Return monotonic seconds on this host's clock."""
@@ -250,18 +249,18 @@ class World:
             process.owner.crashed = True
             process.owner.held.clear()
 
-    def power_off(self, name: str, model: CrashModel = "keep-synced") -> int:
-        """Start an outage of a host, which may already be off. Return the number of bytes that its disk lost."""
+    def power_off(self, name: str) -> None:
+        """Start an outage of a host, which may already be off."""
         host = self.hosts[name]
         host.outages += 1
         if not host.up:
-            return 0
+            return
         self.announce(name, POWER)
         for process in self.processes_on(name):
             self.crash(process.address)
         host.up, host.down_since = False, self.loop.time()
         self.network.host_gone(name)
-        return host.disk.crash(model, self.random(f"{name}/disk/{self.loop.next_number()}"))
+        self.loop.next_number()  # random streams are named by these numbers, so digests depend on this one
 
     def power_on(self, name: str) -> None:
         """End one outage of a host; after the last, the ``on_boot`` callbacks start its processes."""

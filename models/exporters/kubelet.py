@@ -123,7 +123,7 @@ class KubeletMetrics:
 
     def _stopping(self, state: PodState) -> dict[str, float]:
         if state.uid not in self._stopping_since and state.ended_by is not None and state.ended_by.disrupted:
-            scarce = "nodefs" if self._kubelet.rt.disk.free_share() < NODEFS else "imagefs"
+            scarce = "nodefs" if self._kubelet.rt.free_disk_share() < NODEFS else "imagefs"
             self._count(EVICTIONS, f"{scarce}.available")
         return self._stopping_since.setdefault(state.uid, {})
 

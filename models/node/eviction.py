@@ -109,12 +109,12 @@ class Eviction:
 
     def relief_s(self) -> float | None:
         """Return in how many seconds DiskPressure ends, or None while the disk is still full."""
-        if self._rt.disk.free_share() < IMAGEFS:
+        if self._rt.free_disk_share() < IMAGEFS:
             return None
         return max(0.0, self._last_full_s + TRANSITION_S - self._rt.now())
 
     def _check(self) -> None:
-        now, free = self._rt.now(), self._rt.disk.free_share()
+        now, free = self._rt.now(), self._rt.free_disk_share()
         if free < IMAGEFS:
             self._last_full_s = now
             if not self.pressure:

@@ -167,7 +167,7 @@ class ContainerRuntime:
         if c.reason == "Pulling":
             return
         if any(matches(state.pod) for matches in self.bad_images) or (
-            c.image not in self._images and not self._rt.disk.free_share()
+            c.image not in self._images and not self._rt.free_disk_share()
         ):
             self._count("failed_pulls")
             self._tell(state, c, "pull-failed")

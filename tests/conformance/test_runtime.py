@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from kchaos.real.runtime import RealWorld
-from kchaos.runtime import Disk, Refused, Runtime
+from kchaos.runtime import Refused, Runtime
 from kchaos.sim.world import World
 
 Scene = Callable[[Callable[[str, str], Runtime]], Awaitable[None]]
@@ -19,9 +18,8 @@ Scene = Callable[[Callable[[str, str], Runtime]], Awaitable[None]]
 class Arm:
     """Runs a scene: an async function that is given a way to start processes."""
 
-    def __init__(self, kind: str, folder: Path) -> None:
+    def __init__(self, kind: str) -> None:
         self.kind = kind
-        self._folder = folder
 
     def play(self, scene: Scene) -> None:
         if self.kind == "sim":
@@ -49,14 +47,14 @@ class Arm:
         assert ended, "the scene did not end"
 
     async def _real(self, scene: Scene) -> None:
-        world = RealWorld(self._folder, seed=7)
+        world = RealWorld(seed=7)
         await asyncio.wait_for(scene(world.start), 20)
         await world.close()
 
 
 @pytest.fixture(params=["sim", "real"])
-def arm(request: pytest.FixtureRequest, tmp_path: Path) -> Arm:
-    return Arm(request.param, tmp_path)
+def arm(request: pytest.FixtureRequest) -> Arm:
+    return Arm(request.param)
 
 
 def test_timers_fire_in_order_and_never_early(arm: Arm) -> None:
@@ -219,31 +217,11 @@ def _expected() -> list[int]:
 EXPECTED = _expected()
 
 
-def test_disk(arm: Arm) -> None:
-    """Files are read back as written, renamed and removed; a missing one raises FileNotFoundError."""
-    state: dict[str, Any] = {}
-
+def test_the_free_share_of_the_disk(arm: Arm) -> None:
     async def scene(start: Callable[[str, str], Runtime]) -> None:
-        disk: Disk = start("a", "p").disk
-        disk.append("wal/0", b"one")
-        disk.append("wal/0", b"two")
-        disk.sync("wal/0")
-        disk.write("state", b"x")
-        disk.write("state", b"y")
-        disk.rename("state", "state.old")
-        disk.sync_dir()
-        state["files"] = disk.listdir()
-        assert 0.0 <= disk.free_share() <= 1.0
-        state["wal"] = disk.read("wal/0")
-        disk.remove("wal/0")
-        try:
-            disk.read("wal/0")
-        except FileNotFoundError:
-            state["gone"] = True
-        state["again"] = start("a", "q").disk.read("state.old")
+        assert 0.0 <= start("a", "p").free_disk_share() <= 1.0
 
     arm.play(scene)
-    assert state == {"files": ["state.old", "wal/0"], "wal": b"onetwo", "gone": True, "again": b"y"}
 
 
 def test_launched_work_runs_in_the_order_of_tasks(arm: Arm) -> None:

@@ -1,4 +1,4 @@
-"""The simulated world: crash, pause, links, clocks, disk, noise, tasks."""
+"""The simulated world: crash, pause, links, clocks, noise, tasks."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ import pytest
 
 from kchaos.errors import HarnessError
 from kchaos.runtime import Refused
-from kchaos.sim.disk import SimDisk
 from kchaos.sim.loop import SimLoop
 from kchaos.sim.noise import Deviations, Seeded
 from kchaos.sim.world import World
@@ -74,29 +73,6 @@ def test_cut_is_one_way_and_heals() -> None:
     world.run(60.0)
     assert ("b", 3) in got
     world.close()
-
-
-def test_power_loss_loses_what_was_not_synced() -> None:
-    """A disk keeps what fsync promised."""
-    world, _ = two()
-    rt = world.start("a", "p")
-    rt.disk.append("log", b"safe")
-    rt.disk.sync("log")
-    rt.disk.sync_dir()
-    rt.disk.append("log", b"lost")
-    world.power_off("a")
-    world.power_on("a")
-    assert world.start("a", "p").disk.read("log") == b"safe"
-    world.close()
-
-
-def test_a_full_disk_says_so() -> None:
-    """ENOSPC, and what was there stays."""
-    disk = SimDisk(capacity_bytes=4)
-    disk.append("f", b"1234")
-    with pytest.raises(OSError):
-        disk.append("f", b"5")
-    assert disk.read("f") == b"1234"
 
 
 def test_clocks_may_be_wrong() -> None:
