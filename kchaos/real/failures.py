@@ -78,8 +78,3 @@ class CallError(Exception):
     def compacted(self) -> bool:
         """Return whether the requested revision was already compacted."""
         return self.details == COMPACTED
-
-    @property
-    def not_connected(self) -> bool:
-        """Return whether there was no connection to send it on."""
-        return self.code == "UNAVAILABLE" and self.details.startswith(NOT_CONNECTED)

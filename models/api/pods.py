@@ -9,12 +9,6 @@ from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj
 
 
-def meta(obj: Obj) -> Obj:
-    """Return the metadata."""
-    found: Obj = obj["metadata"]
-    return found
-
-
 def name(obj: Obj) -> str:
     """Return the name."""
     return str(obj["metadata"]["name"])

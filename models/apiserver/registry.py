@@ -45,7 +45,6 @@ from kchaos.models.security import noderestriction
 from kchaos.models.security.request_stages import Security
 from kchaos.runtime import Runtime
 
-UNPATCHED_RETRIES = 5
 RBAC = "rbac.authorization.k8s.io"
 _DONE: Obj = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}
 
@@ -58,15 +57,10 @@ class Registry:
         self._rt = rt
         self._security = security
         self._services = SimulatedAllocator(lambda: rt.random("service-allocator"))
-        self._custom: dict[str, Resource] = {}
-
-    def add_custom(self, resource: Resource) -> None:
-        """Serve a kind that a CustomResourceDefinition defines."""
-        self._custom[resource.plural] = resource
 
     def resource(self, plural: str) -> Resource:
         """Return the kind. Raises 404 for one that is not served."""
-        found = BY_PLURAL.get(plural) or self._custom.get(plural)
+        found = BY_PLURAL.get(plural)
         if found is None:
             raise no_such_resource()
         return found

@@ -77,7 +77,6 @@ class StoryKubelet:
         self._stage: dict[str, str] = {}
         self._ip = number * 256
         self.stopped = False
-        self._to_start: list[str] = []
         self._lease: Obj | None = None
 
     def start(self) -> None:

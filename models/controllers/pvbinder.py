@@ -313,8 +313,3 @@ class PersistentVolumeBinder(Controller):
             await self._set_phase(volume, "Failed")
             why = "error getting deleter volume plugin for volume: no deletable volume plugin matched"
             self.event(volume, "Warning", "VolumeFailedDelete", why)
-
-
-def has_default(classes: list[Obj]) -> bool:
-    """Return whether one of ``classes`` is marked as the default."""
-    return newest_default_class(classes) is not None

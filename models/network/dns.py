@@ -7,7 +7,7 @@ are complete; message.py truncates them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from kchaos.models.network.records import Address, Service, Zone
@@ -293,6 +293,3 @@ def _reversed(name: str) -> str:
 
             return str(IPv6Address(int("".join(reversed(digits)), 16)))
     return ""
-
-
-Tables = Mapping[str, Zone]

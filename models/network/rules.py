@@ -176,18 +176,6 @@ def _parse_match(kind: str, words: Iterator[str]) -> Iterable[Match]:
     raise ValueError(f"unknown option in a rule: -m {kind} {word}")
 
 
-def read_tables(saved: Mapping[str, Mapping[str, Mapping[str, object]]]) -> dict[str, Table]:
-    """Read tables in the form ``{table: {"policy": {...}, "chains": {chain: [line, ...]}}}``."""
-    out: dict[str, Table] = {}
-    for table, content in saved.items():
-        chains: dict[str, Chain] = {}
-        for chain, lines in content["chains"].items():
-            assert isinstance(lines, list)
-            chains[chain] = tuple(parse(line) for line in lines)
-        out[table] = Table(chains, {chain: str(policy) for chain, policy in content["policy"].items()})
-    return out
-
-
 def render_tables(tables: Mapping[str, Table]) -> dict[str, dict[str, list[str]]]:
     """Return ``{table: {chain: [line, ...]}}``."""
     return {

@@ -210,17 +210,4 @@ def _reply_failure(
     return ""
 
 
-def path_of(fabric: Fabric, client: Client, destination: int) -> str:
-    """Return which of the five paths a connection takes: same pod, same node, other node, Service or outside."""
-    if client.kind == "outside":
-        return "outside"
-    if client.address == destination or is_loopback(destination):
-        return "same pod" if client.kind == "pod" else "same node"
-    home = client.node or client.name
-    for node in fabric.nodes.values():
-        if destination in node.ports or node.is_local(destination):
-            return "same node" if node.name == home else "other node"
-    return "outside" if fabric.at_address(destination) or fabric.nodes[home].route(destination) is None else "Service"
-
-
-__all__ = ["CLIENT_PORT", "UNDERLAY", "Client", "Verdict", "path_of", "probe", "source_of", "ways"]
+__all__ = ["CLIENT_PORT", "UNDERLAY", "Client", "Verdict", "probe", "source_of", "ways"]

@@ -36,7 +36,6 @@ FRONT_PROXY = "front-proxy-client"
 """The only name that may speak for others (--requestheader-allowed-names)."""
 _EXTRA_PREFIX = "authentication.kubernetes.io/"
 _INVALID_SINCE = "kubernetes.io/legacy-token-invalid-since"
-Extra = tuple[tuple[str, tuple[str, ...]], ...]
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from kchaos.real.client import Client, Watch
-from kchaos.real.failures import CallError, had_no_effect
+from kchaos.real.failures import NOT_CONNECTED, CallError, had_no_effect
 from kchaos.real.messages import (
     EVERYTHING_AFTER,
     FIRST,
@@ -272,8 +272,8 @@ async def _nobody(endpoint: str) -> tuple[CallError, CallError]:
 def test_where_nobody_listens_nothing_is_sent(unused_port: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("http_proxy", "http://192.0.2.1:3128")  # of the environment, and not for a local member
     call, watch = asyncio.run(_nobody(f"127.0.0.1:{unused_port}"))
-    assert call.not_connected and call.no_effect
-    assert watch.not_connected
+    assert call.details.startswith(NOT_CONNECTED) and call.no_effect
+    assert watch.details.startswith(NOT_CONNECTED)
 
 
 @pytest.fixture

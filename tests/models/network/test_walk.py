@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.models.network.addresses import number
 from kchaos.models.network.tables import Fabric
-from kchaos.models.network.walk import Client, path_of, probe
+from kchaos.models.network.walk import Client, probe
 from tests.models.network.random_clusters import Cluster, client_of, draw, expected, fabric_of, questions
 
 
@@ -91,18 +91,10 @@ def _port(node: str):  # type: ignore[no-untyped-def]
     return Port(f"x-{node}")
 
 
-def test_five_paths() -> None:
+def test_loopback() -> None:
     cluster = draw(0)
     fabric = fabric_of(cluster)
     pod = cluster.pods[0]
     me = client_of(cluster, questions(cluster, 0, 1)[0]._replace(kind="pod", client=pod["metadata"]["name"]))
-    other = next(one for one in cluster.nodes if one != me.node)
-    far = fabric.nodes[other].bridge
-    assert path_of(fabric, me, me.address) == "same pod"
-    assert path_of(fabric, me, fabric.nodes[me.node].bridge) == "same node"
-    assert path_of(fabric, me, far) == "other node"
-    assert path_of(fabric, me, number("10.96.0.10")) == "Service"
-    assert path_of(fabric, me, number("192.168.9.9")) == "outside"
-    assert path_of(fabric, Client("outside", "user"), me.address) == "outside"
     assert probe(fabric, me, "tcp", "127.0.0.1:8080")[0].verdict == "answered"
     assert probe(fabric, me, "tcp", "127.0.0.1:1")[0].verdict == "refused"
