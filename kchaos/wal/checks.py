@@ -133,6 +133,6 @@ def notes(disk: Disk) -> Iterator[Finding]:
         if name not in present:
             yield Finding("few-snapshots", name, None, "it was removed, by hand or by a low --max-snapshots")
     for file in disk.snap_files:
-        if file.snapshot and file.snapshot.position >= first.index and file.name not in expected:
+        if file.snapshot and file.snapshot.log_index >= first.index and file.name not in expected:
             text = "the log does not confirm this snapshot: etcd stopped while saving it, or records are missing"
             yield Finding("unconfirmed-snapshot", file.name, None, text)

@@ -97,7 +97,7 @@ def diagnose(disk: Disk, places: advice.Places, segment: Opener, version: str | 
         overwritten_entries=overwritten,
         segments=[facts.of_segment(one, damage) for one in disk.segments],
         snapshots=[
-            SnapshotFacts(one.name, one.snapshot.position, one.snapshot.term, one.snapshot is recovery.snapshot)
+            SnapshotFacts(one.name, one.snapshot.log_index, one.snapshot.term, one.snapshot is recovery.snapshot)
             if one.snapshot
             else SnapshotFacts(one.name, None, None, False)
             for one in disk.snap_files
@@ -159,7 +159,7 @@ def _entries(disk: Disk, runs: list[Entries], first: int, segment: Opener) -> It
                     entry = Entry.decode(record.data or b"")
                 except Malformed:  # another record with a damaged type, which is listed as damage
                     continue
-                if entry.position >= first:
+                if entry.log_index >= first:
                     yield entry
-                if entry.position >= run.last:
+                if entry.log_index >= run.last:
                     break

@@ -39,8 +39,8 @@ def members(disk: Disk) -> list[Member]:
     changes, commit = list(disk.all(MemberChange)), disk.commit
     for snapshot in disk.snapshots[:1]:
         listed = dict.fromkeys(snapshot.voters, False) | dict.fromkeys(snapshot.learners, True)
-        if snapshot.position > known_to:
-            is_learner, known_to = listed, snapshot.position
+        if snapshot.log_index > known_to:
+            is_learner, known_to = listed, snapshot.log_index
         elif commit >= known_to and not any(one.first_break for one in disk.segments):
             # A database that an old etcdctl has restored still lists the members of its first cluster.
             real = {*listed, *(one.member for one in changes)}

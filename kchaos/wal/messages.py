@@ -17,7 +17,7 @@ class Entry(NamedTuple):
 
     type: int
     term: int
-    position: int
+    log_index: int
     """Raft's index."""
     data: Any = None
     """Bytes or None in a file. A simulated member has the request itself here."""
@@ -45,7 +45,7 @@ class HardState(NamedTuple):
 class Snapshot(NamedTuple):
     """A .snap file. It has the members, but the keys are in the database."""
 
-    position: int
+    log_index: int
     term: int
     voters: tuple[int, ...]
     learners: tuple[int, ...] = ()
@@ -61,7 +61,7 @@ class Snapshot(NamedTuple):
 
     def encode(self, store: bytes) -> bytes:
         """Return a whole file. ``store`` is etcd's v2 store, where versions before 3.6 look for the members."""
-        data = message(store, message(self.members(), self.position, self.term))
+        data = message(store, message(self.members(), self.log_index, self.term))
         return message(extend_crc(0, data), data)
 
     @classmethod

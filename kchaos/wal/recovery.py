@@ -33,7 +33,7 @@ class Recovery:
     @property
     def base(self) -> int:
         """Return the index after which the log is replayed."""
-        return self.snapshot.position if self.snapshot else 0
+        return self.snapshot.log_index if self.snapshot else 0
 
     @property
     def last(self) -> int:
@@ -123,7 +123,7 @@ def _choose_snapshot(disk: Disk, rules: Rules) -> Snapshot | None:
             commit = event.state.commit
         elif isinstance(event, Unusable) and event.type in (STATE, SNAPSHOT):
             raise _damaged(segment, event)
-    return next((one for one in disk.snapshots if (one.position, one.term) in marks and one.position <= commit), None)
+    return next((one for one in disk.snapshots if (one.log_index, one.term) in marks and one.log_index <= commit), None)
 
 
 def first_needed(segments: Sequence[Segment], index: int) -> int | None:

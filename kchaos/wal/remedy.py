@@ -47,7 +47,7 @@ def _edits(disk: Disk) -> Iterator[tuple[Remedy, Disk]]:
     if copies := tuple(one.name for one in segments if one.name.count(".wal") > 1):
         originals = tuple(one for one in segments if one.name not in copies)
         yield Remedy("move-segments", files=copies), replace(disk, segments=originals)
-    for first in sorted({first_needed(segments, one.position) or 0 for one in disk.snapshots} - {0}):
+    for first in sorted({first_needed(segments, one.log_index) or 0 for one in disk.snapshots} - {0}):
         old = tuple(one.name for one in segments[:first])
         yield Remedy("move-segments", files=old), replace(disk, segments=segments[first:])
     if segments and (broken := segments[-1].first_break) and segments[-1].events.index(broken) > 2:

@@ -198,7 +198,7 @@ class _Scanner:
 
     def _note_entry(self, data: bytes) -> bool:
         entry, run = Entry.decode(data), self.entries
-        index = entry.position
+        index = entry.log_index
         changes_members = entry.type == MEMBER_CHANGE and bool(entry.data)
         genuine = (entry.type == NORMAL or changes_members) and index > 0
         if run and (entry.type, entry.term, index) == (NORMAL, run.term, run.last + 1):

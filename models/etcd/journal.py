@@ -70,11 +70,11 @@ class Journal:
         if kind in (VOTE_REPLY, PRE_VOTE_REPLY) and not message.refused:
             self.note(marks.VOTE, term=message.term, candidate=self._names[message.to], pre=kind != VOTE_REPLY)
         elif kind == SNAPSHOT:
-            self.snapshot("sent", message.context.position, message.context.term, message.to)
+            self.snapshot("sent", message.context.log_index, message.context.term, message.to)
 
     def appended(self, entries: Sequence[Entry], written: int, state: HardState) -> None:
         """Record what is given to a WAL that reached to ``written``."""
-        first = entries[0].position if entries else 0
+        first = entries[0].log_index if entries else 0
         dropped = max(0, written - first + 1) if entries else 0
         self._mark(
             marks.APPEND,
@@ -113,7 +113,7 @@ class Journal:
 
     def applied(self, entry: Entry, revision: int) -> None:
         """Record an applied entry."""
-        index, term = entry.position, entry.term
+        index, term = entry.log_index, entry.term
         self._mark(marks.APPLY, member=self._member, index=index, term=term, digest=digest(entry), revision=revision)
 
     def members(self, node: Node, index: int) -> None:

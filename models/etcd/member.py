@@ -35,8 +35,8 @@ _WATCH_REQUESTS = (api.WatchCreateRequest, api.WatchCancelRequest, api.WatchProg
 
 def _tells_nothing(ready: Ready) -> bool:
     """Return whether all that is to be sent says only "I am here", which goes without saying at rest."""
-    last = ready.late[-1]
-    return not ready.must_sync and len(ready.late) == 1 and last.kind == APPEND_REPLY and not last.refused
+    last = ready.send_after_sync[-1]
+    return not ready.must_sync and len(ready.send_after_sync) == 1 and last.kind == APPEND_REPLY and not last.refused
 
 
 class Member:
@@ -190,8 +190,8 @@ class Member:
                         self._campaigns = False  # only now has it applied who the voters are
                         node.campaign()
                         continue
-                    if ready.early:
-                        self.send(ready.early)
+                    if ready.send_before_sync:
+                        self.send(ready.send_before_sync)
                     if self.persist(ready):
                         self._ready = ready
                         continue
@@ -210,9 +210,9 @@ class Member:
         state, entries, snapshot = ready.hard_state, ready.entries, ready.snapshot
         if snapshot is not None:
             self.files.receive(snapshot, state, entries)
-            self.written = self._snapshot_at = snapshot.position
+            self.written = self._snapshot_at = snapshot.log_index
             if self.journal:
-                self.journal.snapshot("installed", snapshot.position, snapshot.term, self.node.leader)
+                self.journal.snapshot("installed", snapshot.log_index, snapshot.term, self.node.leader)
         elif state is not None or entries:
             self.files.save(state, entries)
         else:
@@ -226,7 +226,7 @@ class Member:
             if self._hard.commit != before.commit:
                 self.detail.committed(self._hard)
         if entries:
-            self.written, self.synced = entries[-1].position, min(self.synced, entries[0].position - 1)
+            self.written, self.synced = entries[-1].log_index, min(self.synced, entries[0].log_index - 1)
         return ready.must_sync
 
     def _write(self) -> bool:
@@ -251,8 +251,8 @@ class Member:
         self.work()
 
     def _finish(self, ready: Ready) -> None:
-        if ready.late and not (self._ticker is None and _tells_nothing(ready)):
-            self.send(ready.late)
+        if ready.send_after_sync and not (self._ticker is None and _tells_nothing(ready)):
+            self.send(ready.send_after_sync)
         state = self.state
         state.committed = self._hard.commit
         if ready.snapshot is not None:
@@ -309,17 +309,17 @@ class Member:
         state, now, on_events = self.state, self.clock(), self.cluster.on_events
         store = state.store
         for entry in entries:
-            if state.is_applied(entry.position):
+            if state.is_applied(entry.log_index):
                 continue
             revision = store.revision
             if entry.type == NORMAL:
                 proposal = entry.data
-                outcome = state.apply(entry.position, entry.term, proposal, now)
+                outcome = state.apply(entry.log_index, entry.term, proposal, now)
                 if proposal is None and entry.term == self.node.term and self.node.role == LEADER:
                     self._lead(now)
             else:
                 proposal = entry.data.context
-                outcome = state.apply(entry.position, entry.term, proposal, now)
+                outcome = state.apply(entry.log_index, entry.term, proposal, now)
                 if not isinstance(outcome, Exception):
                     self.node.apply_change(entry.data)
                     self._members_changed()
@@ -330,7 +330,7 @@ class Member:
             if not self.alive:  # an observer has fired a fault
                 return
             if proposal is not None and proposal.id in self.requests.waiting:
-                self.requests.applied(proposal.id, outcome, entry.position)
+                self.requests.applied(proposal.id, outcome, entry.log_index)
         self._changed_backend()
 
     def catch_up(self, commit: int) -> None:
@@ -402,10 +402,10 @@ class Member:
         self.cluster.undisturbed.end()  # that needs the whole log
         snapshot = self.node.snapshot(self.state.dump())
         self.files.save_snapshot(snapshot)
-        self._snapshot_at, self._unsaved = snapshot.position, False
-        self.node.compact(snapshot.position - keep)
+        self._snapshot_at, self._unsaved = snapshot.log_index, False
+        self.node.compact(snapshot.log_index - keep)
         if self.journal:
-            self.journal.snapshot("taken", snapshot.position, snapshot.term)
+            self.journal.snapshot("taken", snapshot.log_index, snapshot.term)
 
     def forget_log(self) -> None:
         """Take a snapshot now and keep no entries, as if many more had been written."""

@@ -25,13 +25,13 @@ _LOCAL, _LEADER, _TRANSFER = Route.LOCAL, Route.LEADER, Route.TRANSFER
 class _Waiting:
     """A call without an answer. Its sender is empty if the member itself has made it."""
 
-    __slots__ = ("asked_s", "began_s", "call", "forwarded", "id", "position", "route", "sender")
+    __slots__ = ("asked_s", "began_s", "call", "forwarded", "id", "log_index", "route", "sender")
 
     def __init__(self, id: int, sender: str, call: Call, way: Route, now: float) -> None:
         self.id, self.sender, self.call, self.route, self.began_s = id, sender, call, way, now
         self.asked_s = math.inf
         """When its read index was last asked for, while none has come."""
-        self.position: int | None = None
+        self.log_index: int | None = None
         """Its read index."""
         self.forwarded = False
 
@@ -143,16 +143,16 @@ class Requests:
 
     # -- reads --
 
-    def is_current(self, position: int | None) -> bool:
+    def is_current(self, log_index: int | None) -> bool:
         """Return whether the state has all that was committed when a read began (thesis 6.4, step 4)."""
-        return position is not None and self._state.applied >= position
+        return log_index is not None and self._state.applied >= log_index
 
     def _read_when_current(self, one: _Waiting) -> None:
-        if one.position is None:
-            one.position = self._member.cluster.undisturbed.read_index(self._node)
-        if self.is_current(one.position):
+        if one.log_index is None:
+            one.log_index = self._member.cluster.undisturbed.read_index(self._node)
+        if self.is_current(one.log_index):
             self._read(one)
-        elif one.position is None and self._node.read_index(one.id):
+        elif one.log_index is None and self._node.read_index(one.id):
             one.asked_s = self._runtime.now()
         else:
             self.parked.append(one)
@@ -169,9 +169,9 @@ class Requests:
     def go_on(self, reads: Sequence[tuple[int, int]] = ()) -> None:
         """Take read indexes, and try the parked calls again."""
         parked, self.parked = self.parked, []
-        for token, position in reads:
+        for token, log_index in reads:
             if (one := self.waiting.get(token)) is not None and one.asked_s != math.inf:
-                one.position, one.asked_s = position, math.inf
+                one.log_index, one.asked_s = log_index, math.inf
                 parked.append(one)
         for one in parked:
             if one.id in self.waiting:
@@ -211,7 +211,7 @@ class Requests:
             elif one.route is _READ and one.asked_s != math.inf:
                 self._answer(one, errors.LEADER_CHANGED)
             elif (one.route is _LEADER or not one.sender) and one not in self.parked:
-                one.position, one.asked_s, one.forwarded = None, math.inf, False
+                one.log_index, one.asked_s, one.forwarded = None, math.inf, False
                 self.parked.append(one)
         self.go_on()
 

@@ -70,7 +70,7 @@ def begin(seat: Seat, files: Files, spec: Spec, dice: Dice) -> tuple[raft.Node, 
     hard = found.state._replace(commit=max(found.state.commit, state.applied))
     files.save(hard)
     snapshot = found.snapshot or raft.Snapshot()
-    applied = [one.data for one in found.entries if one.type != NORMAL and state.is_applied(one.position)]
+    applied = [one.data for one in found.entries if one.type != NORMAL and state.is_applied(one.log_index)]
     snapshot = snapshot._replace(config=config_after(snapshot.config, applied, state.members))
     fresh, seat.restored = seat.restored, False
     return raft.Node(seat.id, settings, dice, state.dump, hard, snapshot, found.entries), state, fresh

@@ -28,7 +28,7 @@ class Undisturbed:
         """Whom the spared follow."""
 
     def read_index(self, node: Node) -> int | None:
-        """Return the position for a read, if the node surely leads."""
+        """Return the index for a read, if the node surely leads."""
         log = node.log
         if self.holds and node.role == LEADER and rules.may_serve_reads(log.term_at(log.commit), node.term):
             return log.commit

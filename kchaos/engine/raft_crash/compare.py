@@ -96,7 +96,7 @@ def _has_one_end(trials: Trials, cut: Cut) -> bool:
         if not isinstance(found, Recovered):
             return False
         last = found.entries[-1] if found.entries else found.snapshot
-        ends.append((last.term, last.position) if last else (0, 0))
+        ends.append((last.term, last.log_index) if last else (0, 0))
     return 2 * ends.count(max(ends)) > len(ends)
 
 

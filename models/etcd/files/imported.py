@@ -21,9 +21,9 @@ def committed(tree: Tree, version: str) -> Image:
         raise Refused("etcd has never written an entry to this directory", ExitCode.INVALID)
     state = State(found.cluster, found.member, settings=Settings(version))
     state.load(found.image or Image())
-    for kind, term, position, data in found.entries:
+    for kind, term, log_index, data in found.entries:
         voters = [one.id for one in state.members.values() if not one.is_learner]
-        if position > max(found.state.commit, state.applied) and voters != [found.member]:
+        if log_index > max(found.state.commit, state.applied) and voters != [found.member]:
             break
-        state.apply(position, term, data if kind == NORMAL or data is None else data.context)
+        state.apply(log_index, term, data if kind == NORMAL or data is None else data.context)
     return state.dump()

@@ -72,7 +72,7 @@ def _encode(item: Item, minor: int) -> tuple[int, bytes | None]:
     if isinstance(item, Entry):
         return ENTRY, message(*requests.encode(item, minor))
     if isinstance(item, Snapshot):  # the members are in this record since 3.5
-        return SNAPSHOT, message(item.position, item.term, item.members() if item.position and minor > 4 else None)
+        return SNAPSHOT, message(item.log_index, item.term, item.members() if item.log_index and minor > 4 else None)
     return (CRC, None) if item is None else (STATE if isinstance(item, HardState) else METADATA, message(*item))
 
 

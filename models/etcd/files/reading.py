@@ -77,12 +77,12 @@ def replay(items: Iterable[Item], snapshot: Snapshot | None) -> list[Entry]:
     follows = True
     for item in items:
         if isinstance(item, Entry):
-            del log[max(item.position - base - 1, 0) :]
-            if item.position > base:
+            del log[max(item.log_index - base - 1, 0) :]
+            if item.log_index > base:
                 log.append(item)
-            elif item.position == base:
+            elif item.log_index == base:
                 follows = item.term == term
-        elif isinstance(item, Snapshot) and item.position == base and not follows:
+        elif isinstance(item, Snapshot) and item.log_index == base and not follows:
             log, follows = [], True  # a leader's snapshot has replaced a log that disagrees with it (Figure 13)
     return log
 
@@ -157,12 +157,12 @@ class Reading:
         if unused and not any(found.state):
             return None
         items = [
-            [requests.decode(one) if isinstance(one, Entry) and one.position > found.base else one for one in part]
+            [requests.decode(one) if isinstance(one, Entry) and one.log_index > found.base else one for one in part]
             for part in map(self._items, disk.segments[first_needed(disk.segments, found.base) :])
         ]
         owner = next(item for one in items for item in one if isinstance(item, Owner))
         entries = replay((item for one in items for item in one), found.snapshot)
-        if not all(one.position == at for at, one in enumerate(entries, found.base + 1)):
+        if not all(one.log_index == at for at, one in enumerate(entries, found.base + 1)):
             raise Malformed("the log has a gap")
         if max(found.state.commit, found.applied) > found.base + len(entries):
             raise Malformed("committed entries are replaced")
@@ -209,10 +209,10 @@ class Reading:
         add, run, state = segment.events.append, None, None
         for item in self._items(segment):
             if isinstance(item, Entry):
-                if run and item.position == run.last + 1 and item.term == run.term:
+                if run and item.log_index == run.last + 1 and item.term == run.term:
                     run.last += 1
                 else:
-                    add(run := events.Entries(0, item.position, item.position, item.term))
+                    add(run := events.Entries(0, item.log_index, item.log_index, item.term))
             elif isinstance(item, HardState):
                 state = item
             elif item is not None:

@@ -93,7 +93,7 @@ def decode(entry: Entry) -> Entry:
     try:
         data = _decode_request(entry.data) if entry.type == NORMAL else _decode_change(entry.type, entry.data)
     except (ValueError, RecursionError, msgspec.DecodeError) as error:
-        raise Malformed(f"entry {entry.position} can't be read: {error}") from error
+        raise Malformed(f"entry {entry.log_index} can't be read: {error}") from error
     return entry._replace(data=data)
 
 

@@ -104,7 +104,7 @@ class Files:
             return None
         recovered, tail = found
         self._owner, self._state = Owner(recovered.member, recovered.cluster), recovered.state
-        self._snapshot = recovered.snapshot.position if recovered.snapshot else 0
+        self._snapshot = recovered.snapshot.log_index if recovered.snapshot else 0
         self._last = self._snapshot + len(recovered.entries)
         self._applied = recovered.image.applied if recovered.image else 0
         self._sequence, self._used, self._chain = Segment(tail.name, 0).sequence, tail.end, tail.chain
@@ -166,7 +166,7 @@ class Files:
         before, size = self._state, 0
         if entries:
             self._buffer += entries
-            self._last = entries[-1].position
+            self._last = entries[-1].log_index
             for one in entries:
                 size += requests.weight(one.data)
         if state is not None and state != before:
@@ -260,27 +260,27 @@ class Files:
         """Save the member's own snapshot, whose data is the image at its index. Raises BrokenRule."""
         self.commit(snapshot.data)
         self._note_snapshot(snapshot)
-        self._release(snapshot.position)
+        self._release(snapshot.log_index)
 
     def receive(self, snapshot: raft.Snapshot, state: HardState | None, entries: Sequence[Entry] = ()) -> None:
         """Save a leader's snapshot in place of the log and the back end, and what came with it. Raises BrokenRule."""
-        words, name, position = "failed to save incoming database snapshot", _received(snapshot), snapshot.position
+        words, name, log_index = "failed to save incoming database snapshot", _received(snapshot), snapshot.log_index
         state = state or self._state
         self._new_file(words, "tmp0", Backend(snapshot.data, self._rules.minor))
         self._rename_database(words, "tmp0", name)
-        self._last, self._applied = position, snapshot.data.applied
+        self._last, self._applied = log_index, snapshot.data.applied
         # The snapshot counts once the commit index has reached it. Entries that came earlier would follow a gap.
-        self._note_snapshot(snapshot, state._replace(commit=min(state.commit, position)))
+        self._note_snapshot(snapshot, state._replace(commit=min(state.commit, log_index)))
         self._rename_database("failed to open snapshot backend", name, "db")
-        self._release(position)
+        self._release(log_index)
         self.save(state, entries)
 
     def _note_snapshot(self, snapshot: raft.Snapshot, state: HardState | None = None) -> None:
         """Write the file first: a record without its file would be a snapshot that can't be loaded."""
-        position, term, config, image = snapshot
-        check_rule(position, self._applied, (state or self._state).commit, self._last)
-        self._snapshot, mark = position, Snapshot(position, term, *config)
-        self._new_file(_SNAPSHOT, f"{term:016x}-{position:016x}.snap", SnapFile(mark, image))
+        log_index, term, config, image = snapshot
+        check_rule(log_index, self._applied, (state or self._state).commit, self._last)
+        self._snapshot, mark = log_index, Snapshot(log_index, term, *config)
+        self._new_file(_SNAPSHOT, f"{term:016x}-{log_index:016x}.snap", SnapFile(mark, image))
         self._buffer.append(mark)
         self._flush(_SNAPSHOT)
         if state:
@@ -288,17 +288,17 @@ class Files:
             self._buffer.append(state)
             self._flush("failed to sync Raft snapshot")
 
-    def _release(self, position: int) -> None:
-        self._then("failed to purge file", self._purge, position)
+    def _release(self, log_index: int) -> None:
+        self._then("failed to purge file", self._purge, log_index)
 
-    def _purge(self, position: int) -> None:
+    def _purge(self, log_index: int) -> None:
         """Remove one file that the snapshot makes needless, and queue the next removal behind a sync."""
         segments, names = segment_names(self.drive), self.drive.listdir(SNAP)
-        old = [one for one in names if one.endswith(".snap") and one[17:] < f"{position:016x}"][: 1 - KEPT_FILES]
-        old += [one for one in names if one.endswith(".snap.db") and one < f"{position:016x}"]
+        old = [one for one in names if one.endswith(".snap") and one[17:] < f"{log_index:016x}"][: 1 - KEPT_FILES]
+        old += [one for one in names if one.endswith(".snap.db") and one < f"{log_index:016x}"]
         for name in old:
             self.drive.unlink(f"{SNAP}/{name}")
-        if len(segments) > KEPT_FILES and is_released(segments, position):
+        if len(segments) > KEPT_FILES and is_released(segments, log_index):
             for change in self.drive.changes(f"{WAL}/{segments[1]}"):
                 if isinstance(change.data, Records):
                     change.data.crc()  # lets go of the segment before it
@@ -307,7 +307,7 @@ class Files:
             # If a later removal were kept and this one lost, the CRC chain would have a gap.
             words = "failed to purge wal file"
             self._calls.insert(1, (True, words, self.drive.sync_dir, (WAL,)))
-            self._calls.insert(2, (False, words, self._purge, (position,)))
+            self._calls.insert(2, (False, words, self._purge, (log_index,)))
 
 
 def is_released(segments: Sequence[str], snapshot: int) -> bool:
@@ -320,4 +320,4 @@ def _segment_name(sequence: int, index: int) -> str:
 
 
 def _received(snapshot: raft.Snapshot) -> str:
-    return f"{snapshot.position:016x}.snap.db"
+    return f"{snapshot.log_index:016x}.snap.db"

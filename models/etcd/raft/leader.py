@@ -18,7 +18,7 @@ from kchaos.models.etcd.raft.messages import (
     Settings,
     Snapshot,
 )
-from kchaos.models.etcd.raft.progress import AWAITING_SNAPSHOT, PROBING, STREAMING, Progress
+from kchaos.models.etcd.raft.progress import AWAITING_SNAPSHOT, PROBE, REPLICATE, Progress
 from kchaos.wal.messages import JOINT_CHANGE, NORMAL
 
 
@@ -27,18 +27,18 @@ class Leader:
 
     __slots__ = (
         *("answered", "config", "followers", "id", "last_change", "log", "matched", "outbox", "reads", "round"),
-        *("settings", "successor", "term", "unstarted"),
+        *("settings", "term", "transferee", "unstarted"),
     )
 
     def __init__(self, id_: int, term: int, log: Log, config: Config, settings: Settings) -> None:
         self.id, self.term, self.log, self.config, self.settings = id_, term, log, config, settings
         self.outbox: list[Message] = []
-        self.followers = {one: Progress(log.last + 1, heard=False) for one in config.members if one != id_}
+        self.followers = {one: Progress(log.last + 1, recent_active=False) for one in config.members if one != id_}
         self.matched = {id_: 0}
         """How far each member has the log on disk, this one too."""
         self.last_change = log.last
         """Any inherited entry may be a change, so none is taken until all of them are applied."""
-        self.successor = 0
+        self.transferee = 0
         self.round = 0
         self.answered: dict[int, int] = {}
         """The last round of heartbeats that each member answered."""
@@ -49,7 +49,7 @@ class Leader:
 
     def append(self, entries: Iterable[Entry]) -> bool:
         """Take proposals, unless handing over or removed. A change that may not be made now becomes an empty entry."""
-        if self.successor or not (self.config.votes(self.id) or self.id in self.config.learners):
+        if self.transferee or not (self.config.votes(self.id) or self.id in self.config.learners):
             return False
         log = self.log
         for kind, _, _, data in entries:
@@ -66,55 +66,57 @@ class Leader:
         """Follow a change that was applied."""
         self.config = config
         members = config.members
-        # A new member counts as heard, or the next check of the quorum could come before its first answer.
+        # A new member counts as active, or the next check of the quorum could come before its first answer.
         self.followers = {
-            one: self.followers.get(one) or Progress(self.log.last, heard=True) for one in members if one != self.id
+            one: self.followers.get(one) or Progress(self.log.last, recent_active=True)
+            for one in members
+            if one != self.id
         }
         self.matched = {one: at for one, at in self.matched.items() if one in members}
-        if not config.votes(self.successor):
-            self.successor = 0
+        if not config.votes(self.transferee):
+            self.transferee = 0
         self._commit()
 
-    def wrote(self, position: int) -> None:
+    def wrote(self, log_index: int) -> None:
         """Count the leader's own copy, now that it is on disk."""
-        self.matched[self.id] = position
+        self.matched[self.id] = log_index
         self._commit()
 
     def _commit(self) -> None:
-        position = rules.agreed(self.config, self.matched)
-        if position > self.log.commit and rules.may_commit(self.log.term_at(position), self.term):
-            self.log.commit_to(position)
+        log_index = rules.agreed(self.config, self.matched)
+        if log_index > self.log.commit and rules.may_commit(self.log.term_at(log_index), self.term):
+            self.log.commit_to(log_index)
 
     def on_append_reply(self, reply: Message) -> None:
         """Move a follower's progress on, or back."""
         if (follower := self.followers.get(reply.sender)) is None:
             return
-        follower.heard = True
+        follower.recent_active = True
         if reply.refused:
-            follower.refuse(reply.position, self.log.last_possible_match(reply.hint, reply.log_term))
+            follower.refuse(reply.log_index, self.log.last_possible_match(reply.hint, reply.log_term))
             return
         before = follower.match
-        follower.accept(reply.position, self.log.start)
+        follower.accept(reply.log_index, self.log.start)
         if follower.match > before:
             self.matched[reply.sender] = follower.match
             if follower.match > self.log.commit:
                 self._commit()
-            if reply.sender == self.successor:
+            if reply.sender == self.transferee:
                 self.hand_over()
 
     def on_heartbeat_reply(self, reply: Message) -> None:
         """Note that a follower is there. If it lags, try again."""
         if (follower := self.followers.get(reply.sender)) is None:
             return
-        follower.heard, follower.paused = True, False
+        follower.recent_active, follower.paused = True, False
         follower.nudged = follower.match < self.log.last
         if reply.hint > self.answered.get(reply.sender, 0):
             self.answered[reply.sender] = reply.hint
 
     def hand_over(self) -> None:
-        """Tell the successor to stand at once, if it has the whole log (thesis 3.10)."""
-        if self.followers[self.successor].match == self.log.last:
-            self.outbox.append(Message(TIMEOUT_NOW, self.id, self.successor, self.term))
+        """Tell the transferee to stand at once, if it has the whole log (thesis 3.10)."""
+        if self.followers[self.transferee].match == self.log.last:
+            self.outbox.append(Message(TIMEOUT_NOW, self.id, self.transferee, self.term))
 
     def beat(self) -> None:
         """Send heartbeats."""
@@ -124,10 +126,10 @@ class Leader:
 
     def check_quorum(self) -> bool:
         """Return whether a majority answered since the last call."""
-        heard = {self.id: 1}
+        recent_active = {self.id: 1}
         for member, follower in self.followers.items():
-            heard[member], follower.heard = follower.heard, False
-        return rules.has_quorum(self.config, heard)
+            recent_active[member], follower.recent_active = follower.recent_active, False
+        return rules.has_quorum(self.config, recent_active)
 
     def confirmed_reads(self) -> list[tuple[int, int, int, Any]]:
         """Start one round for all new reads, and return those that may be answered (thesis 6.4)."""
@@ -156,7 +158,7 @@ class Leader:
         """Send each follower what it lacks and has room for."""
         log, window = self.log, self.settings.max_in_flight
         for to, follower in self.followers.items():
-            if follower.mode == STREAMING:
+            if follower.mode == REPLICATE:
                 while log.start < follower.next <= log.last and len(follower.in_flight) < window:
                     follower.next += self._send(to, follower, self.settings.max_entries)
                     follower.in_flight.append(follower.next - 1)
@@ -169,11 +171,11 @@ class Leader:
             elif follower.paused or follower.mode == AWAITING_SNAPSHOT:
                 continue
             if follower.next > log.start:
-                follower.paused = follower.mode == PROBING
+                follower.paused = follower.mode == PROBE
                 self._send(to, follower, self.settings.max_entries if follower.paused else 0)
-            elif follower.heard:  # a snapshot is too dear to send to a member that may be down (paper 7)
+            elif follower.recent_active:  # a snapshot is too dear to send to a member that may be down (paper 7)
                 taken = snapshot()
-                follower.await_snapshot(taken.position)
+                follower.await_snapshot(taken.log_index)
                 self.outbox.append(Message(SNAPSHOT, self.id, to, self.term, context=taken))
 
     def _send(self, to: int, follower: Progress, most: int) -> int:

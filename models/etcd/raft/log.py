@@ -14,10 +14,10 @@ class Log:
     __slots__ = ("applied", "commit", "entries", "handed", "last", "start", "start_term")
 
     def __init__(self, snapshot: Snapshot, entries: Iterable[Entry], commit: int) -> None:
-        self.start, self.start_term = snapshot.position, snapshot.term
-        self.entries = [one for one in entries if one.position > self.start]
+        self.start, self.start_term = snapshot.log_index, snapshot.term
+        self.entries = [one for one in entries if one.log_index > self.start]
         self.last = self.start + len(self.entries)
-        if any(one.position != position for position, one in enumerate(self.entries, self.start + 1)):
+        if any(one.log_index != log_index for log_index, one in enumerate(self.entries, self.start + 1)):
             raise Panic(f"the entries after the snapshot at {self.start} have a gap")
         self.handed = self.last
         """Up to here, the shell was given the entries to write."""
@@ -26,14 +26,14 @@ class Log:
 
     @property
     def tip(self) -> tuple[int, int]:
-        """Return the term and the position of the last entry."""
+        """Return the term and the index of the last entry."""
         return self.entries[-1].term if self.entries else self.start_term, self.last
 
-    def term_at(self, position: int) -> int | None:
+    def term_at(self, log_index: int) -> int | None:
         """Return the term of an entry, or None if it is compacted or yet to come."""
-        if self.start < position <= self.last:
-            return self.entries[position - self.start - 1].term
-        return self.start_term if position == self.start else None
+        if self.start < log_index <= self.last:
+            return self.entries[log_index - self.start - 1].term
+        return self.start_term if log_index == self.start else None
 
     def between(self, after: int, up_to: int) -> list[Entry]:
         """Return those of the entries that are still held."""
@@ -47,39 +47,39 @@ class Log:
     def merge(self, entries: Sequence[Entry]) -> None:
         """Take a leader's entries. Only a conflict cuts the log, since the append may be an old one (paper 5.3)."""
         for index, entry in enumerate(entries):
-            if not rules.follows_on(self.term_at(entry.position), entry.term):
-                if entry.position <= self.commit:
-                    raise Panic(f"entry {entry.position} conflicts with a committed entry (commit {self.commit})")
-                self.entries[entry.position - self.start - 1 :] = entries[index:]
-                self.last = entries[-1].position
-                self.handed = min(self.handed, entry.position - 1)
+            if not rules.follows_on(self.term_at(entry.log_index), entry.term):
+                if entry.log_index <= self.commit:
+                    raise Panic(f"entry {entry.log_index} conflicts with a committed entry (commit {self.commit})")
+                self.entries[entry.log_index - self.start - 1 :] = entries[index:]
+                self.last = entries[-1].log_index
+                self.handed = min(self.handed, entry.log_index - 1)
                 return
 
-    def commit_to(self, position: int) -> None:
+    def commit_to(self, log_index: int) -> None:
         """Raise the commit index; never lower it."""
-        if position > self.commit:
-            if position > self.last:
-                raise Panic(f"commit {position} is beyond the last entry {self.last}: the log was cut or lost")
-            self.commit = position
+        if log_index > self.commit:
+            if log_index > self.last:
+                raise Panic(f"commit {log_index} is beyond the last entry {self.last}: the log was cut or lost")
+            self.commit = log_index
 
-    def last_possible_match(self, position: int, term: int) -> int:
-        """Return the last position that can match a log which has `term` at `position`: terms only rise in a log."""
-        position = min(position, self.last)
-        while (self.term_at(position) or 0) > term:
-            position -= 1
-        return position
+    def last_possible_match(self, log_index: int, term: int) -> int:
+        """Return the last index that can match a log which has `term` at `log_index`: terms only rise in a log."""
+        log_index = min(log_index, self.last)
+        while (self.term_at(log_index) or 0) > term:
+            log_index -= 1
+        return log_index
 
-    def compact(self, position: int) -> None:
+    def compact(self, log_index: int) -> None:
         """Forget the entries up to an applied one."""
-        if position > self.start:
-            if position > self.applied:
-                raise ValueError(f"entry {position} cannot be compacted: only {self.applied} are applied")
-            self.start_term = self.entries[position - self.start - 1].term
-            del self.entries[: position - self.start]
-            self.start = position
+        if log_index > self.start:
+            if log_index > self.applied:
+                raise ValueError(f"entry {log_index} cannot be compacted: only {self.applied} are applied")
+            self.start_term = self.entries[log_index - self.start - 1].term
+            del self.entries[: log_index - self.start]
+            self.start = log_index
 
     def replace_by(self, snapshot: Snapshot) -> None:
         """Drop all entries for a leader's snapshot."""
         self.entries = []
-        self.start = self.last = self.handed = self.commit = snapshot.position
+        self.start = self.last = self.handed = self.commit = snapshot.log_index
         self.start_term = snapshot.term

@@ -46,9 +46,9 @@ class Settings:
 
 
 class Snapshot(NamedTuple):
-    """What stands for all entries up to a position."""
+    """What stands for all entries up to an index."""
 
-    position: int = 0
+    log_index: int = 0
     term: int = 0
     config: Config = Config()
     data: Any = None
@@ -62,15 +62,15 @@ class Message(Struct, frozen=True):
     to: int
     term: int
     """0 in a forwarded proposal or read, which is good in any term."""
-    position: int = 0
+    log_index: int = 0
     """Append: of the entry before. Votes: of the last entry. Replies: what is held, refused or safe to read at."""
     log_term: int = 0
-    """The term at `position`; in a refused append, at `hint`."""
+    """The term at `log_index`; in a refused append, at `hint`."""
     commit: int = 0
     entries: tuple[Entry, ...] = ()
     refused: bool = False
     hint: int = 0
-    """Refused append: the last position that may match. Heartbeats: the round of reads. Read, transfer: for whom."""
+    """Refused append: the last index that may match. Heartbeats: the round of reads. Read, transfer: for whom."""
     context: Any = None
     """Snapshot: the `Snapshot`. Reads: the reader's token. Vote: true if the leader handed over."""
 
@@ -78,11 +78,11 @@ class Message(Struct, frozen=True):
 class Ready(Struct, frozen=True):
     """Work for the shell, to be done in the order of the fields. See `Node`."""
 
-    early: list[Message]
+    send_before_sync: list[Message]
     snapshot: Snapshot | None
     entries: list[Entry]
     hard_state: HardState | None
     must_sync: bool
-    late: list[Message]
+    send_after_sync: list[Message]
     committed: list[Entry]
     reads: list[tuple[Any, int]]

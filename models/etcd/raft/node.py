@@ -11,7 +11,7 @@ from kchaos.models.etcd.raft.config import Change, Config
 from kchaos.models.etcd.raft.leader import Leader
 from kchaos.models.etcd.raft.log import Log
 from kchaos.models.etcd.raft.messages import Entry, Message, Ready, Settings, Snapshot
-from kchaos.models.etcd.raft.progress import AWAITING_SNAPSHOT, STREAMING
+from kchaos.models.etcd.raft.progress import AWAITING_SNAPSHOT, REPLICATE
 from kchaos.wal.messages import JOINT_CHANGE, MEMBER_CHANGE, NORMAL, HardState
 
 FOLLOWER, PRE_CANDIDATE, CANDIDATE, LEADER = "follower", "pre-candidate", "candidate", "leader"
@@ -31,13 +31,13 @@ class Node:
 
     The contract: after any calls, and after each `advance`, the shell asks for `ready()`. If there is one, it
 
-    1. sends `early`;
-    2. writes `snapshot`, `entries` (which replace any from their first position on) and `hard_state`, in this order;
+    1. sends `send_before_sync`;
+    2. writes `snapshot`, `entries` (which replace any from their first index on) and `hard_state`, in this order;
     3. syncs, if `must_sync`;
-    4. sends `late`, which vouch for what was written;
+    4. sends `send_after_sync`, which vouch for what was written;
     5. loads `snapshot` into its state machine and applies `committed`, with `apply_change` for each change that it
        does not reject;
-    6. answers each of `reads`, a token and a position, once that position is applied;
+    6. answers each of `reads`, a token and an index, once that index is applied;
     7. calls `advance`. Only now does the node count its own vote or its own copy of an entry.
 
     Time may pass between these steps, and the node takes ticks, messages and proposals meanwhile. What they cause comes
@@ -118,7 +118,7 @@ class Node:
     def _tick_leader(self, leading: Leader, ticks: int) -> None:
         self._beat_ticks += ticks
         if self._silent_ticks >= self.settings.election_ticks:
-            self._silent_ticks = leading.successor = 0
+            self._silent_ticks = leading.transferee = 0
             if self.settings.check_quorum and not leading.check_quorum():
                 self._become(FOLLOWER, self.term)
                 return
@@ -135,10 +135,10 @@ class Node:
             return False
         if leading is None:
             return True
-        if leading.outbox or leading.successor or leading.reads or leading.unstarted:
+        if leading.outbox or leading.transferee or leading.reads or leading.unstarted:
             return False
         present = {one: it for one, it in leading.followers.items() if one not in absent}
-        level = all(it.match == log.last and it.mode == STREAMING for it in present.values())
+        level = all(it.match == log.last and it.mode == REPLICATE for it in present.values())
         return level and rules.has_quorum(self.config, dict.fromkeys((self.id, *present), 1))
 
     def rest(self, ticks: int, absent: Container[int] = ()) -> None:
@@ -152,7 +152,7 @@ class Node:
         checks, self._silent_ticks = divmod(self._silent_ticks + ticks, self.settings.election_ticks)
         self._beat_ticks = (self._beat_ticks + ticks) % self.settings.heartbeat_ticks
         for member, follower in self.leading.followers.items():
-            follower.heard = member not in absent or (follower.heard and not checks)
+            follower.recent_active = member not in absent or (follower.recent_active and not checks)
 
     # Requests. False means dropped at once; True promises nothing, so the caller needs a timeout.
 
@@ -172,7 +172,7 @@ class Node:
         return self.leader != 0
 
     def read_index(self, token: Any) -> bool:
-        """Ask for a position at which a read is linearizable. The token must be unique, also across restarts."""
+        """Ask for an index at which a read is linearizable. The token must be unique, also across restarts."""
         return self._read(self.id, token)
 
     def _read(self, member: int, token: Any) -> bool:
@@ -192,9 +192,9 @@ class Node:
         if not self.config.votes(to):
             return False
         if to == self.id:
-            leading.successor = 0
-        elif to != leading.successor:
-            leading.successor, self._silent_ticks = to, 0
+            leading.transferee = 0
+        elif to != leading.transferee:
+            leading.transferee, self._silent_ticks = to, 0
             leading.hand_over()
         return True
 
@@ -249,7 +249,7 @@ class Node:
         """Answer a candidate. A learner does too: it may have been promoted without knowing yet."""
         real = ask.kind == m.VOTE
         free = rules.is_free_to_vote(self.vote, self.leader, ask.sender) or (not real and ask.term > self.term)
-        granted = free and rules.is_up_to_date((ask.log_term, ask.position), self.log.tip)
+        granted = free and rules.is_up_to_date((ask.log_term, ask.log_index), self.log.tip)
         if granted and real:
             self.vote, self._silent_ticks = ask.sender, 0
         kind = m.VOTE_REPLY if real else m.PRE_VOTE_REPLY
@@ -279,7 +279,7 @@ class Node:
         elif kind == m.READ:
             self._read(message.hint, message.context)
         elif kind == m.READ_REPLY:
-            self._reads.append((message.context, message.position))
+            self._reads.append((message.context, message.log_index))
         else:
             self._on_election(message)
 
@@ -317,7 +317,7 @@ class Node:
         if self.role != FOLLOWER:
             self._become(FOLLOWER, self.term)
         self.leader, self._silent_ticks = message.sender, 0
-        log, to, before = self.log, message.sender, message.position
+        log, to, before = self.log, message.sender, message.log_index
         if message.kind == m.HEARTBEAT:
             log.commit_to(message.commit)
             reply = Message(m.HEARTBEAT_REPLY, self.id, to, self.term, hint=message.hint)
@@ -339,10 +339,10 @@ class Node:
 
     def _restore(self, snapshot: Snapshot) -> None:
         """Take a snapshot, unless the log reaches it: entries after it may have been acknowledged (paper 7)."""
-        if snapshot.position <= self.log.commit or self.id not in snapshot.config.members:
+        if snapshot.log_index <= self.log.commit or self.id not in snapshot.config.members:
             return
-        if rules.follows_on(self.log.term_at(snapshot.position), snapshot.term):
-            self.log.commit_to(snapshot.position)
+        if rules.follows_on(self.log.term_at(snapshot.log_index), snapshot.term):
+            self.log.commit_to(snapshot.log_index)
         else:
             self.log.replace_by(snapshot)
             self._incoming, self.config = snapshot, snapshot.config
@@ -350,7 +350,7 @@ class Node:
     def report_unreachable(self, member: int) -> None:
         """Stop streaming to a member, since a message to it could not be sent."""
         follower = self.leading.followers.get(member) if self.leading else None
-        if follower is not None and follower.mode == STREAMING:
+        if follower is not None and follower.mode == REPLICATE:
             follower.probe(follower.match + 1)
 
     def report_snapshot(self, member: int, *, arrived: bool) -> None:
@@ -396,11 +396,11 @@ class Node:
             leading.leave_joint()
         leading.replicate(self._snapshot_to_send)
         if leading.reads or leading.unstarted:
-            for _, position, member, token in leading.confirmed_reads():
+            for _, log_index, member, token in leading.confirmed_reads():
                 if member == self.id:
-                    self._reads.append((token, position))
+                    self._reads.append((token, log_index))
                 else:
-                    self._send(Message(m.READ_REPLY, self.id, member, self.term, position, context=token))
+                    self._send(Message(m.READ_REPLY, self.id, member, self.term, log_index, context=token))
         if leading.outbox:
             self._early += leading.outbox
             leading.outbox.clear()
@@ -419,10 +419,10 @@ class Node:
         self._busy = False
         last = ready.committed[-1] if ready.committed else ready.snapshot
         if last is not None:
-            self.log.applied, self._applied_term = last.position, last.term
+            self.log.applied, self._applied_term = last.log_index, last.term
         if self.leading is not None:
             if ready.entries and ready.entries[-1].term == self.term:
-                self.leading.wrote(ready.entries[-1].position)
+                self.leading.wrote(ready.entries[-1].log_index)
         elif self.role == CANDIDATE and self._saved.term == self.term:
             self._count(self.id, granted=True)
 
@@ -433,6 +433,6 @@ class Node:
     def _snapshot_to_send(self) -> Snapshot:
         return self.snapshot(self._dump())
 
-    def compact(self, position: int) -> None:
+    def compact(self, log_index: int) -> None:
         """Forget the entries up to an applied one. A follower that lacks them gets a snapshot."""
-        self.log.compact(position)
+        self.log.compact(log_index)

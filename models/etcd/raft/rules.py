@@ -30,7 +30,7 @@ def is_free_to_vote(vote: int, leader: int, candidate: int) -> bool:
 
 
 def is_up_to_date(theirs: tuple[int, int], ours: tuple[int, int]) -> bool:
-    """Compare the term and the position of two last entries (paper 5.4.1)."""
+    """Compare the term and the index of two last entries (paper 5.4.1)."""
     return theirs >= ours
 
 
@@ -89,6 +89,6 @@ def is_read_confirmed(config: Config, answered: Mapping[int, int], round_: int) 
     return agreed(config, answered) >= round_
 
 
-def has_quorum(config: Config, heard: Mapping[int, int]) -> bool:
+def has_quorum(config: Config, recent_active: Mapping[int, int]) -> bool:
     """Return whether a leader heard from a majority within the last election timeout (thesis 6.2)."""
-    return agreed(config, heard) > 0
+    return agreed(config, recent_active) > 0

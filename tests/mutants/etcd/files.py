@@ -46,7 +46,7 @@ def truncate_a_synced_record(patch: Patch) -> None:
 @MUTANTS.add
 def recovery_drops_what_is_not_committed(patch: Patch) -> None:
     """Recovery returns every synced entry, committed or not."""
-    _recover_less(patch, lambda found: [one for one in found.entries if one.position <= found.state.commit])
+    _recover_less(patch, lambda found: [one for one in found.entries if one.log_index <= found.state.commit])
 
 
 def _recover_less(patch: Patch, kept: Callable[[reading.Recovered], list[Entry]]) -> None:
@@ -61,8 +61,8 @@ def replaced_entries_come_back(patch: Patch) -> None:
         patch,
         reading,
         "replay",
-        "del log[max(item.position - base - 1, 0) :]",
-        "if base < item.position <= base + len(log): continue",
+        "del log[max(item.log_index - base - 1, 0) :]",
+        "if base < item.log_index <= base + len(log): continue",
     )
 
 
@@ -81,7 +81,7 @@ def snapshot_file_is_not_synced(patch: Patch) -> None:
 @MUTANTS.add
 def snapshot_ahead_of_the_back_end(patch: Patch) -> None:
     """The back end is committed before a snapshot is saved."""
-    edit(patch, Files, "save_snapshot", "self.commit(snapshot.data)", "self._applied = snapshot.position")
+    edit(patch, Files, "save_snapshot", "self.commit(snapshot.data)", "self._applied = snapshot.log_index")
 
 
 @MUTANTS.add

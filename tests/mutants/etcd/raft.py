@@ -112,8 +112,8 @@ def keep_conflicting_entries(patch: Patch) -> None:
         patch,
         Log,
         "merge",
-        "not rules.follows_on(self.term_at(entry.position), entry.term)",
-        "entry.position > self.last",
+        "not rules.follows_on(self.term_at(entry.log_index), entry.term)",
+        "entry.log_index > self.last",
     )
 
 
@@ -144,13 +144,13 @@ def read_without_asking_a_majority(patch: Patch) -> None:
 @MUTANTS.add
 def read_before_the_read_index_is_applied(patch: Patch) -> None:
     """A read waits until its index is applied."""
-    patch.setattr(Requests, "is_current", lambda self, position: position is not None)
+    patch.setattr(Requests, "is_current", lambda self, log_index: log_index is not None)
 
 
 @MUTANTS.add
 def never_send_a_snapshot(patch: Patch) -> None:
     """A follower behind the compacted log gets a snapshot."""
-    edit(patch, Leader, "replicate", "elif follower.heard:", "elif False:")
+    edit(patch, Leader, "replicate", "elif follower.recent_active:", "elif False:")
 
 
 @MUTANTS.add

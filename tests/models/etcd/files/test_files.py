@@ -96,7 +96,7 @@ def test_lazy_and_eager_bytes_are_equal(version: str) -> None:
     assert tree_of(lazy.drive) == tree_of(eager.drive)
     from_pieces, from_bytes = lazy.restart(), Files(Drive.holding(tree_of(lazy.drive)), version).recover()
     assert from_pieces._replace(image=plain(from_pieces.image)) == from_bytes
-    assert from_bytes.entries == lazy.log[from_bytes.snapshot.position :]
+    assert from_bytes.entries == lazy.log[from_bytes.snapshot.log_index :]
 
 
 def test_a_restart_makes_no_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -108,7 +108,7 @@ def test_a_restart_makes_no_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pieces, "_encode", None)
     writer.live(rounds=2)
     found = writer.restart()
-    assert found.entries == writer.log[found.snapshot.position :]
+    assert found.entries == writer.log[found.snapshot.log_index :]
 
 
 def test_old_files_are_purged_and_forgotten() -> None:
@@ -132,7 +132,7 @@ def check_each_power_cut(version: str, rounds: int, most: int) -> None:
             if (found := files.recover()) is None:
                 assert not writer.promised, state
                 continue
-            base = found.snapshot.position if found.snapshot else 0
+            base = found.snapshot.log_index if found.snapshot else 0
             last, applied = base + len(found.entries), found.image.applied if found.image else 0
             assert found.entries == writer.log[base:last], state
             assert base <= applied <= last >= found.state.commit >= writer.promised, state
@@ -158,7 +158,7 @@ def test_no_power_cut_loses_a_promise_in_a_long_life(version: str) -> None:
 
 def test_a_leaders_snapshot_ends_a_log_that_disagrees() -> None:
     writer = Writer()
-    writer.files.save(None, [Entry(NORMAL, 2, position) for position in range(5, 10)])
+    writer.files.save(None, [Entry(NORMAL, 2, log_index) for log_index in range(5, 10)])
     image = replace(writer.state.dump(), applied=7, term=3)
     writer.files.receive(Snapshot(7, 3, Config((1, 2), (3,), (1, 4), (4,), True), image), HardState(3, 0, 7))
     writer.files.sync()
@@ -178,10 +178,10 @@ def test_a_restored_log_stays_cut_without_its_snap_file() -> None:
 
 def test_later_entries_replace_earlier_ones() -> None:
     writer = Writer()
-    writer.files.save(None, [Entry(NORMAL, 2, position) for position in range(5, 10)])
+    writer.files.save(None, [Entry(NORMAL, 2, log_index) for log_index in range(5, 10)])
     writer.files.save(HardState(3, 0, 4), [Entry(NORMAL, 3, 6)])
     writer.files.sync()
-    assert [(one.term, one.position) for one in writer.restart().entries[4:]] == [(2, 5), (3, 6)]
+    assert [(one.term, one.log_index) for one in writer.restart().entries[4:]] == [(2, 5), (3, 6)]
 
 
 def test_the_rule_is_enforced() -> None:

@@ -63,8 +63,8 @@ class Writer:
         if saved:
             self.files.save(self.hard_state, [entry])
             self.files.sync()
-            self.promised = entry.position
-        answer = self.state.apply(entry.position, self.term, data.context if kind else data)
+            self.promised = entry.log_index
+        answer = self.state.apply(entry.log_index, self.term, data.context if kind else data)
         assert not isinstance(answer, Exception), answer
 
     def ask(self, *requests: api.Message, saved: bool = True) -> None:

@@ -32,7 +32,7 @@ def show_entry(entry):
     if isinstance(data, Change):
         signs = {verb: sign for sign, verb in VERBS.items()}
         data = "".join(signs[verb] + NAMES[member] for verb, member in data.steps) or "leave"
-    return f"{entry.position}/{entry.term}" + (f"={data}" if data else "")
+    return f"{entry.log_index}/{entry.term}" + (f"={data}" if data else "")
 
 
 class Loaded:
@@ -85,7 +85,7 @@ class Bare:
     def compact(self, member):
         host = self.hosts[member]
         host.snapshot = host.node.snapshot(host.applied)
-        host.node.compact(host.snapshot.position)
+        host.node.compact(host.snapshot.log_index)
 
     def read(self, member):
         token = len(self.reads) + 1
@@ -100,7 +100,7 @@ class Bare:
             if host.writing is None:
                 if (ready := host.node.ready()) is None:
                     return
-                self.network += ready.early
+                self.network += ready.send_before_sync
                 host.writing = ready
             if host.slow and host.writing.must_sync:
                 return
@@ -110,29 +110,31 @@ class Bare:
         node, ready, host.writing = host.node, host.writing, None
         if ready.snapshot:
             host.snapshot, host.entries, host.applied = ready.snapshot, [], ready.snapshot.data
-            assert list(host.applied) == [entry for entry, _ in self.committed[: ready.snapshot.position]]
-            self.say(node.id, f"installs a snapshot at {ready.snapshot.position}: {show_config(ready.snapshot.config)}")
+            assert list(host.applied) == [entry for entry, _ in self.committed[: ready.snapshot.log_index]]
+            self.say(
+                node.id, f"installs a snapshot at {ready.snapshot.log_index}: {show_config(ready.snapshot.config)}"
+            )
         if ready.entries:
-            host.entries = [one for one in host.entries if one.position < ready.entries[0].position] + ready.entries
+            host.entries = [one for one in host.entries if one.log_index < ready.entries[0].log_index] + ready.entries
         if ready.must_sync:  # a crash loses a commit index that was written alone
             host.hard = node._saved
-        self.network += ready.late
+        self.network += ready.send_after_sync
         if ready.committed:
             self.say(node.id, f"applies {' '.join(map(show_entry, ready.committed))}")
         for entry in ready.committed:
             self._apply(host, entry)
-        for token, position in ready.reads:
-            stale = position < self.reads[token]
+        for token, log_index in ready.reads:
+            stale = log_index < self.reads[token]
             assert self.settings.lease_reads or not stale, "stale read"
-            self.say(node.id, f"may read at {position}" + f": STALE, {self.reads[token]} was applied before" * stale)
+            self.say(node.id, f"may read at {log_index}" + f": STALE, {self.reads[token]} was applied before" * stale)
         node.advance(ready)
 
     def _apply(self, host, entry):
         host.applied += (entry,)
-        assert len(host.applied) == entry.position
-        if entry.position > len(self.committed):
+        assert len(host.applied) == entry.log_index
+        if entry.log_index > len(self.committed):
             self.committed.append((entry, host.node.term))
-        assert self.committed[entry.position - 1][0] == entry, "state machine safety"
+        assert self.committed[entry.log_index - 1][0] == entry, "state machine safety"
         if entry.type != NORMAL:
             try:
                 self.say(host.node.id, f"has {show_config(host.node.apply_change(entry.data))}")
@@ -149,15 +151,15 @@ class Bare:
                 node.id, f"{f'follows {NAMES[node.leader]}' if follows else f'is {node.role}'} in term {node.term}"
             )
         for entry in log.entries:
-            held = (entry, log.term_at(entry.position - 1))
-            assert self.written.setdefault((entry.position, entry.term), held) == held, "log matching"
+            held = (entry, log.term_at(entry.log_index - 1))
+            assert self.written.setdefault((entry.log_index, entry.term), held) == held, "log matching"
         if node.role == LEADER:
             assert self.leaders.setdefault(node.term, node.id) == node.id, "election safety"
             if (role, term) == (LEADER, node.term):
-                kept = [one for one in entries if one.position > log.start]
+                kept = [one for one in entries if one.log_index > log.start]
                 assert log.entries[: len(kept)] == kept, "leader append-only"
             for entry, known_in in self.committed[log.start :]:
-                assert known_in >= node.term or log.term_at(entry.position) == entry.term, "leader completeness"
+                assert known_in >= node.term or log.term_at(entry.log_index) == entry.term, "leader completeness"
 
     def deliver(self, message):
         """Hand over a message, and return whether it arrived."""

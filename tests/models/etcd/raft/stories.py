@@ -26,20 +26,20 @@ def ids(words):
 
 
 def show_message(message):
-    kind, at = message.kind, f"{message.position}/{message.log_term}"
+    kind, at = message.kind, f"{message.log_index}/{message.log_term}"
     entries = " ".join(map(show_entry, message.entries))
     if kind == "append":
         text = f"after {at} [{entries}] commit {message.commit}"
     elif kind == "append-reply" and message.refused:
-        text = f"no match at {message.position}, try {message.hint}/{message.log_term}"
+        text = f"no match at {message.log_index}, try {message.hint}/{message.log_term}"
     elif kind in ("append-reply", "read-reply"):
-        text = f"up to {message.position}"
+        text = f"up to {message.log_index}"
     elif kind in ("vote", "pre-vote"):
         text = f"last {at}"
     elif kind.endswith("vote-reply"):
         text = "no" if message.refused else "yes"
     elif kind == "snapshot":
-        text = f"at {message.context.position}/{message.context.term}"
+        text = f"at {message.context.log_index}/{message.context.term}"
     else:
         text = " ".join(one.data for one in message.entries if isinstance(one.data, str))
     term = f" (term {message.term})" if message.term else ""

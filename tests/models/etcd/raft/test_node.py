@@ -36,7 +36,7 @@ def led(**settings):
 
 
 def follower(terms, commit=0):
-    entries = [Entry(NORMAL, term, position) for position, term in enumerate(terms, 1)]
+    entries = [Entry(NORMAL, term, log_index) for log_index, term in enumerate(terms, 1)]
     return Node(
         2, Settings(), random.Random(0), tuple, HardState(terms[-1], 0, commit), Snapshot(config=THREE), entries
     )
@@ -129,7 +129,7 @@ def test_proposals_between_two_readies_share_an_append():
     node = led().hosts[1].node
     for value in "xyz":
         node.propose(value)
-    assert [len(one.entries) for one in node.ready().early] == [3, 3]
+    assert [len(one.entries) for one in node.ready().send_before_sync] == [3, 3]
 
 
 def test_an_old_append_cuts_nothing():
