@@ -173,15 +173,19 @@ def properties(as_json: bool, config: Path | None) -> int:
 @click.option(
     "--before", type=PATH, metavar="FILE", help="result.json of an earlier run: the HTML report compares the two."
 )
-def report(files: tuple[Path, ...], formats: str, out: Path | None, baseline: Path | None, before: Path | None) -> int:
-    """Write reports from a result that `run` or `operator` saved with `-o json`, or from all shards of one run.
+@click.option(
+    "--fail-on", type=click.Choice(["error", "warning"]), help="Lowest severity that fails. Default: as in the result."
+)
+def report(formats: str, **options: Any) -> int:
+    """Write reports from the result of any command (`-o json` or `--json`), or from all shards of one run.
 
-    For shards, or with --baseline, the verdict is printed and decides the exit code, as in `kchaos run`; a missing
-    shard makes it unknown.
+    A result that has no HTML report gets Markdown by default. For shards, or with --baseline or --fail-on, the verdict
+    is printed and decides the exit code, as in `kchaos run`; a missing shard makes it unknown.
     """
     from kchaos.commands.report import report as do
 
-    return do(files, formats, out, baseline, before)
+    named = click.get_current_context().get_parameter_source("formats") is not click.core.ParameterSource.DEFAULT
+    return do(formats=formats if named else None, **options)
 
 
 @cli.command()

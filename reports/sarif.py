@@ -148,19 +148,20 @@ def _results(
         line = place.hash or f"{finding.fingerprint}:1"
         if (finding.id, place.path, line) in out:
             line += f":{finding.fingerprint}{finding.application}"
-        out[finding.id, place.path, line] = _result(
-            finding, _message(finding, result), index[finding.id], _location(finding, place, root), line
+        out[finding.id, place.path, line] = entry(
+            finding, _message(finding, result), index[finding.id], location(finding, place, root), line
         )
     return list(out.values())
 
 
-def _result(finding: Finding, message: str, index: int, location: dict[str, Any], line: str) -> dict[str, Any]:
+def entry(finding: Finding, message: str, index: int, where: dict[str, Any], line: str) -> dict[str, Any]:
+    """Return a finding as a SARIF result."""
     return {
         "ruleId": finding.id,
         "ruleIndex": index,
         "level": LEVELS[finding.severity],
         "message": {"text": plain_text(message)},
-        "locations": [location],
+        "locations": [where],
         "partialFingerprints": {LINE: line, FINGERPRINT: finding.fingerprint},
         "properties": {
             "fault": _clean(finding.fault),
@@ -187,7 +188,8 @@ def _message(finding: Finding, result: Result) -> str:
     return "\n\n".join(paragraphs)
 
 
-def _location(finding: Finding, place: SourceLine, root: Path) -> dict[str, Any]:
+def location(finding: Finding, place: SourceLine, root: Path) -> dict[str, Any]:
+    """Return the SARIF location of a finding."""
     out: dict[str, Any] = {
         "physicalLocation": {"artifactLocation": _artifact(place.path, root), "region": {"startLine": place.line}}
     }

@@ -12,6 +12,7 @@ from pathlib import Path
 import click
 import msgspec
 
+from kchaos.commands.reporting import Reporting
 from kchaos.engine.certs import folder, outside
 from kchaos.engine.certs.judge import judge
 from kchaos.engine.support.output import terminal_safe
@@ -20,7 +21,13 @@ from kchaos.reports.certs import report
 
 
 def check(
-    paths: Sequence[Path], context: str | None, kubeconfig: Path | None, at: str | None, warn_days: float, as_json: bool
+    paths: Sequence[Path],
+    context: str | None,
+    kubeconfig: Path | None,
+    at: str | None,
+    warn_days: float,
+    as_json: bool,
+    reporting: Reporting,
 ) -> int:
     """Run `kchaos certs check` and return the exit code."""
     if bool(paths) != (context is None and kubeconfig is None):
@@ -35,7 +42,7 @@ def check(
         inventory = folder.inventory_of(*paths) if paths else outside.inventory_of(kubeconfig, context)
         checked = judge(inventory, instant, now, warn_days)
     click.echo(json.dumps(msgspec.to_builtins(checked), indent=2) if as_json else terminal_safe(report(checked)))
-    return checked.exit_code
+    return reporting.conclude(checked, checked.exit_code)
 
 
 def _instant(text: str) -> datetime:

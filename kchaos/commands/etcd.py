@@ -13,10 +13,11 @@ from rich.console import Console
 from rich.status import Status
 
 from kchaos.check.verdict import Verdict
-from kchaos.commands.etcd_output import OUT, conclude, listed_faults, names_faults, page_of, require_members, saved_run
+from kchaos.commands.etcd_output import OWN, conclude, listed_faults, names_faults, page_of, require_members, saved_run
 from kchaos.commands.extras import require_extra
 from kchaos.commands.file_types import CLUSTER_RUN, ETCD_RUN, RUN_FILE, require_type
 from kchaos.commands.printing import warn
+from kchaos.commands.reporting import Reporting
 from kchaos.commands.watching import published
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.etcd.result import EtcdResult
@@ -77,6 +78,7 @@ def simulated_etcd() -> ModuleType:
 
 def etcd(options: dict[str, Any]) -> int:
     """Run `kchaos etcd` and return the exit code."""
+    options["reporting"].own = OWN
     if options["backend"] == "simulated":
         return int(simulated_etcd().simulate(options))
     if options["members"] not in (1, 3, 5):
@@ -109,7 +111,7 @@ def etcd(options: dict[str, Any]) -> int:
         steps=random_schedule(options["seed"], kinds, members, chaos_s, tuple(programs)),
         budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=SETTLE_S),
     )
-    out: Path = options["out"] or Path(OUT)
+    out: Path = options["reporting"].folder
     first = {name: options[name] for name in ("image", "binary")}
     if programs:
         first["binary" if options["backend"] == "process" else "image"] = programs.pop(next(iter(programs)))
@@ -152,6 +154,7 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
             where = saved_run(stop.run, out, errors)
             if options["keep"]:
                 _keep_logs(cluster, where.parent, errors)
+            _finish(stop.run, where, options, kinds, None)
             kept = f"was recorded so far is in {where}; `kchaos etcd check {where}` checks it"
             errors.print(terminal_safe(f"interrupted: what {kept}"), style="magenta", soft_wrap=True)
             if news is not None:
@@ -168,14 +171,14 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
             raise cause if isinstance(cause, KchaosError) else HarnessError(f"the run was aborted: {cause}") from cause
         _line_off(line)
         where = saved_run(run, out, errors)  # save first, so that the run survives a failure while checking
-        result = _finish(run, where, options, kinds, news)
+        result, code = _finish(run, where, options, kinds, news)
         if options["keep"] or result.exit_code == ExitCode.VIOLATION or _unfinished(run):
             _keep_logs(cluster, where.parent, errors)
     finally:
         _line_off(line)
         ignore_signals()  # ignore signals, so that the cleanup (about a second) leaves nothing behind
         _stop(cluster, errors)
-    return result.exit_code
+    return code
 
 
 def _unfinished(run: Run) -> bool:
@@ -205,19 +208,23 @@ def _keep_logs(cluster: Cluster, folder: Path, errors: Console) -> None:
 
 
 @gc_paused()
-def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
+def check(file: Path, reporting: Reporting, as_json: bool, quiet: bool) -> int:
     """Check a saved run again, and write its report."""
+    reporting.command = SYSTEM  # its result is that of `kchaos etcd`
     if file.is_file():  # a pipe can be read only once
         require_type(file, ETCD_RUN, CLUSTER_RUN, RUN_FILE)
     run = load_run(file)
     if run.header.scenario.get("system") == ON_ETCD:
         from kchaos.commands.check_cluster_run import check_cluster_run
 
-        return check_cluster_run(run, file, out, as_json, quiet)
+        return check_cluster_run(run, file, reporting, as_json, quiet)
     if run.header.scenario.get("system") not in (SYSTEM, RAFT):
         raise InvalidScenario(f"{file} is not a run of etcd", hint="`kchaos explain FILE` explains a Kubernetes run")
-    folder = out or file.parent
-    refuse_foreign(folder, (REPORT, RESULT))
+    reporting.usual_folder = file.parent
+    reporting.prepare()
+    refuse_foreign(reporting.folder, (REPORT, RESULT))
+    if reporting.folder != file.parent:  # beside the run, they are of this same run
+        reporting.own = OWN
     changed = digest_of(run.header, run.entries) != run.digest
     if changed:
         warn(Console(stderr=True), f"{file} was changed since it was written: its digest does not match")
@@ -235,8 +242,9 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
             result, verdict=Verdict.UNKNOWN, exit_code=int(ExitCode.UNKNOWN), reasons=reasons
         )
         page = page_of(result, run)
-    conclude(result, page, folder, as_json, quiet)
-    return result.exit_code
+    if changed:
+        reporting.doubts = ("the file was changed since it was written",)
+    return conclude(result, page, reporting.folder, as_json, quiet, reporting)
 
 
 def _programs(options: dict[str, Any]) -> dict[str, str]:
@@ -292,15 +300,15 @@ def _judged(run: Run, saved: str, kinds: tuple[str, ...]) -> tuple[EtcdResult, s
 @gc_paused()
 def _finish(
     run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ...], news: EtcdNews | None
-) -> EtcdResult:
-    """Check a saved run, write its result and report next to it, then print and return the result."""
+) -> tuple[EtcdResult, int]:
+    """Check a saved run, write its result and reports next to it, and print. Return the result and the exit code."""
     if news is not None:
         news.checking()
     result, page = _judged(run, str(saved), kinds)
-    conclude(result, page, saved.parent, options["as_json"], options["quiet"])
+    code = conclude(result, page, saved.parent, options["as_json"], options["quiet"], options["reporting"])
     if news is not None:
         news.conclude(result, page)
-    return result
+    return result, code
 
 
 def _line_off(line: _ProgressLine | None) -> None:

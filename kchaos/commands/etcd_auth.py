@@ -8,10 +8,19 @@ from rich.console import Console
 from kchaos.commands.etcd import LIBRARIES
 from kchaos.commands.etcd_crash import progress_line
 from kchaos.commands.extras import require_extra
+from kchaos.commands.reporting import Reporting
 
 
 def auth(
-    steps: int, seed: int, backend: str, members: str, binary: str | None, image: str | None, as_json: bool, quiet: bool
+    steps: int,
+    seed: int,
+    backend: str,
+    members: str,
+    binary: str | None,
+    image: str | None,
+    as_json: bool,
+    quiet: bool,
+    reporting: Reporting,
 ) -> int:
     """Run `kchaos etcd auth` and return the exit code."""
     require_extra("etcd", LIBRARIES)
@@ -25,4 +34,4 @@ def auth(
         click.echo(result.to_json().decode(), nl=False)
     else:
         click.echo("\n".join(describe(result)[-1 if quiet else 0 :]))
-    return result.exit_code
+    return reporting.conclude(result, result.exit_code)

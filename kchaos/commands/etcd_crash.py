@@ -13,6 +13,7 @@ from rich.console import Console
 
 from kchaos.commands.extras import require_extra
 from kchaos.commands.printing import warn
+from kchaos.commands.reporting import Reporting
 from kchaos.engine.crash.result import CrashResult, Finding
 from kchaos.engine.support.folder_lock import claimed
 from kchaos.engine.support.output import terminal_safe, unwritable
@@ -27,31 +28,30 @@ if TYPE_CHECKING:
 R = TypeVar("R", bound=CrashResult)
 Keep = Callable[[Finding, Path], Finding]
 """Fills a finding's folder, and returns the finding with it."""
-OUT = ".kchaos/etcd-crash"
 FILLS_FROM = 50
 """With fewer points, filling a WAL file would take longer than trying them."""
 
 
-def crash(points: int | None, binary: str, seed: int, out: Path | None, as_json: bool, quiet: bool) -> int:
+def crash(points: int | None, binary: str, seed: int, reporting: Reporting, as_json: bool, quiet: bool) -> int:
     """Run `kchaos etcd crash` and return the exit code."""
     strace.require()
     require_extra("etcd", ("psutil",))
     program, version = binaries.etcd(binary)
-    return finish(partial(_run, program, version, points, seed), verdict_line, report, out, as_json, quiet)
+    return finish(partial(_run, program, version, points, seed), verdict_line, report, reporting, as_json, quiet)
 
 
 def finish(
     run: Callable[[Callable[[str], None]], tuple[R, Keep]],
     verdict: Callable[[R], str],
     text: Callable[[R, Path | None], str],
-    out: Path | None,
+    reporting: Reporting,
     as_json: bool,
     quiet: bool,
 ) -> int:
     """Run a search with a line of progress, keep and print its result, and return the exit code."""
     from kchaos.engine.crash.keeping import keep
 
-    out = out or Path(OUT)
+    out = reporting.folder
     if why := unwritable(out):
         raise InvalidScenario(f"{out} can't be written: {why}", hint="choose another folder with --out")
     errors, file = Console(stderr=True), None
@@ -73,9 +73,10 @@ def finish(
                 click.echo(result.to_json().decode(), nl=False)
             else:
                 click.echo(terminal_safe(verdict(result) if quiet else text(result, file)))
+            code = reporting.conclude(result, result.exit_code)
     if signals:
         raise signals[0]
-    return result.exit_code
+    return code
 
 
 def _run(

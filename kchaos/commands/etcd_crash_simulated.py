@@ -8,6 +8,7 @@ from pathlib import Path
 
 from kchaos.commands.etcd_crash import Keep, finish, workspace
 from kchaos.commands.extras import require_extra
+from kchaos.commands.reporting import Reporting
 from kchaos.engine.crash.result import Finding
 from kchaos.engine.raft_crash.keeping import view, with_disks
 from kchaos.engine.raft_crash.result import SimulatedResult
@@ -25,7 +26,7 @@ def crash(
     cases: int,
     binary: str,
     seed: int,
-    out: Path | None,
+    reporting: Reporting,
     as_json: bool,
     quiet: bool,
 ) -> int:
@@ -61,7 +62,7 @@ def crash(
 
         return search.result(interrupted=bool(signals)), keep
 
-    code = finish(run, verdict_line, report, out, as_json, quiet)
+    code = finish(run, verdict_line, report, reporting, as_json, quiet)
     if signals:
         raise signals[0]
     return code

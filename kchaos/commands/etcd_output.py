@@ -12,6 +12,7 @@ import msgspec
 from rich.console import Console
 
 from kchaos.commands.printing import warn
+from kchaos.commands.reporting import Reporting
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.etcd.run_folder import REPORT, RESULT, save
 from kchaos.engine.support.output import discard_stdout, terminal_safe, write_all
@@ -21,7 +22,8 @@ from kchaos.history.record import Run
 if TYPE_CHECKING:
     from kchaos.nemesis.fault import Kind
 
-OUT = ".kchaos/etcd"
+OWN = ("html", "json")
+"""The reports that each run writes."""
 
 
 def names_faults(names: str | None) -> bool:
@@ -54,8 +56,8 @@ def page_of(result: EtcdResult, run: Run) -> str:
     return html(result, run)
 
 
-def conclude(result: EtcdResult, page: str, folder: Path, as_json: bool, quiet: bool) -> None:
-    """Write result and report into a folder, and print."""
+def conclude(result: EtcdResult, page: str, folder: Path, as_json: bool, quiet: bool, reporting: Reporting) -> int:
+    """Write result and reports into a folder, print, and return the exit code."""
     document = _document(result)
     where, problems = write_all(
         folder, lambda _: {REPORT: partial(_text, page), RESULT: lambda path: path.write_bytes(document)}, keep=True
@@ -63,6 +65,8 @@ def conclude(result: EtcdResult, page: str, folder: Path, as_json: bool, quiet: 
     print_result(result, where, as_json, quiet)
     for problem in problems:
         warn(Console(stderr=True), problem)
+    reporting.own = OWN
+    return reporting.conclude(result, result.exit_code)
 
 
 def _document(result: EtcdResult) -> bytes:

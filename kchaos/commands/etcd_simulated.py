@@ -14,7 +14,6 @@ from rich.console import Console
 from kchaos.check.verdict import Verdict
 from kchaos.commands.etcd_crash import progress_line
 from kchaos.commands.etcd_output import (
-    OUT,
     conclude,
     listed_faults,
     names_faults,
@@ -60,7 +59,7 @@ def simulate(options: Mapping[str, Any]) -> int:
     topology = {"members": list(named(options["members"])), "version": version}
     base = Scenario(name="etcd", system=RAFT, seed=options["seed"], topology=topology, inputs=inputs)
     check(Spec(version=version))
-    out: Path = options["out"] or Path(OUT)
+    out: Path = options["reporting"].folder
     errors = Console(stderr=True)
     # A signal waits for the end of the example, so that the counts and the saved run belong together.
     signals: list[KeyboardInterrupt] = []
@@ -87,10 +86,11 @@ def simulate(options: Mapping[str, Any]) -> int:
         names = [kind.name for kind in applicable(kinds, options["members"])]
         ending = results.Ending(shown, path, smallest, bool(signals))
         result = results.of_search(search, one, ending, names, names_faults(options["faults"]))
-        conclude(result, page_of(result, shown.run), saved.parent, options["as_json"], options["quiet"])
+        page = page_of(result, shown.run)
+        code = conclude(result, page, saved.parent, options["as_json"], options["quiet"], options["reporting"])
     if signals:
         raise signals[0]
-    return result.exit_code
+    return code
 
 
 def _kinds(names: str | None, members: int) -> tuple[Kind[Any], ...]:

@@ -10,6 +10,7 @@ import click
 import msgspec
 
 from kchaos.commands.extras import require_extra
+from kchaos.commands.reporting import Reporting
 from kchaos.errors import ExitCode, InvalidScenario
 from kchaos.reports.etcd.wal import report
 
@@ -18,11 +19,18 @@ if TYPE_CHECKING:
     from kchaos.wal.result import Diagnosis
 
 
-def wal(directory: Path, wal_dir: Path | None, version: str | None, alone: bool, as_json: bool) -> int:
+def wal(
+    directory: Path,
+    wal_dir: Path | None,
+    version: str | None,
+    alone: bool,
+    as_json: bool,
+    reporting: Reporting | None = None,
+) -> int:
     """Run `kchaos etcd wal` and return the exit code."""
     found = _examine(directory, wal_dir, version, alone)
     click.echo(json.dumps(msgspec.to_builtins(found), indent=2) if as_json else report(found))
-    return found.exit_code
+    return reporting.conclude(found, found.exit_code) if reporting else found.exit_code
 
 
 def _examine(directory: Path, wal_dir: Path | None, version: str | None, alone: bool = False) -> Diagnosis:

@@ -14,6 +14,7 @@ from kchaos.engine.on_etcd.options import SYSTEM as ON_ETCD
 from kchaos.engine.results.repository import FORMAT as REPOSITORY
 from kchaos.errors import InvalidScenario, Location
 from kchaos.history.record import FORMAT as RUN
+from kchaos.reports.summaries import command_of
 from kchaos.scenario import FORMAT as SCENARIO
 from kchaos.scenario import RAFT
 
@@ -55,12 +56,17 @@ OPERATOR_RESULT = FileType(
     "the result of `kchaos operator`", "`kchaos report {file}` writes its reports; each finding's `replay` is its case"
 )
 ETCD_RESULT = FileType(
-    "the result of a run of etcd", "`kchaos etcd check` with the etcd.run.jsonl beside it writes its report"
+    "the result of a run of etcd",
+    "`kchaos report {file}` writes reports; `kchaos etcd check` with the run beside it writes the HTML",
 )
-POWER_CUTS = FileType("the result of `kchaos etcd crash`", "read it as JSON; each finding's disks are beside it")
+POWER_CUTS = FileType(
+    "the result of `kchaos etcd crash`", "`kchaos report {file}` writes its reports; its disks are beside it"
+)
+OTHER_RESULT = FileType("the result of a check", "`kchaos report {file}` writes its reports")
 SESSION = FileType("the report of a pytest session", "each of its campaigns has a `result` of its own")
 REPOSITORY_RESULT = FileType(
-    "the result of `kchaos run --all`", "each application has a result.json of its own, in a folder beside it"
+    "the result of `kchaos run --all`",
+    "`kchaos report {file}` writes its reports; each application has a result.json in a folder beside it",
 )
 SARIF = FileType("a SARIF report", "it is for code scanning; the same run's result.json (-o json) has all findings")
 DOCUMENT = FileType("the JSON output of a command", "give the file that the command was given")
@@ -152,6 +158,8 @@ def _document(found: dict[str, Any]) -> FileType | None:
         return POWER_CUTS
     if "schema_version" in found and "verdict" in found:
         return ETCD_RESULT if "backend" in found else RESULT
+    if command_of(found):
+        return OTHER_RESULT
     if "runs" in found and "sarif" in str(found.get("$schema", "")):
         return SARIF
     return DOCUMENT if "digest" in found and "violations" in found else None

@@ -15,7 +15,8 @@ from msgspec.structs import replace
 from rich.console import Console
 from rich.progress import Progress, TextColumn, TimeElapsedColumn
 
-from kchaos.commands.operator_files import claim_out, print_result, write_all
+from kchaos.commands.operator_files import claim_out, folder_of, print_result, write_all
+from kchaos.commands.reporting import Reporting, verdict_text
 from kchaos.commands.watching import published
 from kchaos.engine.operator.campaign import run_campaign
 from kchaos.engine.operator.inputs import read_setup
@@ -28,6 +29,7 @@ from kchaos.engine.up.webhook_hosts import read_reach
 from kchaos.errors import InvalidScenario
 from kchaos.history.operator.trace import Problem
 from kchaos.reports.operator.terminal import first_verdict
+from kchaos.reports.summaries import of_result
 
 
 def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
@@ -35,9 +37,10 @@ def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
     if not command:
         hint = "write for example kchaos operator --crds config/crd --sample config/samples -- bin/manager"
         raise InvalidScenario("the controller's command is missing", hint=hint)
+    reporting: Reporting = options["reporting"]
     chosen = Options.of(*(options[name] for name in ("faults", "budget", "patience", "repeats", "jobs")))
     read_reach(options["webhook"], (), calls=True)
-    console, formats = Console(stderr=True), [one.strip() for one in options["formats"].split(",")]
+    console, out, formats = Console(stderr=True), reporting.out, reporting.formats
     named = ("crds", "samples", "then", "ready", "roles", "account", "config", "namespace")
     setup = read_setup(
         command,
@@ -46,8 +49,10 @@ def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
         warn=lambda text: None if options["quiet"] else _say(console, f"note: {text}"),
     )
     setup = replace(setup, nodes=options["nodes"], webhooks=tuple(options["webhook"]), network=options["network"])
+    reporting.usual_folder = folder_of(setup, None)
+    reporting.prepare()
     line = Hider(Outcome(setup)).text(shlex.join(["kchaos", *sys.argv[1:]])) if options["dashboard"] else ""
-    with claim_out(setup, options["out"], formats), published(options, setup.name, line) as publisher:
+    with claim_out(setup, out, formats), published(options, setup.name, line) as publisher:
         news = None
         with _listening(console, options["quiet"]) as listener:
             if publisher is not None:
@@ -56,8 +61,11 @@ def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
                 news = OperatorNews(publisher, listener)
             outcome = run_campaign(setup, chosen, news.listener if news is not None else listener)
         with handling_signals([]):  # a second Ctrl-C must not cost the files
-            result, written = write_all(outcome, options["fail_on"], options["out"], formats)
+            result, written = write_all(outcome, reporting.fail_on, out, formats, reporting.baseline)
+            reporting.concluded()
         print_result(result, written, options["as_json"], options["quiet"])
+        if reporting.baseline is not None:
+            _say(console, verdict_text(of_result("operator", result)))
         if news is not None:
             news.conclude(result, written)
         if outcome.signal is not None:

@@ -24,12 +24,14 @@ from kchaos.engine.operator.result_secrets import Hider
 from kchaos.engine.operator.setup import Setup
 from kchaos.engine.support import output
 from kchaos.engine.support.folder_lock import claimed
+from kchaos.engine.support.summary import Summary
 from kchaos.engine.up.objects_file import moment_beside
 from kchaos.errors import InvalidScenario, Location
 from kchaos.reports.operator.formats import renderers
 from kchaos.reports.operator.pytest_file import pytest_file
 from kchaos.reports.operator.terminal import describe
 from kchaos.reports.rbac.operator_role import role_yaml
+from kchaos.reports.summaries import of_result, with_verdict
 
 ROLE, MADE = "role.yaml", "made.yaml"
 OURS = "# Written by `kchaos operator`, which replaces it in each run.\n"
@@ -68,7 +70,7 @@ def claim_out(setup: Setup, out: Path | None, formats: Sequence[str]) -> Iterato
 
 
 def write_all(
-    outcome: Outcome, fail_on: Severity | str, out: Path | None, formats: Sequence[str]
+    outcome: Outcome, fail_on: Severity | str, out: Path | None, formats: Sequence[str], baseline: Summary | None = None
 ) -> tuple[OperatorResult, list[Path]]:
     """Write all files, to a temporary folder if need be. Return the result and their paths, the reports last.
 
@@ -77,9 +79,13 @@ def write_all(
     result: OperatorResult | None = None
     names: list[str] = []
 
+    def judged(found: OperatorResult) -> OperatorResult:
+        return with_verdict(found, of_result("operator", found).judged(baseline=baseline))
+
     def files_at(folder: Path) -> output.Files:
         nonlocal result, names
         result, files = _files(outcome, fail_on, folder)
+        result = judged(result)
         files |= {name: partial(Path.write_bytes, data=render(result)) for name, render in renderers(formats).items()}
         for stale in {ROLE, MADE} - files.keys():
             if _is_ours(folder / stale):
@@ -91,7 +97,7 @@ def write_all(
     for problem in problems:
         warn(Console(stderr=True), problem)
     if where is None or result is None:
-        return result_of(outcome, fail_on, {}), []
+        return judged(result_of(outcome, fail_on, {})), []
     return result, [where / name for name in names]
 
 

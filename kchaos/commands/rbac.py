@@ -63,6 +63,6 @@ def escalations(paths: Sequence[str], options: Mapping[str, Any]) -> int:
     unbound = [title(one) for one in roles if id(one) not in used and not only and not search.is_part(policy, one)]
     document = {**ways.document(policy, found), "unbound": unbound, "unknown": read.gaps}
     show(options["as_json"], document, fitted(ways.lines(policy, found, unbound, options["verbose"])))
-    if found.escalations or not all(one.is_named_people for one in found.admins):
-        return int(ExitCode.VIOLATION)
-    return int(ExitCode.UNKNOWN if read.gaps else ExitCode.PASS)
+    failed = found.escalations or not all(one.is_named_people for one in found.admins)
+    code = ExitCode.VIOLATION if failed else ExitCode.UNKNOWN if read.gaps else ExitCode.PASS
+    return int(options["reporting"].conclude(document, code))

@@ -8,16 +8,29 @@ from pathlib import Path
 
 import click
 import msgspec
+from msgspec.structs import replace
 
-from kchaos.commands.file_types import OPERATOR_RESULT, RESULT, require_type
+from kchaos.check.property import Severity
+from kchaos.commands.file_types import (
+    ETCD_RESULT,
+    OPERATOR_RESULT,
+    OTHER_RESULT,
+    POWER_CUTS,
+    REPOSITORY_RESULT,
+    RESULT,
+    require_type,
+)
+from kchaos.commands.reporting import Reporting, read_summary, verdict_text
 from kchaos.engine.results.baseline import apply_baseline
 from kchaos.engine.results.compare import with_comparison
 from kchaos.engine.results.merge_shards import merge
+from kchaos.engine.results.repository import RepositoryResult, read_results, together
 from kchaos.engine.results.result import SCHEMA_VERSION, Result
 from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.reports.formats import FORMATS, parse
 from kchaos.reports.headline import headline, what_ran
+from kchaos.reports.summaries import STOPPED, of_result, with_verdict
 
 
 def read_result(file: Path) -> Result:
@@ -58,18 +71,29 @@ def read_any_result(file: Path) -> Result:
 
 
 def report(
-    files: Sequence[Path], formats: str, out: Path | None, baseline: Path | None = None, before: Path | None = None
+    files: Sequence[Path],
+    formats: str | None,
+    out: Path | None,
+    baseline: Path | None = None,
+    before: Path | None = None,
+    fail_on: str | None = None,
 ) -> int:
-    """Write the reports. Return the verdict's exit code if shards were merged or a baseline was given, else 0."""
-    wanted = parse(formats)
+    """Write the reports. Return the verdict's exit code if shards were merged or it was judged anew, else 0."""
+    wanted, folder = parse("html" if formats is None else formats), out or files[0].parent
+    level = None if fail_on is None else Severity(fail_on)
+    others = (OPERATOR_RESULT, REPOSITORY_RESULT, ETCD_RESULT, POWER_CUTS, OTHER_RESULT)
+    if len(files) == 1 and before is None and (found := require_type(files[0], RESULT, *others)) in others:
+        if found == OPERATOR_RESULT:
+            code, verdict = _of_operator(files[0], wanted, folder, baseline, level)
+        elif found == REPOSITORY_RESULT:
+            code, verdict = _of_repository(files[0], wanted, folder, baseline, level)
+        else:
+            code, verdict = _of_summary(files[0], formats or "md", folder, baseline, level)
+        if baseline is None and level is None:
+            return 0
+        click.echo(terminal_safe(verdict))
+        return code
     alone = len(files) == 1 and baseline is None and before is None
-    if alone and require_type(files[0], RESULT, OPERATOR_RESULT) == OPERATOR_RESULT:
-        from kchaos.commands.operator_files import read_result as read_operator_result
-        from kchaos.reports.operator.formats import renderers
-
-        saved = read_operator_result(files[0])
-        _write(out or files[0].parent, ((name, render(saved)) for name, render in renderers(wanted).items()))
-        return 0
     results = [read_any_result(file) if alone else read_result(file) for file in files]
     for file, one in zip(files, results, strict=True):
         if len(files) > 1 and not one.shard:
@@ -78,13 +102,14 @@ def report(
                 location=Location(str(file)),
                 hint="give it alone, or run all with --shard 1/4 …",
             )
-    judged = len(results) > 1 or bool(results[0].shard) or baseline is not None
+    judged = len(results) > 1 or bool(results[0].shard) or baseline is not None or level is not None
     result = merge(results) if len(results) > 1 or results[0].shard else results[0]
+    result = _at_level(result, level)
     if baseline is not None:
         result = apply_baseline(result, read_result(baseline), str(baseline))
     if before is not None:
         result = with_comparison(result, read_result(before), str(before))
-    _write(out or files[0].parent, ((FORMATS[name].file, FORMATS[name].render(result)) for name in wanted))
+    _write(folder, ((FORMATS[name].file, FORMATS[name].render(result)) for name in wanted))
     if result.comparison is not None and before is not None:
         click.echo(
             terminal_safe(
@@ -96,6 +121,61 @@ def report(
     click.echo(terminal_safe(what_ran(result)))
     click.echo(terminal_safe(headline(result)))
     return result.exit_code
+
+
+def _at_level(result: Result, level: Severity | None) -> Result:
+    if level is None or level == result.fail_on:
+        return result
+    summary = of_result("run", result)
+    if result.examples.stopped_early:
+        summary = replace(summary, reasons=(*summary.reasons, STOPPED))
+    return with_verdict(result, summary.judged(level))
+
+
+def _of_operator(
+    file: Path, formats: Sequence[str], folder: Path, baseline: Path | None, level: Severity | None
+) -> tuple[int, str]:
+    from kchaos.commands.operator_files import read_result as read_operator_result
+    from kchaos.reports.operator.formats import renderers
+
+    saved = read_operator_result(file)
+    summary = of_result("operator", saved).judged(level, read_summary(baseline, "operator") if baseline else None)
+    result = with_verdict(saved, summary)
+    _write(folder, ((name, render(result)) for name, render in renderers(formats).items()))
+    return result.exit_code, verdict_text(summary)
+
+
+def _of_repository(
+    file: Path, formats: Sequence[str], folder: Path, baseline: Path | None, level: Severity | None
+) -> tuple[int, str]:
+    from kchaos.reports.repository import words
+    from kchaos.reports.repository.formats import render
+
+    results, known = read_results(file), read_results(baseline) if baseline else {}
+    saved = msgspec.json.decode(file.read_bytes(), type=RepositoryResult)
+    entries = {one.name: one for one in saved.applications}
+    for name, found in results.items():
+        one = _at_level(found, level)
+        one = apply_baseline(one, known[name], str(baseline)) if name in known else one
+        entries[name] = replace(entries[name], result=one, status=one.verdict, exit_code=one.exit_code)
+    result = together(entries.values(), saved.command, saved.left_out, saved.stopped, saved.duration_s)
+    result = replace(result, kchaos=saved.kchaos)
+    _write(folder, ((FORMATS[name].file, render(name, result, folder)) for name in formats))
+    return result.exit_code, words.headline(result)
+
+
+def _of_summary(
+    file: Path, formats: str, folder: Path, baseline: Path | None, level: Severity | None
+) -> tuple[int, str]:
+    from kchaos.reports.summary_formats import RENDERERS
+
+    saved = read_summary(file)
+    reporting = Reporting(saved.command, formats, baseline=baseline)
+    reporting.prepare()
+    summary = saved.judged(level, reporting.baseline)
+    made = {name: file.read_bytes() if name == "json" else RENDERERS[name](summary) for name in reporting.formats}
+    _write(folder, ((FORMATS[name].file, data) for name, data in made.items()))
+    return int(summary.verdict.exit_code), verdict_text(summary)
 
 
 def _write(folder: Path, reports: Iterable[tuple[str, bytes]]) -> None:

@@ -14,10 +14,11 @@ from rich.console import Console
 
 from kchaos.commands.extras import require_extra
 from kchaos.commands.printing import warn
+from kchaos.commands.reporting import Reporting
 from kchaos.engine.on_etcd.options import EtcdOptions, chosen_options
 from kchaos.engine.remote.connection import check_address, connected
 from kchaos.engine.security.machine import SecurityMachine
-from kchaos.engine.security.result import describe
+from kchaos.engine.security.result import SecurityResult, describe
 from kchaos.engine.security.search import explore
 from kchaos.engine.support.workers import seldom_collect
 from kchaos.errors import InvalidScenario
@@ -29,7 +30,14 @@ FORMAT = "kchaos-security/1"
 STEPS_ON_ETCD = 1000
 
 
-def security(steps: int | None, seed: int, as_json: bool, store: Mapping[str, Any], workers: str | None = None) -> int:
+def security(
+    steps: int | None,
+    seed: int,
+    as_json: bool,
+    reporting: Reporting,
+    store: Mapping[str, Any],
+    workers: str | None = None,
+) -> int:
     """Run `kchaos security` and return the exit code."""
     if workers is not None:
         check_address(workers, "--workers")
@@ -42,12 +50,21 @@ def security(steps: int | None, seed: int, as_json: bool, store: Mapping[str, An
         result = explore(SecurityMachine, steps, seed, etcd, pool=pool)
     if not as_json:
         click.echo("\n".join(describe(result)))
-    own = _check_etcd(steps, seed, etcd, as_json) if etcd else None
+    try:
+        own = _check_etcd(steps, seed, etcd, as_json) if etcd else None
+    except KeyboardInterrupt:
+        if result.failure:
+            _conclude(result, None, as_json, reporting)
+        raise
+    return _conclude(result, own, as_json, reporting)
+
+
+def _conclude(result: SecurityResult, own: AuthResult | None, as_json: bool, reporting: Reporting) -> int:
     code = 1 if result.failure or (own and own.failed) else 3 if own and own.reasons else 0
+    document = {"format": FORMAT, "exit_code": code, **msgspec.structs.asdict(result), "etcd_auth": own}
     if as_json:
-        document = {"format": FORMAT, "exit_code": code, **msgspec.structs.asdict(result), "etcd_auth": own}
         click.echo(json.dumps(msgspec.to_builtins(document), indent=2))
-    return code
+    return reporting.conclude(document, code)
 
 
 def _etcd(store: Mapping[str, Any]) -> EtcdOptions | None:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from pathlib import Path
+from typing import Any
 
 import click
 
+from kchaos.options.reporting import reporting_options
 from kchaos.options.shared import PATH
 
 
@@ -27,17 +28,11 @@ def certs() -> None:
     metavar="DAYS",
     help="A certificate is due this long before its end.",
 )
+@reporting_options("certs check")
 @click.option(
     "--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/security/certificates.md)."
 )
-def check(
-    paths: tuple[Path, ...],
-    context: str | None,
-    kubeconfig: Path | None,
-    at: str | None,
-    warn_days: float,
-    as_json: bool,
-) -> int:
+def check(**options: Any) -> int:
     """Say which certificates end when, what stops then, and in which order to renew them.
 
     DIR is /etc/kubernetes, its folder pki, a folder with copies from several nodes, any other folder of certificates,
@@ -48,4 +43,4 @@ def check(
     """
     from kchaos.commands.certs import check as do
 
-    return do(paths, context, kubeconfig, at, warn_days, as_json)
+    return do(**options)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import Any
 
 import click
@@ -10,6 +9,7 @@ import click
 from kchaos.options.etcd_auth import auth
 from kchaos.options.etcd_crash import crash
 from kchaos.options.etcd_wal import wal
+from kchaos.options.reporting import reporting_options
 from kchaos.options.shared import BACKENDS, PATH, binary_option, dashboard_option, image_option
 
 ONLY_REAL = ("binary", "image", "upgrade", "clients", "rate", "keep", "dashboard")
@@ -17,7 +17,6 @@ ONLY_SIMULATED = ("etcd_version", "data_dir")
 
 
 @click.group(invoke_without_command=True)
-@click.pass_context
 @click.option(
     "--backend",
     type=click.Choice([*BACKENDS.choices, "simulated"]),
@@ -74,11 +73,11 @@ ONLY_SIMULATED = ("etcd_version", "data_dir")
     help="Maximum operations per second over all clients. Default: unlimited.",
 )
 @click.option("--keep", is_flag=True, help="Keep the members' logs even when nothing is wrong.")
-@click.option("--out", type=PATH, help="Folder for run, result and report. Default: .kchaos/etcd.")
+@reporting_options("etcd", "Folder for run, result and reports. Default: .kchaos/etcd.", html=True)
 @dashboard_option
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd/README.md).")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
-def etcd(context: click.Context, /, **options: Any) -> int:
+def etcd(**options: Any) -> int:
     """Run a real etcd cluster under faults. Check linearizability, durability, watches and that members agree.
 
     \b
@@ -94,10 +93,13 @@ def etcd(context: click.Context, /, **options: Any) -> int:
     \b
     Exit codes: 0 pass, 1 a property is violated, 2 wrong usage, 3 unknown, 4 kchaos could not run.
     """
-    given = [name for name in options if context.get_parameter_source(name) is not click.core.ParameterSource.DEFAULT]
+    context = click.get_current_context()
+    given = [
+        name for name in context.params if context.get_parameter_source(name) is not click.core.ParameterSource.DEFAULT
+    ]
     if context.invoked_subcommand is not None:
         if given:
-            flag = f"--{given[0].replace('_', '-')}"
+            flag = next(one.opts[-1] for one in context.command.params if one.name == given[0])
             raise click.UsageError(
                 f"{flag} has no effect before {context.invoked_subcommand}: "
                 "put it after, if the subcommand has that option"
@@ -115,14 +117,19 @@ def etcd(context: click.Context, /, **options: Any) -> int:
 
 @etcd.command()
 @click.argument("file", type=PATH, metavar="RUN")
-@click.option("--out", type=PATH, help="Folder for the report. Default: beside RUN.")
+@reporting_options(
+    "etcd check",
+    "Folder for the reports. Default: beside RUN; for a cluster's, .kchaos/etcd-check.",
+    html=True,
+    late=True,
+)
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document.")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
-def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
+def check(**options: Any) -> int:
     """Check a saved run again: etcd.run.jsonl, or the cluster.run.jsonl of `kchaos run --store etcd`."""
     from kchaos.commands.etcd import check as do
 
-    return do(file, out, as_json, quiet)
+    return do(**options)
 
 
 etcd.add_command(auth)

@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from kchaos.options.reporting import reporting_options
 from kchaos.options.shared import cluster_options
 
 
@@ -13,6 +14,7 @@ from kchaos.options.shared import cluster_options
 @click.option("--steps", type=click.IntRange(1), default=2000, show_default=True, help="How many random steps to play.")
 @click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for the steps.")
 @cluster_options
+@reporting_options("etcd auth")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd/auth.md).")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def auth(**options: Any) -> int:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
-from kchaos.options.shared import PATH, binary_option
+from kchaos.options.reporting import reporting_options
+from kchaos.options.shared import binary_option
+
+if TYPE_CHECKING:
+    from kchaos.commands.reporting import Reporting
 
 WRITES = CASES = 200
 
@@ -52,7 +56,7 @@ def _points(_context: click.Context, _option: click.Parameter, text: str) -> int
     show_default=True,
     help="Seed for the load and the power cuts. A real etcd's timing still varies.",
 )
-@click.option("--out", type=PATH, help="Folder for the result and the disks that fail. Default: .kchaos/etcd-crash.")
+@reporting_options("etcd crash", "Folder for result, reports and the disks that fail. Default: .kchaos/etcd-crash.")
 @click.option(
     "--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd/power-cuts.md)."
 )
@@ -65,7 +69,7 @@ def crash(
     compare: int | None,
     binary: str | None,
     seed: int,
-    out: Path | None,
+    reporting: Reporting,
     as_json: bool,
     quiet: bool,
 ) -> int:
@@ -83,10 +87,10 @@ def crash(
         if click.get_current_context().get_parameter_source("points") is click.core.ParameterSource.DEFAULT:
             points = None
         sizes, cases = (1, 3) if members is None else (members,), compare or (CASES if binary else 0)
-        return simulate(sizes, writes or WRITES, points, cases, binary or "etcd", seed, out, as_json, quiet)
+        return simulate(sizes, writes or WRITES, points, cases, binary or "etcd", seed, reporting, as_json, quiet)
     for name, value in (("--members", members), ("--writes", writes), ("--compare", compare)):
         if value is not None:
             raise click.UsageError(f"{name} is for simulated members; add --backend simulated, or leave it out")
     from kchaos.commands.etcd_crash import crash as do
 
-    return do(points, binary or "etcd", seed, out, as_json, quiet)
+    return do(points, binary or "etcd", seed, reporting, as_json, quiet)

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import click
+
+from kchaos.options.reporting import reporting_options
 
 _FOLDER = click.Path(path_type=Path, readable=False)  # the command says what to do about one that can't be read
 
@@ -14,8 +17,9 @@ _FOLDER = click.Path(path_type=Path, readable=False)  # the command says what to
 @click.option("--wal-dir", type=_FOLDER, help="The folder of the WAL, if etcd runs with --wal-dir.")
 @click.option("--etcd-version", metavar="X.Y.Z", help="The etcd that will start. Default: any of the data's X.Y.")
 @click.option("--alone", is_flag=True, help="Give advice for a cluster whose majority is gone for good.")
+@reporting_options("etcd wal")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd/wal.md).")
-def wal(directory: Path, wal_dir: Path | None, etcd_version: str | None, alone: bool, as_json: bool) -> int:
+def wal(directory: Path, wal_dir: Path | None, etcd_version: str | None, **options: Any) -> int:
     """Say whether etcd will start on a data directory, what is lost, and what helps.
 
     DIR is a member's data directory, or its member or wal folder. It is only read, and etcd may be running.
@@ -25,4 +29,4 @@ def wal(directory: Path, wal_dir: Path | None, etcd_version: str | None, alone: 
     """
     from kchaos.commands.etcd_wal import wal as do
 
-    return do(directory, wal_dir, etcd_version, alone, as_json)
+    return do(directory, wal_dir, etcd_version, **options)

@@ -6,7 +6,8 @@ from typing import Any
 
 import click
 
-from kchaos.options.shared import PATH, dashboard_option, fail_on_option
+from kchaos.options.reporting import reporting_options
+from kchaos.options.shared import PATH, dashboard_option
 
 SEVERAL = ("--crds", "--sample", "--role")
 
@@ -69,11 +70,7 @@ class _Command(click.Command):
 @click.option(
     "--webhook", multiple=True, metavar="NAMESPACE/NAME=HOST:PORT", help="Call this Service's webhooks there."
 )
-@fail_on_option
-@click.option(
-    "-o", "--output", "formats", default="html", show_default=True, metavar="html,json,junit", help="Reports to write."
-)
-@click.option("--out", type=PATH, help="Folder for reports and replays. Default: .kchaos/NAME.")
+@reporting_options("operator", "Folder for reports and replays. Default: .kchaos/NAME.", "html", html=True, late=True)
 @dashboard_option
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document.")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")

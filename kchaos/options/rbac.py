@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from kchaos.options.application import CHART, TOPOLOGY
+from kchaos.options.reporting import reporting_options
 from kchaos.options.shared import PATH, Decorator, together
 
 _inputs = together(
@@ -63,6 +64,7 @@ def who_can(verb: str, resource: str, words: tuple[str, ...], **options: Any) ->
 @click.option("-v", "--verbose", is_flag=True, help="Print every way in full.")
 @_namespace
 @_inputs
+@reporting_options("rbac escalations")
 def escalations(paths: tuple[str, ...], **options: Any) -> int:
     """Find the ways by which a subject gains rights that it lacks, and the rules to remove.
 

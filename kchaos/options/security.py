@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from kchaos.options.reporting import reporting_options
 from kchaos.options.shared import store_options
 
 
@@ -16,6 +17,7 @@ from kchaos.options.shared import store_options
 @click.option(
     "--workers", metavar="tcp://HOST:PORT", help="Run the steps on this Dask cluster; does not affect the result."
 )
+@reporting_options("security")
 @click.option(
     "--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/security/state-machine.md)."
 )
@@ -29,4 +31,4 @@ def security(steps: int | None, seed: int, workers: str | None, as_json: bool, *
     """
     from kchaos.commands.security import security as do
 
-    return do(steps, seed, as_json, store, workers)
+    return do(steps, seed, as_json, store.pop("reporting"), store, workers)

@@ -9,12 +9,16 @@ from kchaos.errors import InvalidScenario
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.operator.junit import junit
 from kchaos.reports.operator.page import html
+from kchaos.reports.summaries import of_result
+from kchaos.reports.summary_formats import RENDERERS
 
 Renderer = Callable[[OperatorResult], bytes]
 _RENDERERS: Mapping[str, Renderer] = {
     "html": lambda result: html(result).encode("utf-8"),
     "json": OperatorResult.to_json,
     "junit": junit,
+    "sarif": lambda result: RENDERERS["sarif"](of_result("operator", result)),
+    "md": lambda result: RENDERERS["md"](of_result("operator", result)),
 }
 
 

@@ -55,7 +55,7 @@ def test_reports_are_made_again_from_the_result(capsys):
     Path("new.json").write_text(json.dumps({**saved, "format": "kchaos-operator/2"}))
     Path("broken.json").write_text(json.dumps({**saved, "findings": 1}))
     for arguments, why in (
-        (["a/result.json", "-o", "sarif"], "no such report of an operator: sarif"),
+        (["a/result.json", "-o", "pdf"], "no such report: pdf"),
         (["a/result.json", "a/result.json"], "this is the result of `kchaos operator`"),
         (["new.json"], "use the kchaos that wrote it"),
         (["broken.json"], "not a result"),
