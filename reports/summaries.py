@@ -66,10 +66,6 @@ def _numbered(steps: Iterable[str]) -> tuple[str, ...]:
     return tuple(f"{number}. {step}" for number, step in enumerate(steps, 1))
 
 
-def _advice(steps: Iterable[Document]) -> str:
-    return " ".join(" ".join([one["text"], *(f"`{line}`" for line in one["commands"])]) for one in steps)
-
-
 def _verdict(exit_code: int) -> str:
     return "pass" if exit_code == ExitCode.PASS else "fail" if exit_code == ExitCode.VIOLATION else "unknown"
 
@@ -161,7 +157,8 @@ def _security(found: Document) -> Parts:
 
 
 def _wal(found: Document) -> Parts:
-    starts, advice = found["starts"], _advice(found["advice"])
+    starts = found["starts"]
+    advice = " ".join([*(step["text"] for step in found["advice"]), "`kchaos etcd wal` prints the commands."])
     findings = [
         _finding(
             *(f"wal-{one['kind']}", key, severity, f"{one['file']} {one['offset']}", one["text"]),
@@ -184,13 +181,15 @@ def _certs(found: Document) -> Parts:
     def finding(one: Document, flaw: str, message: str) -> Finding:
         ident, path = f"certs-{flaw.lower().replace(' ', '-')}", Path(found["source"], one["file"])
         root = f"{one['machine']} {one['file']} {one['name']} {one.get('subject', '')}"
-        advice = _advice(step for step in found["steps"] if one["name"] in step["renews"])
+        advice = "follow the steps that `kchaos certs check` prints, in their order" if found["steps"] else ""
         return _finding(
             ident, flaw, ERROR, root, message, object=f"File/{one['file']}", advice=advice, file=_if_file(path)
         )
 
     dated = [
-        finding(one, one["state"], f"{one['subject']} is {one['state']}: {one['not_before']} to {one['not_after']}")
+        finding(
+            one, one["state"], f"{one['subject']} is {one['state']} (valid {one['not_before']} to {one['not_after']})"
+        )
         for one in found["certificates"]
         if one["state"] in ("expired", "not yet valid", "due")
     ]
