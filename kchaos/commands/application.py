@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
+from kchaos.commands.option_values import ApplicationOptions
 from kchaos.commands.printing import encodable
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
@@ -19,19 +20,12 @@ from kchaos.engine.inputs.files import (
 )
 from kchaos.engine.inputs.settings import Settings, settings_for
 from kchaos.engine.request import RunRequest
-from kchaos.engine.results.replay_command import FLAGS, given_options, replay_options
+from kchaos.engine.results.replay_command import replay_options
 from kchaos.engine.support.output import command_line
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT, constants
 from kchaos.models.manifests.source import Text
-
-
-class Application(NamedTuple):
-    """The application to test, and the options for rendering its charts."""
-
-    question: RunRequest
-    helm: HelmOptions
 
 
 class Reading(NamedTuple):
@@ -42,60 +36,59 @@ class Reading(NamedTuple):
     texts: Callable[[], list[Text]] | None = None
 
 
-def reading_of(paths: Sequence[str], options: Mapping[str, Any]) -> Reading:
+def reading_of(options: ApplicationOptions) -> Reading:
     """Check the options and read kchaos.yaml. Raises InvalidScenario."""
-    check_namespace(options["namespace"])
+    check_namespace(options.namespace)
     check_chart_options(
-        [FLAGS[name] for name in given_options(options) if name in ("values", "sets", "release_name")],
-        (*paths, *options["beside"]),
+        [flag for name, flag in options.given().items() if name in ("values", "sets", "release_name")],
+        (*options.paths, *options.beside),
     )
-    for file in (options["config"], options["topology"], *options["python"]):
+    for file in (options.config, options.topology, *options.python):
         if file is not None:
             reject_special_file(file)
-    settings = settings_for(options["config"], paths)
-    version = options["version"] or settings.kubernetes or DEFAULT
+    settings = settings_for(options.config, options.paths)
+    version = options.version or settings.kubernetes or DEFAULT
     constants(version)  # rejects unknown versions
     helm = HelmOptions(
-        options["values"],
-        options["sets"],
-        options["namespace"],
-        options["release_name"],
+        options.values,
+        options.sets,
+        options.namespace,
+        options.release_name,
         version,
-        api_versions=tuple(" ".join(options.get("api_versions", ())).replace(",", " ").split()),
-        fetch=options.get("fetch", False),
+        api_versions=tuple(" ".join(options.api_versions).replace(",", " ").split()),
+        fetch=options.fetch,
         exclude=settings.exclude,
         exclude_in=settings.folder(),
-        app=options.get("app") or "",
+        app=options.app or "",
     )
     return Reading(settings, helm)
 
 
-def application(paths: Sequence[str], options: Mapping[str, Any], reading: Reading | None = None) -> Application:
+def application(options: ApplicationOptions, reading: Reading | None = None) -> RunRequest:
     """Read the application that the options describe. Raises InvalidScenario for invalid options."""
-    settings, helm, found = reading or reading_of(paths, options)
-    texts, context = found() if found else read_paths(paths, helm), read_paths(options["beside"], helm._replace(app=""))
+    settings, helm, found = reading or reading_of(options)
+    texts = found() if found else read_paths(options.paths, helm)
+    context = read_paths(options.beside, helm._replace(app=""))
     sets = hidden_sets(helm.sets, [*texts, *context])
-    question = RunRequest(
+    return RunRequest(
         texts=texts,
         cluster_nodes=_nodes(options),
         settings=settings,
         context=context,
         kubernetes=helm.kubernetes,
-        namespace=options["namespace"],
-        properties=[one for file in options["python"] for one in declared_in(str(file))],
-        again=encodable(replay_options(paths, {**options, "sets": tuple(sets.values())})),
+        namespace=options.namespace,
+        properties=[one for file in options.python for one in declared_in(str(file))],
+        again=encodable(replay_options(options.paths, {**vars(options), "sets": tuple(sets.values())})),
         command=encodable(command_line(sets)),
     )
-    return Application(question, helm)
 
 
-def _nodes(options: Mapping[str, Any]) -> Callable[[Sequence[Obj]], ClusterNodes]:
-    if options["topology"] is not None and (options["nodes"] or options["zones"]):
+def _nodes(options: ApplicationOptions) -> Callable[[Sequence[Obj]], ClusterNodes]:
+    if options.topology is not None and (options.nodes or options.zones):
         raise InvalidScenario("--topology already defines the nodes", hint="leave out --nodes and --zones")
     return choose_nodes(node_options(options))
 
 
-def node_options(options: Mapping[str, Any]) -> NodeOptions:
+def node_options(options: ApplicationOptions) -> NodeOptions:
     """Return the options that describe nodes."""
-    given = {name: options[name] for name in NodeOptions._fields if name in options}
-    return NodeOptions(**given, flags=True)
+    return NodeOptions(**{name: one for name, one in vars(options).items() if name in NodeOptions._fields}, flags=True)

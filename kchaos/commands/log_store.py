@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
+from kchaos.commands.option_values import ReplayOptions, ServeOptions
 from kchaos.errors import InvalidScenario
 
 if TYPE_CHECKING:
     from kchaos.engine.up.shipping_store import Store
 
 
-def log_store(options: Mapping[str, Any]) -> Store | None:
+def log_store(options: ReplayOptions | ServeOptions) -> Store | None:
     """Return the store that the options name, if any. Raises InvalidScenario."""
-    if options.get("logs") is None:
-        if options.get("logs_ca") is not None:
+    if options.logs is None:
+        if options.logs_ca is not None:
             raise InvalidScenario("--logs-ca is for a log store", hint="add --logs https://HOST:PORT, or leave it out")
         return None
     from kchaos.engine.up.shipping_store import read_store
 
-    return read_store(options["logs"], options.get("logs_ca"), os.environ)
+    return read_store(options.logs, options.logs_ca, os.environ)

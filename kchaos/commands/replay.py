@@ -31,6 +31,7 @@ from kchaos.commands.file_types import (
 )
 from kchaos.commands.lists import user_properties
 from kchaos.commands.log_store import log_store
+from kchaos.commands.option_values import ReplayOptions
 from kchaos.commands.printing import print_by_cause, print_document
 from kchaos.commands.report import read_any_result
 from kchaos.engine.campaign.examples import Variants
@@ -42,7 +43,7 @@ from kchaos.engine.on_etcd.story import events_before
 from kchaos.engine.pipeline import prepare
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.corpus import CorpusEntry, cases
-from kchaos.engine.results.replay_command import FLAGS, given_options, replay_command
+from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import load_system, refuse_raft, validated_system
 from kchaos.engine.simulation.session import Outcome
@@ -75,6 +76,7 @@ if TYPE_CHECKING:
 
 _CLOCK = "Times are on the cluster's clock, since chaos began."
 _ALONE = "This is the cluster {} alone. `kchaos run --clusters` rates an outage lower if other clusters serve."
+_OF_ETCD = ("backend", "binary", "image")
 Runner = Callable[[System, Boot, Scenario], Outcome]
 
 
@@ -97,16 +99,14 @@ def _replay_saved(file: Path, run: Runner = run_scenario) -> Replayed:
     return _split_accepted(run(system, boot(system, scenario.seed), scenario))
 
 
-def _replay_clusters(
-    file: Path, scenario: Scenario, paths: Sequence[str] = (), options: Mapping[str, Any] = MappingProxyType({})
-) -> Replayed:
-    """Run a scenario of several clusters, on ``paths`` if given."""
+def _replay_clusters(file: Path, scenario: Scenario, options: ReplayOptions | None = None) -> Replayed:
+    """Run a scenario of several clusters, on the files of --with if there are any."""
     from kchaos.commands.replay_clusters import booted_as_saved, on_files, story_of
     from kchaos.engine.clusters.session import run_all
 
     accepts: Sequence[Accept] = ()
-    if paths:
-        spread, booted, now = on_files(file, scenario, paths, options)
+    if options is not None and options.paths:
+        spread, booted, now = on_files(file, scenario, options)
         _warn((*spread.loaded.notes, *spread.notes), booted.boots.values())
         _require_load(file, scenario, booted.whole)
         scenario, accepts = now, spread.settings.accept
@@ -135,26 +135,26 @@ def _require_load(file: Path, scenario: Scenario, system: System) -> None:
         )
 
 
-def _prepare(paths: Sequence[str], options: Mapping[str, Any], scenario: Scenario) -> tuple[Prepared, Sequence[Accept]]:
+def _prepare(options: ReplayOptions, scenario: Scenario) -> tuple[Prepared, Sequence[Accept]]:
     """Load and boot the current files, and warn of what is wrong in them."""
-    question, _ = application(paths, options)
+    question = application(options)
     prepared = prepare(question._replace(seed=scenario.seed, members=members_of(scenario)))
     _warn(prepared.loaded.notes, [prepared.booted])
     return prepared, question.settings.accept
 
 
-def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any], run: Runner) -> Replayed:
+def _replay_on_files(file: Path, options: ReplayOptions, run: Runner) -> Replayed:
     """Run a scenario's steps on the current files, with the nodes that `kchaos run` would choose for them."""
     scenario = load_scenario(file)
     accepts: Sequence[Accept]
     if scenario.cluster:
         from kchaos.commands.replay_clusters import booted_now
 
-        spread, each = booted_now(file, scenario, paths, options)
+        spread, each = booted_now(file, scenario, options)
         system, booted, accepts = each.systems[scenario.cluster], each.boots[scenario.cluster], spread.settings.accept
         _warn((*spread.loaded.notes, *spread.notes), [booted])
     else:
-        prepared, accepts = _prepare(paths, options, scenario)
+        prepared, accepts = _prepare(options, scenario)
         system, booted = prepared.system, prepared.booted
     _require_load(file, scenario, system)
     found, gone = cases([CorpusEntry(str(file), "", scenario)], system)
@@ -181,24 +181,25 @@ def replay(
     as_json: bool,
     save: Path | None,
     paths: Sequence[str] = (),
-    options: Mapping[str, Any] = MappingProxyType({}),
+    keywords: Mapping[str, Any] = MappingProxyType({}),
     command: Sequence[str] = (),
     times: int | None = None,
 ) -> int:
     """Replay a scenario, on ``paths`` if given. Exit 1 for a violation of level error, 3 if the outcome is unknown."""
+    options = ReplayOptions(paths=tuple(paths), **keywords)
     reject_special_file(file)
     file_type = require_type(file, SCENARIO_FILE, STEPS_ON_ETCD, CASE_FILE)
     scenario = load_scenario(file) if file_type in (SCENARIO_FILE, None) else Scenario()
     if scenario.system == RAFT:
-        _refuse_for_raft(file, {"with": paths, "times": times, "": command, **options})
+        _refuse_for_raft(file, options, command, times)
         return int(simulated_etcd().replay(file, scenario, as_json, save))
     several = scenario.system == CLUSTERS
-    _check_clusters_option(file, scenario, paths, options)
+    _check_clusters_option(file, scenario, options)
     run = _runner(file, file_type, several, options)
     if file_type == CASE_FILE:
         from kchaos.commands.replay_case import replay_case
 
-        _refuse_for_case(file, save, paths, options)
+        _refuse_for_case(file, save, options)
         return replay_case(file, command, times, as_json)
     if command or times is not None:
         load_scenario(file)  # a file that is missing or damaged is the first thing to know
@@ -207,24 +208,24 @@ def replay(
             location=Location(str(file)),
             hint="leave it out",
         )
-    if not paths and (names := given_options(options)):
+    if not paths and (flags := [*options.given().values()]):
         raise InvalidScenario(
-            f"{FLAGS[names[0]]} is for --with: a scenario contains its own objects and nodes",
+            f"{flags[0]} is for --with: a scenario contains its own objects and nodes",
             hint="add --with PATH, or leave it out",
         )
     if file_type == STEPS_ON_ETCD:
-        return _replay_on_etcd(file, as_json, save, paths, options)
-    for name in ("backend", "binary", "image"):
-        if file_type == SCENARIO_FILE and options.get(name) is not None:
+        return _replay_on_etcd(file, as_json, save, options)
+    for name in _OF_ETCD:
+        if file_type == SCENARIO_FILE and getattr(options, name) is not None:
             raise InvalidScenario(
                 f"--{name} is for a real etcd, but this scenario is simulated",
                 location=Location(str(file)),
                 hint="leave it out",
             )
     if several:
-        replayed = _replay_clusters(file, scenario, paths, options)
+        replayed = _replay_clusters(file, scenario, options)
     else:
-        replayed = _replay_on_files(file, paths, options, run) if paths else _replay_saved(file, run)
+        replayed = _replay_on_files(file, options, run) if paths else _replay_saved(file, run)
     _save(replayed.run if paths or save is None else _without_secrets(file, replayed.run), save)
     violations = replayed.violations
     idle = bool(paths and replayed.steps) and all(one["status"] != "bit" for one in replayed.steps)
@@ -254,17 +255,20 @@ def replay(
     return int(code)
 
 
-def _refuse_for_raft(file: Path, options: Mapping[str, Any]) -> None:
-    others = [name for name, value in options.items() if value and name not in FLAGS]
-    if given := [*given_options(options), *others]:
-        what = FLAGS.get(given[0], f"--{given[0].replace('_', '-')}") if given[0] else "a command"
-        message = f"{what} is not for a scenario of a simulated etcd alone"
+def _flags(options: ReplayOptions, *names: str) -> list[str]:
+    return [f"--{name.replace('_', '-')}" for name in names if getattr(options, name)]
+
+
+def _refuse_for_raft(file: Path, options: ReplayOptions, command: Sequence[str], times: int | None) -> None:
+    others = [word for word, value in (("--with", options.paths), ("--times", times), ("a command", command)) if value]
+    if given := [*options.given().values(), *others, *_flags(options, "clusters", *_OF_ETCD, "logs", "logs_ca")]:
+        message = f"{given[0]} is not for a scenario of a simulated etcd alone"
         raise InvalidScenario(message, location=Location(str(file)), hint="leave it out")
 
 
-def _check_clusters_option(file: Path, scenario: Scenario, paths: Sequence[str], options: Mapping[str, Any]) -> None:
-    if options.get("clusters") is None:
-        if paths and scenario.cluster:
+def _check_clusters_option(file: Path, scenario: Scenario, options: ReplayOptions) -> None:
+    if options.clusters is None:
+        if options.paths and scenario.cluster:
             raise InvalidScenario(
                 f"it shows the cluster {scenario.cluster} alone, whose share of your files depends on the others",
                 location=Location(str(file)),
@@ -277,13 +281,13 @@ def _check_clusters_option(file: Path, scenario: Scenario, paths: Sequence[str],
             location=Location(str(file)),
             hint="leave it out; `kchaos run --clusters` tries each cluster's share of your current files",
         )
-    if not paths:
+    if not options.paths:
         raise InvalidScenario(
             "--clusters is for --with: a scenario contains its own clusters", hint="add --with PATH, or leave it out"
         )
 
 
-def _runner(file: Path, file_type: FileType | None, several: bool, options: Mapping[str, Any]) -> Runner:
+def _runner(file: Path, file_type: FileType | None, several: bool, options: ReplayOptions) -> Runner:
     """Return what runs a simulated scenario, and sends its logs if a store is named."""
     store = log_store(options)
     if store is None:
@@ -303,10 +307,9 @@ def _runner(file: Path, file_type: FileType | None, several: bool, options: Mapp
     return partial(run_logged, store, partial(say, ""), partial(say, "warning: "))
 
 
-def _refuse_for_case(file: Path, save: Path | None, paths: Sequence[str], options: Mapping[str, Any]) -> None:
-    others = {"with": paths, "save": save, **{name: options.get(name) for name in ("backend", "binary", "image")}}
-    flags = [*(f"--{name}" for name, value in others.items() if value), *map(FLAGS.__getitem__, given_options(options))]
-    if flags:
+def _refuse_for_case(file: Path, save: Path | None, options: ReplayOptions) -> None:
+    others = [flag for flag, value in (("--with", options.paths), ("--save", save)) if value]
+    if flags := [*others, *_flags(options, *_OF_ETCD), *options.given().values()]:
         raise InvalidScenario(
             f"{flags[0]} is not for a case of `kchaos operator`, which has its own objects and nodes",
             location=Location(str(file)),
@@ -314,14 +317,12 @@ def _refuse_for_case(file: Path, save: Path | None, paths: Sequence[str], option
         )
 
 
-def _replay_on_etcd(
-    file: Path, as_json: bool, save: Path | None, paths: Sequence[str], options: Mapping[str, Any]
-) -> int:
+def _replay_on_etcd(file: Path, as_json: bool, save: Path | None, options: ReplayOptions) -> int:
     require_extra("etcd", LIBRARIES)
     from kchaos.commands.replay_on_etcd import run_again
 
     scenario = StandIns().scenario(load_scenario(file))
-    prepared, accepts = _prepare(paths, options, scenario) if paths else (None, ())
+    prepared, accepts = _prepare(options, scenario) if options.paths else (None, ())
     outcome, etcd_run, unknown = run_again(file, scenario, prepared, options)
     replayed = _split_accepted(outcome, accepts)
     _save(replayed.run, save)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
 
 from msgspec.structs import replace
 
 from kchaos.check.property import Violation
 from kchaos.commands.application import application, node_options
+from kchaos.commands.option_values import ReplayOptions
 from kchaos.engine.clusters.boot import BootedClusters, boot_all, booted_from
 from kchaos.engine.clusters.boot_systems import BESIDE
 from kchaos.engine.clusters.inputs import Spread, spread_of
@@ -22,7 +22,6 @@ from kchaos.engine.clusters.timeline import story
 from kchaos.engine.environment.node_options import NodeOptions
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.pipeline import NothingToRun
-from kchaos.engine.results.replay_command import FLAGS, given_options
 from kchaos.engine.story.sentences import story as story_of_one
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import did_you_mean
@@ -44,13 +43,11 @@ def booted_as_saved(file: Path, scenario: Scenario) -> BootedClusters:
         return booted_from(scenario)
 
 
-def booted_now(
-    file: Path, saved: Scenario, paths: Sequence[str], options: Mapping[str, Any]
-) -> tuple[Spread, BootedClusters]:
+def booted_now(file: Path, saved: Scenario, options: ReplayOptions) -> tuple[Spread, BootedClusters]:
     """Boot the current files, in the clusters of ``--clusters`` or else the saved ones."""
-    question, _ = application(paths, options)
-    if options.get("clusters") is not None:
-        clusters = read_clusters(options["clusters"], node_options(options))
+    question = application(options)
+    if options.clusters is not None:
+        clusters = read_clusters(options.clusters, node_options(options))
     else:
         clusters = _saved_clusters(file, saved, options)
     if saved.cluster and saved.cluster not in (names := [one.name for one in clusters.layout.members]):
@@ -62,11 +59,9 @@ def booted_now(
     return spread, boot_all(spread, saved.seed)
 
 
-def on_files(
-    file: Path, saved: Scenario, paths: Sequence[str], options: Mapping[str, Any]
-) -> tuple[Spread, BootedClusters, Scenario]:
+def on_files(file: Path, saved: Scenario, options: ReplayOptions) -> tuple[Spread, BootedClusters, Scenario]:
     """Boot the current files, and give them the steps of a scenario of all clusters."""
-    spread, booted = booted_now(file, saved, paths, options)
+    spread, booted = booted_now(file, saved, options)
     with _blaming(file, "its steps refer to something that is not in these files; without --with it runs as saved"):
         check_all_steps(saved.steps, booted.layout, booted.systems, booted.inputs)
     now = booted.scenario(saved.steps)
@@ -76,11 +71,11 @@ def on_files(
     return spread, booted, scenario
 
 
-def _saved_clusters(file: Path, saved: Scenario, options: Mapping[str, Any]) -> Clusters:
-    for name in given_options(options):
+def _saved_clusters(file: Path, saved: Scenario, options: ReplayOptions) -> Clusters:
+    for name, flag in options.given().items():
         if name in NodeOptions._fields:
             raise InvalidScenario(
-                f"{FLAGS[name]} is for --clusters: the saved clusters have their own nodes",
+                f"{flag} is for --clusters: the saved clusters have their own nodes",
                 hint="add --clusters FILE or N, or leave it out",
             )
     with _blaming(file):

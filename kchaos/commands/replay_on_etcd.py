@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import click
 import msgspec
 
 from kchaos.check.verdict import Verdict
+from kchaos.commands.option_values import ReplayOptions
 from kchaos.engine.on_etcd.checks import check_steps, validated_system
 from kchaos.engine.on_etcd.etcd import RealEtcd
 from kchaos.engine.on_etcd.options import EtcdOptions, options_of
@@ -36,7 +37,7 @@ class RanAgain(NamedTuple):
     unknown: list[str]
 
 
-def run_again(file: Path, scenario: Scenario, prepared: Prepared | None, given: Mapping[str, Any]) -> RanAgain:
+def run_again(file: Path, scenario: Scenario, prepared: Prepared | None, given: ReplayOptions) -> RanAgain:
     """Run the steps of ``file`` on the ``prepared`` application, or else the saved one. ``given`` are the flags."""
     try:
         options = _options(scenario, given)
@@ -67,10 +68,10 @@ def run_again(file: Path, scenario: Scenario, prepared: Prepared | None, given: 
     return RanAgain(outcome, session.etcd_run, list(_untested(session, outcome)))
 
 
-def _options(scenario: Scenario, given: Mapping[str, Any]) -> EtcdOptions:
+def _options(scenario: Scenario, given: ReplayOptions) -> EtcdOptions:
     """Return the saved options with the flags applied. A binary or an image implies its backend."""
-    saved, binary, image = options_of(scenario), given.get("binary"), given.get("image")
-    backend = given.get("backend") or ("process" if binary else "containers" if image else saved.backend)
+    saved, binary, image = options_of(scenario), given.binary, given.image
+    backend = given.backend or ("process" if binary else "containers" if image else saved.backend)
     return msgspec.structs.replace(saved, backend=backend, binary=binary, image=image)
 
 

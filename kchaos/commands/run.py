@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from rich.console import Console
 
 from kchaos.commands.application import reading_of
+from kchaos.commands.option_values import RunOptions
 from kchaos.commands.run_all_plan import own_files
 from kchaos.commands.run_checks import check_options, needs_one_run
 from kchaos.commands.run_files import check_writable
@@ -20,43 +20,44 @@ from kchaos.engine.support.output import FOLDER, output_name
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
 
 
-def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
+def run(options: RunOptions) -> int:
     """Run the campaign and return the exit code."""
     check_options(options)
-    if options["watch"]:
+    if options.watch:
         from kchaos.commands.run_watch import watch
 
-        return watch(paths, options)
-    if options["repository"]:
+        return watch(options)
+    if options.repository:
         from kchaos.commands.run_all import run_all
 
-        return run_all(paths, options)
+        return run_all(options)
+    paths = options.paths
     reading = None
     if len(paths) == 1 and paths[0] not in ("", "-") and Path(paths[0]).is_dir() and not needs_one_run(options):
-        reading = reading_of(paths, options)
+        reading = reading_of(options)
         if not _spans_applications(reading.settings):
-            found = find_applications(Path(paths[0]), reading.helm, own_files(paths, options))
+            found = find_applications(Path(paths[0]), reading.helm, own_files(options))
             if found.separate:
                 from kchaos.commands.run_folder import run_folder
 
-                return run_folder(paths, options, reading, found)
+                return run_folder(options, reading, found)
             reading = reading._replace(texts=partial(found.texts, None))
     errors = Console(stderr=True)
     with pool_of(options, errors) as pool:
-        job, title = read_job(paths, options, pool, reading), output_name(paths)
-        if options["store"] == "etcd":
+        job, title = read_job(options, pool, reading), output_name(paths)
+        if options.store == "etcd":
             from kchaos.commands.run_on_etcd import run_on_etcd
 
-            place = options["out"] or Path(FOLDER) / f"{title}-on-etcd"
+            place = options.out or Path(FOLDER) / f"{title}-on-etcd"
             check_writable(place, errors)
-            with published(options, f"{title} on etcd", job.question.command) as publisher:
+            with published(vars(options), f"{title} on etcd", job.question.command) as publisher:
                 return run_on_etcd(job.question, options, job.formats, place, publisher)
-        with published(options, title, job.question.command) as publisher:
-            if options["sweep"] in ("writes", "stale"):
+        with published(vars(options), title, job.question.command) as publisher:
+            if options.sweep in ("writes", "stale"):
                 from kchaos.commands.write_sweep import writes
 
-                return writes(options["sweep"], job.question, options["as_json"], options["quiet"], publisher)
-            return _campaign(with_news(job, publisher), errors, options["as_json"])
+                return writes(job.question, options, publisher)
+            return _campaign(with_news(job, publisher), errors)
 
 
 def _spans_applications(settings: Settings) -> bool:
@@ -64,12 +65,12 @@ def _spans_applications(settings: Settings) -> bool:
     return bool(settings.properties or settings.load) or any({"quorum_with", "down_with"} & {*one} for one in entries)
 
 
-def _campaign(job: Job, errors: Console, as_json: bool) -> int:
+def _campaign(job: Job, errors: Console) -> int:
     searched = search(job, errors)
     stopped = searched.stopped
     interrupts: list[KeyboardInterrupt] = []
     with handling_signals(interrupts):  # defer signals until the result is written and printed
-        show(job, save(job, searched), errors, as_json)
+        show(job, save(job, searched), errors)
     if interrupts and not stopped.early:
         stopped = Stopped(True, isinstance(interrupts[0], Terminated), "the run had already finished")
     if stopped.early:

@@ -8,6 +8,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
+from dataclasses import replace
 from functools import partial
 from multiprocessing.connection import wait
 from pathlib import Path
@@ -18,6 +19,7 @@ from rich.text import Text
 
 from kchaos.check.verdict import Finding
 from kchaos.commands.application import reading_of
+from kchaos.commands.option_values import RunOptions
 from kchaos.commands.printing import encodable, tell, warn
 from kchaos.commands.run_all_plan import Planned, plan_all
 from kchaos.commands.run_files import check_writable
@@ -66,27 +68,21 @@ Conclude = Callable[[RepositoryResult, Mapping[str, Done]], tuple[int, Path | No
 """Writes and prints the report. Returns the exit code, the folder and what went wrong."""
 
 
-def run_all(paths: tuple[str, ...], options: Mapping[str, Any]) -> int:
+def run_all(options: RunOptions) -> int:
     """Run every application below the folders and return the exit code."""
-    out = output_folder(paths, options)
-    planned, left_out = plan_all(paths, options, out)
-    return run_each(paths, options, planned, partial(_conclude, options, out), left_out)
+    out = output_folder(options)
+    planned, left_out = plan_all(options, out)
+    return run_each(options, planned, partial(_conclude, options, out), left_out)
 
 
-def run_each(
-    paths: tuple[str, ...],
-    options: Mapping[str, Any],
-    planned: Sequence[Planned],
-    conclude: Conclude,
-    left_out: Sequence[str] = (),
-) -> int:
+def run_each(options: RunOptions, planned: Sequence[Planned], conclude: Conclude, left_out: Sequence[str] = ()) -> int:
     """Run the applications side by side and return the exit code."""
-    began, errors, out = time.monotonic(), Console(stderr=True), output_folder(paths, options)
+    began, errors, out = time.monotonic(), Console(stderr=True), output_folder(options)
     check_writable(out, errors)
     interrupts: list[KeyboardInterrupt] = []
     command, news = encodable(command_line()), None
     with (
-        published(options, f"all in {output_name(paths)}", command) as publisher,
+        published(vars(options), f"all in {output_name(options.paths)}", command) as publisher,
         handling_signals(interrupts),  # the runs are told to stop, and what they know is written
     ):
         if publisher is not None:
@@ -113,20 +109,20 @@ class _Runs:
     """The applications that wait, run or are done."""
 
     def __init__(
-        self, planned: Sequence[Planned], options: Mapping[str, Any], errors: Console, news: RepositoryNews | None
+        self, planned: Sequence[Planned], options: RunOptions, errors: Console, news: RepositoryNews | None
     ) -> None:
         self._planned, self._options, self._errors, self._news = planned, options, errors, news
         # The largest first, or it would run alone at the end. With --fail-fast the first answer counts.
-        self._waiting = deque(sorted(planned, key=lambda one: one.workloads, reverse=not options["fail_fast"]))
+        self._waiting = deque(sorted(planned, key=lambda one: one.workloads, reverse=not options.fail_fast))
         small = min(planned, key=lambda one: one.workloads or math.inf)  # it gives a verdict soon
         self._waiting.remove(small)
         self._waiting.appendleft(small)
-        self._seconds = None if options["repository"] else BudgetOption.of(options["budget"]).seconds
+        self._seconds = None if options.repository else BudgetOption.of(options.budget).seconds
         self._until = time.monotonic() + (self._seconds or math.inf) * (1 + SHRINKING)
         self.sent: dict[str, Done] = {}
         self._running: dict[RunProcess, Planned] = {}
         self._done: dict[str, ApplicationResult] = {}
-        self._processes = 1 if options["workers"] else options["jobs"] or processors()
+        self._processes = 1 if options.workers else options.jobs or processors()
         self.stopped = ""
         """Why not all applications run to their end."""
 
@@ -150,8 +146,8 @@ class _Runs:
                 self._take(one, message)
 
     def _start(self, one: Planned, at_once: int) -> None:
-        run = self._news.began(one.name, one.command, one.options["out"].name) if self._news is not None else ""
-        options = {**one.options, "jobs": -(-self._processes // at_once), "dashboard": run}
+        run = self._news.began(one.name, one.command, output_folder(one.options).name) if self._news is not None else ""
+        options = replace(one.options, jobs=-(-self._processes // at_once))
         if self._seconds is not None:  # a share by size; less if those before it took too long
             share = min(
                 seconds * min(1, at_once * (one.workloads + 1) / sum(other.workloads + 1 for other in among))
@@ -160,8 +156,8 @@ class _Runs:
                     (self._until - time.monotonic(), (one, *self._waiting)),
                 )
             )
-            options["budget"] = f"{max(share, LEAST_S)}s"
-        process = RunProcess(partial(_run, one))  # a fork need not copy what was found
+            options = replace(options, budget=f"{max(share, LEAST_S)}s")
+        process = RunProcess(partial(_run, one, run))  # a fork need not copy what was found
         self._running[process] = one
         process.begin(options)
 
@@ -179,11 +175,11 @@ class _Runs:
         self._done[one.name] = done
         if self._news is not None:
             self._news.ended(done)
-        if not self._options["quiet"]:
+        if not self._options.quiet:
             tell(self._errors, Text(f"[{len(self._done)}/{len(self._planned)}] ") + line(done))
-        if self._options["fail_fast"] and done.exit_code == ExitCode.VIOLATION:
+        if self._options.fail_fast and done.exit_code == ExitCode.VIOLATION:
             self._stop(f"--fail-fast stopped the run at a finding in {one.name}: the rest was not tried")
-        elif self._options["workers"] and done.exit_code == ExitCode.HARNESS:
+        elif self._options.workers and done.exit_code == ExitCode.HARNESS:
             self._stop(f"the workers could not run {one.name}: the rest was not tried")
 
     def _stop(self, why: str) -> None:
@@ -207,19 +203,19 @@ def _entry(one: Planned, status: str, exit_code: int, **more: Any) -> Applicatio
     return ApplicationResult(name=one.name, status=status, exit_code=exit_code, command=one.command, **more)
 
 
-def _run(one: Planned, options: Mapping[str, Any], send: Send) -> None:
+def _run(one: Planned, run: str, options: RunOptions, send: Send) -> None:
     """Run one application, in a process of its own. SIGTERM stops it as it stops `kchaos run`."""
     errors = Console(stderr=True)
     with handling_signals(), pool_of(options, errors) as pool:
-        reading = reading_of(one.paths, options)
+        reading = reading_of(options)
         if not (one.nested and (reading.settings.kubernetes or reading.settings.exclude)):
             reading = reading._replace(texts=one.texts)
-        job = read_job(one.paths, options, pool, reading)
+        job = read_job(options, pool, reading)
         corpus = list({entry.file: entry for entry in (*job.question.corpus, *one.corpus)}.values())
         runs = next(objects(job.question.texts, (*WORKLOADS, "Template")), None)
         part = one.part and one.part._replace(rest=runs is None)  # before rendering, that was an estimate
         question = job.question._replace(command=one.command, baseline=one.baseline, part=part, corpus=corpus)
-        job = with_news(job._replace(question=question), relayed(options["dashboard"], send))
+        job = with_news(job._replace(question=question), relayed(run, send))
         searched = search(job, errors, one.name)
         with handling_signals([]):
             saved = save(job, searched)
@@ -230,9 +226,9 @@ def _run(one: Planned, options: Mapping[str, Any], send: Send) -> None:
 
 
 def _conclude(
-    options: Mapping[str, Any], out: Path, result: RepositoryResult, sent: Mapping[str, Done]
+    options: RunOptions, out: Path, result: RepositoryResult, sent: Mapping[str, Done]
 ) -> tuple[int, Path | None, list[str]]:
-    formats, whole = parse(options["formats"]), {name: one.whole for name, one in sent.items()}
+    formats, whole = parse(options.formats), {name: one.whole for name, one in sent.items()}
 
     def write(name: str, path: Path) -> None:
         with path.open("wb") as file:
@@ -241,11 +237,11 @@ def _conclude(
     folder, problems = write_all(out, lambda _: {FORMATS[name].file: partial(write, name) for name in formats})
     where = str(folder / "report.html" if folder and "html" in formats else folder or "")
     try:
-        if options["as_json"]:
+        if options.as_json:
             sys.stdout.buffer.writelines(json_pieces(result, whole))
             sys.stdout.buffer.flush()
         else:
-            show(result, Console(), where, options["quiet"])
+            show(result, Console(), where, options.quiet)
             sys.stdout.flush()
     except (BrokenPipeError, SystemExit):  # rich converts BrokenPipeError to SystemExit
         discard_stdout()

@@ -6,13 +6,15 @@ import os
 import shlex
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import click
 
 from kchaos.commands.application import reading_of
+from kchaos.commands.option_values import RunOptions
 from kchaos.commands.printing import encodable
 from kchaos.commands.run_one import named_after, output_folder
 from kchaos.engine.inputs.applications import Found, find_applications
@@ -48,8 +50,7 @@ class Planned(NamedTuple):
     """One application, and the arguments of its run."""
 
     name: str
-    paths: tuple[str, ...]
-    options: Mapping[str, Any]
+    options: RunOptions
     command: str
     workloads: int
     texts: Callable[[], list[Text]]
@@ -61,21 +62,21 @@ class Planned(NamedTuple):
     """The failures of the whole folder."""
 
 
-def own_files(paths: tuple[str, ...], options: Mapping[str, Any]) -> list[Path]:
+def own_files(options: RunOptions) -> list[Path]:
     """Return what the options name, which is no application."""
-    own = (output_folder(paths, options), options["corpus"], options["topology"], options["config"], *options["beside"])
-    return [Path(one) for one in own if one not in (None, "none")]
+    own = (output_folder(options), options.corpus, options.topology, options.config, *options.beside)
+    return [Path(one) for one in own if one is not None and one != "none"]
 
 
-def plan_all(paths: tuple[str, ...], options: Mapping[str, Any], out: Path) -> tuple[list[Planned], list[str]]:
+def plan_all(options: RunOptions, out: Path) -> tuple[list[Planned], list[str]]:
     """Return the applications below the folders, and the folders that are left out. Raises InvalidScenario."""
-    roots = _roots(paths)
-    before = read_results(options["baseline"]) if options["baseline"] else {}
+    roots = _roots(options.paths)
+    before = read_results(options.baseline) if options.baseline else {}
     found: dict[str, tuple[Path, Found, Application]] = {}
     left_out: list[str] = []
     for root in roots:
-        helm = reading_of([str(root)], {**options, "config": options["config"] or _settings(root, root)}).helm
-        below = find_applications(root, helm, own_files(paths, options), variants=True)
+        helm = reading_of(replace(options, paths=(str(root),), config=options.config or _settings(root, root))).helm
+        below = find_applications(root, helm, own_files(options), variants=True)
         base = root if len(roots) == 1 else Path()
         for one in below.applications:
             place = root if one.folder == root and one.name == real_path(root).name else root / one.name
@@ -84,32 +85,29 @@ def plan_all(paths: tuple[str, ...], options: Mapping[str, Any], out: Path) -> t
     if not found:
         raise InvalidScenario(
             "no application here: no chart, no kustomization and no manifest of a workload",
-            location=Location(paths[0]),
+            location=Location(options.paths[0]),
             hint="give the folder that holds the applications",
         )
-    baselines = {name: (str(options["baseline"]), one) for name, one in before.items()}
+    baselines = {name: (str(options.baseline), one) for name, one in before.items()}
     return [one._replace(baseline=baselines.get(one.name)) for one in plan(found, options, out)], left_out
 
 
 def plan(
-    found: Mapping[str, tuple[Path, Found, Application]],
-    options: Mapping[str, Any],
-    out: Path,
-    usual: Path | None = None,
+    found: Mapping[str, tuple[Path, Found, Application]], options: RunOptions, out: Path, usual: Path | None = None
 ) -> list[Planned]:
     """Return the run of each application, given by name with its root. ``usual`` replaces the root's kchaos.yaml."""
     arguments = {name: named_after(one.paths, one.app) for name, (_, _, one) in found.items()}
     folders = _folders(arguments)
     planned = []
     for name, (root, below, one) in found.items():
-        config = options["config"] or _settings(one.folder, root)
-        nested = config not in (None, options["config"], root / SETTINGS)
-        changed = {"config": config if nested else usual or config, "app": one.app or None}
-        if options["corpus"] != "none" and folders[name] != output_name(arguments[name]):
-            changed["corpus"] = Path(options["corpus"] or CORPUS, folders[name]).as_posix()
-        mine = {**options, **changed, "out": out / folders[name], "baseline": None}
+        config = options.config or _settings(one.folder, root)
+        nested = config not in (None, options.config, root / SETTINGS)
+        mine = replace(options, paths=one.paths, app=one.app or None, out=out / folders[name], baseline=None)
+        mine = replace(mine, config=config if nested else usual or config)
+        if options.corpus != "none" and folders[name] != output_name(arguments[name]):
+            mine = replace(mine, corpus=Path(options.corpus or CORPUS, folders[name]).as_posix())
         command = encodable(shlex.join(["kchaos", "run", *one.paths, *_words(mine)]))
-        planned.append(Planned(name, one.paths, mine, command, one.workloads, partial(below.texts, one), nested))
+        planned.append(Planned(name, mine, command, one.workloads, partial(below.texts, one), nested))
     return planned
 
 
@@ -153,12 +151,12 @@ def _settings(folder: Path, root: Path) -> Path | None:
     return next((one / SETTINGS for one in places if os.path.isfile(one / SETTINGS)), None)  # noqa: PTH113  (it never raises)
 
 
-def _words(options: Mapping[str, Any]) -> Iterator[str]:
+def _words(options: RunOptions) -> Iterator[str]:
     """Yield the words of the command line for the options that differ from their defaults."""
     for one in click.get_current_context().command.params:
         if not isinstance(one, click.Option) or one.name is None or one.name in _NOT_REPEATED:
             continue
-        value = options[one.name]
+        value = getattr(options, one.name)
         if value is True:
             yield one.opts[-1]
         elif value not in (None, False, (), one.default):

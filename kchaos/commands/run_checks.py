@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
+from kchaos.commands.option_values import RunOptions
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.inputs.files import check_namespace
@@ -58,46 +57,46 @@ _ONE_RUN = (
 _NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository", "rules")
 
 
-def check_options(options: Mapping[str, Any]) -> None:
+def check_options(options: RunOptions) -> None:
     """Raise InvalidScenario unless the options fit together."""
-    parse(options["formats"])
+    parse(options.formats)
     _check_clusters_options(options)
     _check_store_options(options)
-    _check_corpus_name(options["corpus"])
+    _check_corpus_name(options.corpus)
     for one, other, why in _CONFLICTS:
         if _given(options, one) and _given(options, other):
             raise InvalidScenario(
                 f"{_flag(one)} can't be used with {_flag(other)}: {why}", hint=f"run it without {_flag(other)}"
             )
     _check_sweep_options(options)
-    if options["workers"] is not None:
+    if options.workers is not None:
         from kchaos.engine.remote.connection import check_address
 
-        check_address(options["workers"], "--workers", instead_of_number="write -j N")
-    if options["watch"] or options["repository"]:
+        check_address(options.workers, "--workers", instead_of_number="write -j N")
+    if options.watch or options.repository:
         check_values(options)
 
 
-def check_values(options: Mapping[str, Any]) -> None:
+def check_values(options: RunOptions) -> None:
     """Reject now what each of many runs would reject."""
-    BudgetOption.of(options["budget"])
-    if options["clusters"] is None:
-        parse_faults(options["faults"], catalog(simulated_members(options)))
+    BudgetOption.of(options.budget)
+    if options.clusters is None:
+        parse_faults(options.faults, catalog(simulated_members(options)))
     else:
         from kchaos.engine.clusters.campaign import all_kinds
 
-        parse_faults(options["faults"], all_kinds())
-    check_namespace(options["namespace"])
-    constants(options["version"] or DEFAULT)
+        parse_faults(options.faults, all_kinds())
+    check_namespace(options.namespace)
+    constants(options.version or DEFAULT)
 
 
-def needs_one_run(options: Mapping[str, Any]) -> bool:
+def needs_one_run(options: RunOptions) -> bool:
     """Return whether the options are about one cluster or one campaign, or name a pipe, which is read only once."""
-    files = [Path(one) for one in (options["config"], *options["beside"]) if one]
+    files = [Path(one) for one in (options.config, *options.beside) if one]
     return (
         any(_given(options, name) for name in _ONE_RUN)
-        or options["store"] == "etcd"
-        or options["sweep"] != "faults"
+        or options.store == "etcd"
+        or options.sweep != "faults"
         or not all(one.is_file() or one.is_dir() for one in files)
     )
 
@@ -106,8 +105,8 @@ def _flag(name: str) -> str:
     return _FLAGS.get(name, f"--{name.replace('_', '-')}")
 
 
-def _given(options: Mapping[str, Any], name: str) -> bool:
-    return options[name] not in (None, False, (), DEFAULTS.get(name))
+def _given(options: RunOptions, name: str) -> bool:
+    return getattr(options, name) not in (None, False, (), DEFAULTS.get(name))
 
 
 def _check_corpus_name(corpus: str | None) -> None:
@@ -116,13 +115,13 @@ def _check_corpus_name(corpus: str | None) -> None:
         raise InvalidScenario("--corpus names no folder", hint="write `none` to keep nothing")
 
 
-def _check_clusters_options(options: Mapping[str, Any]) -> None:
+def _check_clusters_options(options: RunOptions) -> None:
     """Reject what works on one cluster only and, without --clusters, the faults of several."""
-    if options["clusters"] is not None:
+    if options.clusters is not None:
         for name, usual in (("store", "memory"), ("sweep", "faults")):
-            if options[name] != usual:
+            if (value := getattr(options, name)) != usual:
                 raise InvalidScenario(
-                    f"--{name} {options[name]} can't be used with --clusters: it tests one cluster's control plane",
+                    f"--{name} {value} can't be used with --clusters: it tests one cluster's control plane",
                     hint="run it without --clusters",
                 )
     elif unknown := [one for one in _named_faults(options) if one not in catalog() and one.endswith("-loss")]:
@@ -135,55 +134,55 @@ def _check_clusters_options(options: Mapping[str, Any]) -> None:
                 )
 
 
-def _named_faults(options: Mapping[str, Any]) -> list[str]:
-    return [one.strip() for one in options["faults"].split(",")] if options["faults"] else []
+def _named_faults(options: RunOptions) -> list[str]:
+    return [one.strip() for one in options.faults.split(",")] if options.faults else []
 
 
-def simulated_members(options: Mapping[str, Any]) -> int:
+def simulated_members(options: RunOptions) -> int:
     """Return the size of the etcd of --store raft, or 0. Raises InvalidScenario."""
-    return raft_members(3 if options["members"] is None else options["members"]) if options["store"] == RAFT else 0
+    return raft_members(3 if options.members is None else options.members) if options.store == RAFT else 0
 
 
-def _check_simulated_store(options: Mapping[str, Any]) -> None:
+def _check_simulated_store(options: RunOptions) -> None:
     members = simulated_members(options)
     verb = "write" if members else "add"
-    if not members and options["members"] is not None:
+    if not members and options.members is not None:
         raise InvalidScenario("--members is for a run on an etcd", hint="add --store etcd or raft")
     for name in ("backend", "binary", "image", "speed"):
-        if options[name] is not None:
+        if getattr(options, name) is not None:
             raise InvalidScenario(f"--{name} is for a run on a real etcd", hint=f"{verb} --store etcd")
     for name in _named_faults(options):
         if stores := stores_needed(name, members):
             hint = f"{verb} --store {' or '.join(stores)}"
             raise InvalidScenario(f"--faults {name} needs {etcd_words(stores)}", hint=hint)
         refuse_too_few_members(name, members)
-    if members and options["rules"]:
+    if members and options.rules:
         raise InvalidScenario(
             "--rules can't be used with --store raft: its members have no metrics", hint="leave out one of the two"
         )
 
 
-def _check_store_options(options: Mapping[str, Any]) -> None:
+def _check_store_options(options: RunOptions) -> None:
     """Reject options that the chosen store would ignore."""
-    if options["store"] != "etcd":
+    if options.store != "etcd":
         _check_simulated_store(options)
         return
     for name in ("sweep", "corpus", "jobs", "workers", "autoscale", "no_shared_runs", *_NEED_FINDINGS):
-        if options[name] not in (None, False, (), "faults", "none"):
+        if getattr(options, name) not in (None, False, (), "faults", "none"):
             raise InvalidScenario(
                 f"{_flag(name)} can't be used with --store etcd, which makes one run in real time",
                 hint="leave out one of the two",
             )
 
 
-def _check_sweep_options(options: Mapping[str, Any]) -> None:
+def _check_sweep_options(options: RunOptions) -> None:
     """Reject options that the chosen sweep would ignore.
 
     Write sweeps produce no findings, and trigger events are known only after all operations have run.
     """
     refused = {"writes": _NEED_FINDINGS, "stale": _NEED_FINDINGS, "triggers": ("shard", "fix", "rules")}
-    for name in refused.get(options["sweep"], ()):
+    for name in refused.get(options.sweep, ()):
         if _given(options, name):
             raise InvalidScenario(
-                f"{_flag(name)} can't be used with --sweep {options['sweep']}", hint="leave out one of the two"
+                f"{_flag(name)} can't be used with --sweep {options.sweep}", hint="leave out one of the two"
             )

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from msgspec.structs import replace
 from rich.console import Console
@@ -15,6 +15,7 @@ from rich.text import Text
 
 from kchaos.check.verdict import Finding, Verdict
 from kchaos.commands.application import Reading, node_options
+from kchaos.commands.option_values import RunOptions
 from kchaos.commands.printing import encodable, print_result, tell, warn
 from kchaos.commands.report import read_result
 from kchaos.commands.run_all import Done, run_each
@@ -41,33 +42,33 @@ from kchaos.reports.formats import FORMATS, parse
 from kchaos.reports.headline import first_few, plural
 
 
-def run_folder(paths: tuple[str, ...], options: Mapping[str, Any], reading: Reading, found: Found) -> int:
+def run_folder(options: RunOptions, reading: Reading, found: Found) -> int:
     """Run the applications that were found, and return the exit code. Raises InvalidScenario."""
     check_values(options)
     choose_nodes(node_options(options))  # rejects now what each run would reject
-    before = read_result(options["baseline"]) if options["baseline"] else None
-    corpus = corpus_folder(options["corpus"], paths)
+    before = read_result(options.baseline) if options.baseline else None
+    corpus = corpus_folder(options.corpus, options.paths)
     kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
     usual = Path(reading.settings.file) if isinstance(reading.settings, SettingsFile) else None
-    named = {encodable(one.name): (Path(paths[0]), found, one) for one in found.applications}
+    named = {encodable(one.name): (Path(options.paths[0]), found, one) for one in found.applications}
     planned = [
         one._replace(
-            baseline=(str(options["baseline"]), baseline_for(one.name, named, before)) if before else None,
+            baseline=(str(options.baseline), baseline_for(one.name, named, before)) if before else None,
             part=Part(one.name, not one.workloads, []),
             corpus=kept,
         )
-        for one in plan(named, options, output_folder(paths, options), usual)
+        for one in plan(named, options, output_folder(options), usual)
     ]
     notes = [
         Note("KC301", "info", encodable(one.name), one.line, encodable(f"skipped: {one.skipped}"), one.hint)
         for one in found.skipped
     ]
     errors = Console(stderr=True)
-    for line in () if options["quiet"] else (_found(found), *(f"  {note.message} → {note.hint}" for note in notes)):
+    for line in () if options.quiet else (_found(found), *(f"  {note.message} → {note.hint}" for note in notes)):
         tell(errors, Text(terminal_safe(encodable(line))))
     for problem in problems:
         warn(errors, problem)
-    return run_each(paths, options, planned, _Report(paths, options, reading, planned, notes, before).conclude)
+    return run_each(options, planned, _Report(options, reading, planned, notes, before).conclude)
 
 
 def _found(found: Found) -> str:
@@ -83,32 +84,31 @@ def _is_idle_rest(one: ApplicationResult) -> bool:
 
 
 class _Report(NamedTuple):
-    paths: tuple[str, ...]
-    options: Mapping[str, Any]
+    options: RunOptions
     reading: Reading
     planned: Sequence[Planned]
     notes: Sequence[Note]
     before: Result | None
 
     def conclude(self, ran: RepositoryResult, sent: Mapping[str, Done]) -> tuple[int, Path | None, list[str]]:
-        options, formats = self.options, parse(self.options["formats"])
+        options, formats = self.options, parse(self.options.formats)
         result = merge(self._own(ran, sent), ((name, unpacked(sent[name].whole)) for name in sorted(sent)))
         counts = replace(result.examples, interrupted=ran.stopped == "interrupted")  # --fail-fast interrupts some too
         result = replace(result, examples=counts)
         if self.before is not None:
-            result = apply_baseline(result, self.before, str(options["baseline"]))
+            result = apply_baseline(result, self.before, str(options.baseline))
         files = {FORMATS[name].file: FORMATS[name].render(result) for name in formats}
         changes = [one.change for one in result.applications if one.change and one.change.diff]
         if len({one.root for one in changes}) == 1:
             files[PATCH] = "".join(dict.fromkeys(one.diff for one in changes)).encode()
         writers = {name: partial(Path.write_bytes, data=data) for name, data in files.items()}
-        folder, problems = write_all(output_folder(self.paths, options), lambda _: writers)
+        folder, problems = write_all(output_folder(options), lambda _: writers)
         where = str(folder / "report.html" if folder and "html" in formats else folder or "")
         kept_in = first_few(sorted(one.saved.kept_in for one in sent.values() if one.saved.kept_in))
-        print_result(result, where, options["as_json"], options["quiet"], kept_in, options["verbose"])
-        if folder is not None and not (options["as_json"] or options["quiet"]):
-            print_next_step(result, folder, not options["fail_fast"])
-        lost = options["workers"] and ran.exit_code == ExitCode.HARNESS
+        print_result(result, where, options.as_json, options.quiet, kept_in, options.verbose)
+        if folder is not None and not (options.as_json or options.quiet):
+            print_next_step(result, folder, not options.fail_fast)
+        lost = options.workers and ran.exit_code == ExitCode.HARNESS
         return ran.exit_code if lost else result.exit_code, folder, [*problems, *not_replayed(result)]
 
     def _own(self, ran: RepositoryResult, sent: Mapping[str, Done]) -> Result:
@@ -122,8 +122,8 @@ class _Report(NamedTuple):
             verdict=ran.verdict,
             exit_code=ran.exit_code,
             reasons=tuple(reasons),
-            fail_on=self.options["fail_on"],
-            seed=self.options["seed"],
+            fail_on=self.options.fail_on,
+            seed=self.options.seed,
             digest="",
             kubernetes=self.reading.helm.kubernetes,
             topology="a cluster for each application",
@@ -132,7 +132,7 @@ class _Report(NamedTuple):
             findings=(*broken, *self._unused(sent)),
             notes=note_results(self.notes),
             command=ran.command,
-            again=encodable(replay_options(self.paths, self.options)),
+            again=encodable(replay_options(self.options.paths, vars(self.options))),
             corpus=merge_corpus(replayed, {one.file for one in self.planned[0].corpus}),
             members=simulated_members(self.options),
             applications=tuple(self._part(one) for one in ran.applications if not _is_idle_rest(one)),
@@ -143,22 +143,22 @@ class _Report(NamedTuple):
         part = PartResult(name=one.name, verdict=Verdict.UNKNOWN.value, command=one.command, judged=False)
         if one.result is None:
             return part
-        if one.folder and "html" in parse(self.options["formats"]):
-            page = os.path.relpath(Path(one.folder, "report.html"), output_folder(self.paths, self.options))
+        if one.folder and "html" in parse(self.options.formats):
+            page = os.path.relpath(Path(one.folder, "report.html"), output_folder(self.options))
             part = replace(part, page=Path(page).as_posix())
         return replace(
             part, verdict=one.status, judged=True, again=one.result.again, folder=one.folder, change=one.result.change
         )
 
     def _broken(self, one: ApplicationResult) -> Finding:
-        place = encodable(Path(self.paths[0], one.name).as_posix())
+        place = encodable(Path(self.options.paths[0], one.name).as_posix())
         note = Note("KC311", "unknown", place, 0, "it can't be run", f"to try it alone: {one.command}")
         ((finding, _),) = findings_from_notes([note], ())  # who accepts KC311 for operators does not mean this
         return replace(finding, summary=one.error.partition("\n")[0], application=one.name)
 
     def _unused(self, sent: Mapping[str, Done]) -> Iterator[Finding]:
         """Yield the findings on settings that all applications with that kchaos.yaml have run without."""
-        users = Counter(str(one.options["config"]) for one in self.planned)
+        users = Counter(str(one.options.config) for one in self.planned)
         seen: Counter[tuple[str, str]] = Counter()
         for one in (finding for name in sorted(sent) for finding in sent[name].unused):
             seen[one.file, one.fingerprint] += 1

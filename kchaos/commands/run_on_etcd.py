@@ -6,7 +6,7 @@ import time
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import msgspec
 from rich.console import Console
@@ -14,6 +14,7 @@ from rich.console import Console
 from kchaos.check.verdict import Verdict
 from kchaos.commands.etcd import LIBRARIES
 from kchaos.commands.extras import require_extra
+from kchaos.commands.option_values import RunOptions
 from kchaos.commands.printing import print_result, warn
 from kchaos.engine.etcd.run_folder import RUN
 from kchaos.engine.on_etcd.files import CLUSTER_RUN, SCENARIO, history_files
@@ -31,13 +32,13 @@ if TYPE_CHECKING:
 
 
 def run_on_etcd(
-    request: RunRequest, options: dict[str, Any], formats: tuple[str, ...], out: Path, publisher: Publisher | None
+    request: RunRequest, options: RunOptions, formats: tuple[str, ...], out: Path, publisher: Publisher | None
 ) -> int:
     """Run, and return the exit code. After Ctrl-C or a failure of the machine, save what is known and raise."""
     require_extra("etcd", LIBRARIES)
     from kchaos.engine.on_etcd.pipeline import DEFAULT_S, execute
 
-    etcd = chosen_options(options)
+    etcd = chosen_options(vars(options))
     errors, began = Console(stderr=True), time.monotonic()
     news = None
     if publisher is not None:
@@ -46,7 +47,7 @@ def run_on_etcd(
         news = EtcdNews(publisher, request.budget.seconds or DEFAULT_S)
     with claimed(out):
         with ExitStack() as stack:
-            status = stack.enter_context(errors.status("")) if errors.is_terminal and not options["quiet"] else None
+            status = stack.enter_context(errors.status("")) if errors.is_terminal and not options.quiet else None
             tell = status.update if status is not None else lambda _: None
             output = execute(request, etcd, tell, news.on_entry if news else None, news.on_cluster if news else None)
         result = msgspec.structs.replace(output.result, duration_s=round(time.monotonic() - began, 3))
@@ -55,7 +56,7 @@ def run_on_etcd(
             folder, problems = write_all(out, partial(_files, output, result, formats), keep=True)
             where = str(folder / "report.html") if folder is not None and "html" in formats else str(folder or "")
             placed = _placed(result, folder) if folder else result
-            print_result(placed, where, options["as_json"], options["quiet"])
+            print_result(placed, where, options.as_json, options.quiet)
             if news is not None:
                 news.conclude_cluster(placed, folder, formats)
             for problem in problems:

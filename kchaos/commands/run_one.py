@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import AbstractContextManager, closing, nullcontext
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 import msgspec
@@ -16,6 +16,7 @@ from rich.console import Console
 from kchaos.check.property import Severity
 from kchaos.commands.application import Reading, application, node_options
 from kchaos.commands.file_types import refuse_case
+from kchaos.commands.option_values import RunOptions
 from kchaos.commands.printing import print_result, warn
 from kchaos.commands.run_checks import simulated_members
 from kchaos.commands.run_files import add_to_corpus, check_writable, corpus_folder, write_result
@@ -47,18 +48,16 @@ class Job(NamedTuple):
     """An application as it was read, and what to do with it."""
 
     question: RunRequest
+    options: RunOptions
     out: Path
     formats: tuple[str, ...]
     corpus: Path | None
     """Where new failures are kept."""
     problems: list[str]
     """Files of the corpus that could not be read."""
-    fix: bool
-    quiet: bool
     news: CampaignNews | None = None
     """For the dashboard."""
     rules: Sequence[Rule] = ()
-    verbose: bool = False
 
 
 class Stopped(NamedTuple):
@@ -91,62 +90,52 @@ def named_after(paths: tuple[str, ...], app: str | None) -> tuple[str, ...]:
     return (app,) if app and app != "." else paths
 
 
-def output_folder(paths: tuple[str, ...], options: Mapping[str, Any]) -> Path:
+def output_folder(options: RunOptions) -> Path:
     """Return the folder for reports and replays."""
-    return options["out"] or Path(FOLDER) / output_name(named_after(paths, options["app"]))
+    return options.out or Path(FOLDER) / output_name(named_after(options.paths, options.app))
 
 
-def pool_of(options: Mapping[str, Any], errors: Console) -> AbstractContextManager[Pool]:
+def pool_of(options: RunOptions, errors: Console) -> AbstractContextManager[Pool]:
     """Return the workers that the options ask for. Leaving it raises HarnessError if a cluster of them was lost."""
-    if options["workers"] is None:
-        return closing(LocalPool(options["jobs"] or AUTO, fork=True))
+    if options.workers is None:
+        return closing(LocalPool(options.jobs or AUTO, fork=True))
     from kchaos.engine.remote.connection import connected
 
-    return connected(options["workers"], partial(warn, errors))
+    return connected(options.workers, partial(warn, errors))
 
 
-def read_job(paths: tuple[str, ...], options: Mapping[str, Any], pool: Pool, reading: Reading | None = None) -> Job:
+def read_job(options: RunOptions, pool: Pool, reading: Reading | None = None) -> Job:
     """Read the application, its corpus and its baseline. Raises InvalidScenario."""
-    refuse_case(paths)
-    asked = application(paths, options, reading).question
-    corpus = corpus_folder(options["corpus"], named_after(paths, options["app"]))
+    refuse_case(options.paths)
+    asked = application(options, reading)
+    corpus = corpus_folder(options.corpus, named_after(options.paths, options.app))
     kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
     question = asked._replace(
-        faults=options["faults"],
-        budget=BudgetOption.of(options["budget"]),
-        seed=options["seed"],
-        fail_on=Severity(options["fail_on"]),
-        fail_fast=options["fail_fast"],
-        shared_runs=not options["no_shared_runs"],
+        faults=options.faults,
+        budget=BudgetOption.of(options.budget),
+        seed=options.seed,
+        fail_on=Severity(options.fail_on),
+        fail_fast=options.fail_fast,
+        shared_runs=not options.no_shared_runs,
         pool=pool,
         corpus=kept,
         keeps_corpus=corpus is not None,
-        triggers=options["sweep"] == "triggers",
+        triggers=options.sweep == "triggers",
         members=simulated_members(options),
-        shard=Shard.parse(options["shard"]),
-        baseline=_baseline(options["baseline"], options["app"]) if options["baseline"] else None,
-        part=Part("", options["app"] == REST, []) if options["app"] not in (None, "", ".") else None,
+        shard=Shard.parse(options.shard),
+        baseline=_baseline(options.baseline, options.app) if options.baseline else None,
+        part=Part("", options.app == REST, []) if options.app not in (None, "", ".") else None,
     )
-    if options["clusters"] is not None:
+    if options.clusters is not None:
         from kchaos.engine.clusters.layout_file import read_clusters
 
-        question = question._replace(clusters=read_clusters(options["clusters"], node_options(options)))
-    out = output_folder(paths, options)
-    job = Job(
-        question,
-        out,
-        parse(options["formats"]),
-        corpus,
-        problems,
-        options["fix"],
-        options["quiet"],
-        verbose=options["verbose"],
-    )
-    if not options["rules"]:
+        question = question._replace(clusters=read_clusters(options.clusters, node_options(options)))
+    job = Job(question, options, output_folder(options), parse(options.formats), corpus, problems)
+    if not options.rules:
         return job
     from kchaos.commands.run_rules import rules_in
 
-    return job._replace(rules=rules_in(options["rules"], paths, question))
+    return job._replace(rules=rules_in(options.rules, options.paths, question))
 
 
 def _baseline(file: Path, app: str | None) -> tuple[str, Result]:
@@ -175,7 +164,8 @@ def search(job: Job, errors: Console, name: str = "") -> Searched:
             if job.news is not None:
                 job.news.saved(placed)
 
-    progress = ProgressListener(errors, job.quiet, keep, name, job.news, errors_only=bool(name and job.question.part))
+    quiet = job.options.quiet
+    progress = ProgressListener(errors, quiet, keep, name, job.news, errors_only=bool(name and job.question.part))
     began = time.monotonic()
     with _rehearsal(job) as rehearsal:
         try:
@@ -187,8 +177,8 @@ def search(job: Job, errors: Console, name: str = "") -> Searched:
         if rehearsal is not None and not stopped.early:
             answer, stopped = _with_alerts(job, answer, rehearsal, errors)
     result = answer.result
-    if job.fix and not stopped.early:
-        result, stopped = _with_change(job, answer, errors, job.quiet or bool(name))
+    if job.options.fix and not stopped.early:
+        result, stopped = _with_change(job, answer, errors, quiet or bool(name))
     return Searched(answer, msgspec.structs.replace(result, duration_s=round(time.monotonic() - began, 3)), stopped)
 
 
@@ -216,7 +206,7 @@ def _with_alerts(job: Job, answer: RunOutput, rehearsal: Rehearsal, errors: Cons
     if job.news is not None:
         job.news.alerting()
     try:
-        try_failures(rehearsal, job.question.pool, errors, job.quiet)
+        try_failures(rehearsal, job.question.pool, errors, job.options.quiet)
     except KeyboardInterrupt as stop:
         stopped = Stopped(True, isinstance(stop, Terminated))
     return answer._replace(result=msgspec.structs.replace(answer.result, alerts=rehearsal.result())), stopped
@@ -254,12 +244,12 @@ def not_replayed(result: Result) -> list[str]:
     return [f"not tried again: {file}: {why}" for file, why in result.corpus.get("why", {}).items()]
 
 
-def show(job: Job, saved: Saved, errors: Console, as_json: bool = False) -> None:
+def show(job: Job, saved: Saved, errors: Console) -> None:
     """Print the result, the next step, and what went wrong."""
-    result, folder = saved.result, saved.folder
+    result, folder, options = saved.result, saved.folder, job.options
     where = str(folder / "report.html") if folder is not None and "html" in job.formats else str(folder or "")
-    print_result(result, where, as_json, job.quiet, saved.kept_in, job.verbose)
-    if folder is not None and not as_json and not job.quiet:
+    print_result(result, where, options.as_json, options.quiet, saved.kept_in, options.verbose)
+    if folder is not None and not options.as_json and not options.quiet:
         question = job.question
         print_next_step(result, folder, can_fix=question.shard.whole and not (question.triggers or question.fail_fast))
     for problem in saved.problems:

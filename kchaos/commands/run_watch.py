@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, NamedTuple, NoReturn
+from typing import NamedTuple, NoReturn
 
 from rich.console import Console
 from rich.control import Control
 from rich.segment import ControlType
 from rich.text import Text
 
+from kchaos.commands.option_values import RunOptions
 from kchaos.commands.run_files import corpus_folder
 from kchaos.commands.run_one import named_after, output_folder, pool_of, read_job, save, search, show, with_news
 from kchaos.commands.run_process import Failure, RunProcess, Send
@@ -39,8 +40,7 @@ CUT_SHORT = "A file was saved again, or --watch was ended."
 class _Order(NamedTuple):
     """What a run's process gets."""
 
-    paths: tuple[str, ...]
-    options: Mapping[str, Any]
+    options: RunOptions
     first: list[CorpusEntry]
 
 
@@ -57,16 +57,17 @@ class _Done(NamedTuple):
     scenarios: dict[str, Scenario]
 
 
-def watch(paths: tuple[str, ...], options: Mapping[str, Any]) -> NoReturn:
+def watch(options: RunOptions) -> NoReturn:
     """Run after each save, until Ctrl-C raises KeyboardInterrupt. Raises InvalidScenario for what can't be watched."""
-    _Watch(paths, options).forever()
+    _Watch(options).forever()
 
 
-def _watched(paths: tuple[str, ...], options: Mapping[str, Any]) -> Watched:
-    files = (*options["values"], *options["python"], options["config"], options["topology"], options["baseline"])
-    named = [*paths, *options["beside"], *(str(one) for one in files if one is not None)]
-    if options["clusters"] is not None and not options["clusters"].isdigit():
-        named.append(options["clusters"])
+def _watched(options: RunOptions) -> Watched:
+    paths = options.paths
+    files = (*options.values, *options.python, options.config, options.topology, options.baseline)
+    named = [*paths, *options.beside, *(str(one) for one in files if one is not None)]
+    if options.clusters is not None and not options.clusters.isdigit():
+        named.append(options.clusters)
     for name in named:
         if name == "-" or name.startswith("/dev/") or Path(name).is_fifo():
             raise InvalidScenario(
@@ -74,8 +75,8 @@ def _watched(paths: tuple[str, ...], options: Mapping[str, Any]) -> Watched:
                 location=Location(name),
                 hint="save it in a file",
             )
-    read_paths([one for one in (*paths, *options["beside"]) if not Path(one).exists()])  # a slip in typing ends it
-    out = output_folder(paths, options)
+    read_paths([one for one in (*paths, *options.beside) if not Path(one).exists()])  # a slip in typing ends it
+    out = output_folder(options)
     for name in named:
         if real_path(Path(name)).is_relative_to(real_path(out)):
             raise InvalidScenario(
@@ -83,20 +84,20 @@ def _watched(paths: tuple[str, ...], options: Mapping[str, Any]) -> Watched:
                 location=Location(name),
                 hint="give --out a folder of its own",
             )
-    if options["config"] is None:  # one may be added
+    if options.config is None:  # one may be added
         named += [
             str(one / SETTINGS) for one in (Path(), *(Path(path).parent for path in paths if Path(path).is_file()))
         ]
-    corpus = corpus_folder(options["corpus"], named_after(paths, options["app"]))
+    corpus = corpus_folder(options.corpus, named_after(paths, options.app))
     return Watched(named, [out, Path(FOLDER), *([corpus] if corpus is not None else [])])
 
 
 class _Watch:
     """Starts and ends the runs, and keeps what has to outlive them."""
 
-    def __init__(self, paths: tuple[str, ...], options: Mapping[str, Any]) -> None:
-        self._paths, self._options = paths, options
-        self._files = _watched(paths, options)
+    def __init__(self, options: RunOptions) -> None:
+        self._options = options
+        self._files = _watched(options)
         self._read: list[str] = []
         """The inputs that earlier runs came across."""
         self._findings = OpenFindings()
@@ -127,7 +128,7 @@ class _Watch:
     def _follow(self, process: RunProcess) -> bool:
         """Make one run. Return whether it came to its end before the next change."""
         self._files.begin(self._read)
-        process.begin(_Order(self._paths, self._options, self._findings.to_try_first()))
+        process.begin(_Order(self._options, self._findings.to_try_first()))
         while True:
             while not process.pipe.poll(self._files.pause_s):
                 if self._files.changed():
@@ -144,7 +145,7 @@ class _Watch:
             self._clear_bar()
             self._errors.print(terminal_safe(f"error: {message.message}"), style="red")
         elif isinstance(message, _Done) and (changes := self._findings.update(message.result, message.scenarios)):
-            _print_changes(changes, self._options["quiet"])
+            _print_changes(changes, self._options.quiet)
         return True
 
     def _clear_bar(self) -> None:
@@ -174,13 +175,13 @@ def _print_changes(changes: Changes, quiet: bool) -> None:
 
 def _run(order: _Order, send: Send) -> None:
     """Make one run, in a process of its own. It reads the corpus, but adds nothing: most saves are not final."""
-    errors = Console(stderr=True)
-    with pool_of(order.options, errors) as pool:
-        job = read_job(order.paths, order.options, pool)
+    options, errors = order.options, Console(stderr=True)
+    with pool_of(options, errors) as pool:
+        job = read_job(options, pool)
         send(_Read(list(_further_inputs(job.question))))
         question = job.question._replace(corpus=[*order.first, *job.question.corpus], smaller=False)
         job = job._replace(question=question, corpus=None)
-        with published(order.options, output_name(order.paths), job.question.command, CUT_SHORT) as publisher:
+        with published(vars(options), output_name(options.paths), job.question.command, CUT_SHORT) as publisher:
             job = with_news(job, publisher)
             searched = search(job, errors)
             if searched.stopped.early:

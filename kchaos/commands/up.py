@@ -7,16 +7,17 @@ import logging
 import os
 import shlex
 import sys
-from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 import click
 
 from kchaos.commands.log_store import log_store
+from kchaos.commands.option_values import ServeOptions
 from kchaos.engine.on_etcd.options import MAX_SPEED, EtcdOptions, chosen_options
-from kchaos.engine.results.replay_command import FLAGS, given_options
+from kchaos.engine.results.replay_command import FLAGS
 from kchaos.engine.support.output import terminal_safe
 from kchaos.engine.support.workers import gc_paused
 from kchaos.errors import InvalidScenario
@@ -44,9 +45,9 @@ EXTRAS: dict[str, str] = {
 """The printed line of each field that an attachment adds to --json, with {} for its value."""
 
 
-def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
+def up(options: ServeOptions) -> NoReturn:
     """Serve until a signal comes, and raise its KeyboardInterrupt. Raises KchaosError."""
-    _check(paths, options)
+    _check(options)
     with gc_paused():  # imports create many objects, and no garbage
         from kchaos.engine.up import serving
         from kchaos.engine.up.application import NODES, Application
@@ -56,128 +57,128 @@ def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
         from kchaos.engine.up.webhook_hosts import read_reach
         from kchaos.models.topology import spread_over_zones
 
-    has_inputs = bool(paths or options["config"] or Path(SETTINGS).is_file())
-    if options["api_only"] or options["replay"] or options["clusters"] is not None:
+    has_inputs = bool(options.paths or options.config or Path(SETTINGS).is_file())
+    if options.api_only or options.replay or options.clusters is not None:
         application = None
-    elif has_inputs or set(given_options(options)) - {"nodes"}:
+    elif has_inputs or options.given().keys() - {"nodes"}:
         from kchaos.commands.up_inputs import read_application
 
-        application = read_application(paths, options, _warn)
+        application = read_application(options, _warn)
     else:
-        count = options["nodes"] or NODES
+        count = options.nodes or NODES
         application = Application(spread_over_zones(count, min(count, NODES)))
     chosen = UpOptions(
         application,
         has_inputs,
-        {FLAGS[name]: str(options[name]) for name in LAYOUT if options[name] is not None},
-        options["namespace"],
-        options["speed"],
-        options["state"],
-        options["replay"],
+        {FLAGS[name]: str(value) for name in LAYOUT if (value := getattr(options, name)) is not None},
+        options.namespace,
+        options.speed,
+        options.state,
+        options.replay,
         _etcd(options),
-        options["address"],
-        options["port"],
-        options["kubeconfig"],
-        read_tokens(options["token_file"]) if options["token_file"] else {},
-        gates=parse_gates(options["feature_gates"]),
-        webhooks=read_reach(options["webhook"], options["webhook_host"], not options["no_webhook_calls"]),
-        pki=options["pki"],
-        anonymous=options["anonymous_auth"],
-        encryption=options["encryption_provider_config"],
-        audit_log=options["audit_log_path"],
-        audit_policy=options["audit_policy_file"],
+        options.address,
+        options.port,
+        options.kubeconfig,
+        read_tokens(options.token_file) if options.token_file else {},
+        gates=parse_gates(options.feature_gates),
+        webhooks=read_reach(options.webhook, options.webhook_host, not options.no_webhook_calls),
+        pki=options.pki,
+        anonymous=options.anonymous_auth,
+        encryption=options.encryption_provider_config,
+        audit_log=options.audit_log_path,
+        audit_policy=options.audit_policy_file,
         attachments=_attachments(options),
     )
     logging.basicConfig(format="%(message)s", stream=sys.stderr)
-    if options["clusters"] is not None:
+    if options.clusters is not None:
         from kchaos.commands.up_clusters import up_clusters
 
-        up_clusters(paths, options, chosen, _attachments({**options, "dashboard_port": 0}), _warn)
-    serving.up(chosen, Listener(partial(_print_json if options["as_json"] else _print, options), _warn))
+        up_clusters(options, chosen, _attachments(replace(options, dashboard_port=0)), _warn)
+    serving.up(chosen, Listener(partial(_print_json if options.as_json else _print, options), _warn))
 
 
-def _check(paths: Sequence[str], options: Mapping[str, Any]) -> None:
-    if not 1 <= options["speed"] <= MAX_SPEED:
-        raise InvalidScenario(f"a speed of {options['speed']:g} is not supported", hint=f"write 1 to {MAX_SPEED:g}")
-    on_etcd = ["--store etcd"] * (options["store"] == "etcd")
+def _check(options: ServeOptions) -> None:
+    if not 1 <= options.speed <= MAX_SPEED:
+        raise InvalidScenario(f"a speed of {options.speed:g} is not supported", hint=f"write 1 to {MAX_SPEED:g}")
+    on_etcd = ["--store etcd"] * (options.store == "etcd")
     for name in OF_ETCD:
-        if options[name] is not None and not on_etcd:
+        if getattr(options, name) is not None and not on_etcd:
             raise InvalidScenario(f"--{name} is for a real etcd", hint="add --store etcd, or leave it out")
-    for name, why in NOT_WITH_CLUSTERS.items() if options["clusters"] is not None else ():
-        if on_etcd if name == "store" else options[name]:
+    for name, why in NOT_WITH_CLUSTERS.items() if options.clusters is not None else ():
+        if on_etcd if name == "store" else getattr(options, name):
             flag = on_etcd[0] if name == "store" else f"--{name.replace('_', '-')}"
             raise InvalidScenario(f"{flag} does not work with --clusters: {why}", hint="leave one out")
-    of_application = [*paths, *(FLAGS[name] for name in given_options(options))]
-    if options["api_only"] and (extra := [*of_application, *on_etcd, *["--replay"] * bool(options["replay"])]):
+    of_application = [*options.paths, *options.given().values()]
+    if options.api_only and (extra := [*of_application, *on_etcd, *["--replay"] * bool(options.replay)]):
         raise InvalidScenario(
             f"--api-only is an empty API server in memory, so {extra[0]} does not fit", hint="leave one out"
         )
-    if options["replay"] and (extra := [*of_application, *on_etcd, *["--state"] * bool(options["state"])]):
+    if options.replay and (extra := [*of_application, *on_etcd, *["--state"] * bool(options.state)]):
         text = f"--replay runs on the objects and nodes of its scenario, in memory, so {extra[0]} does not fit"
         raise InvalidScenario(text, hint="leave one out")
-    if not paths and "namespace" in given_options(options):
+    if not options.paths and "namespace" in options.given():
         raise InvalidScenario("--namespace is for the objects of files", hint="add a file, or leave it out")
-    if options["no_dashboard"] and options["dashboard_port"] is not None:
+    if options.no_dashboard and options.dashboard_port is not None:
         raise InvalidScenario("--dashboard-port does not fit --no-dashboard", hint="leave one out")
-    _check_audit_log(paths, options)
-    if options["replay"]:
+    _check_audit_log(options)
+    if options.replay:
         from kchaos.commands.up_inputs import check_replayable
 
-        check_replayable(options["replay"])
+        check_replayable(options.replay)
 
 
-def _check_audit_log(paths: Sequence[str], options: Mapping[str, Any]) -> None:
-    log, hint = options["audit_log_path"], "give the log a file of its own"
+def _check_audit_log(options: ServeOptions) -> None:
+    log, hint = options.audit_log_path, "give the log a file of its own"
     if not log:
-        if options["audit_policy_file"]:
+        if options.audit_policy_file:
             raise InvalidScenario("--audit-policy-file needs a log to write to", hint="add --audit-log-path FILE")
     elif str(log) == "-":
-        if options["as_json"]:
+        if options.as_json:
             raise InvalidScenario("--json and the audit log would share standard output", hint=hint)
     else:
-        for other in filter(None, (*paths, *options["values"], *(options[name] for name in FILES))):
+        for other in filter(None, (*options.paths, *options.values, *(getattr(options, name) for name in FILES))):
             if os.path.realpath(other) == os.path.realpath(log):
                 raise InvalidScenario(f"the audit log would be appended to {other}, and damage it", hint=hint)
 
 
-def _attachments(options: Mapping[str, Any]) -> list[Attachment]:
+def _attachments(options: ServeOptions) -> list[Attachment]:
     """Return what is served around the cluster."""
     from kchaos.engine.up import logs, metrics
 
     found: list[Attachment] = [partial(logs.attached, log_store(options)), metrics.attached]
-    if not options["no_dashboard"]:
+    if not options.no_dashboard:
         from kchaos.dashboard.server import attached
 
-        found.append(partial(attached, options["dashboard_port"] or 0))
+        found.append(partial(attached, options.dashboard_port or 0))
     return found
 
 
-def _etcd(options: Mapping[str, Any]) -> EtcdOptions | None:
-    if options["store"] != "etcd":
+def _etcd(options: ServeOptions) -> EtcdOptions | None:
+    if options.store != "etcd":
         return None
     from kchaos.commands.etcd import LIBRARIES
     from kchaos.commands.extras import require_extra
 
     require_extra("etcd", LIBRARIES)
-    return chosen_options(options)
+    return chosen_options(vars(options))
 
 
 def _warn(text: str) -> None:
     click.echo(terminal_safe(f"warning: {text}"), err=True)
 
 
-def _print_json(_options: Mapping[str, Any], ready: Ready) -> None:
+def _print_json(_options: ServeOptions, ready: Ready) -> None:
     moment = {"moment": ready.moment} if ready.moment else {}
     click.echo(json.dumps({"url": ready.url, "kubeconfig": str(ready.kubeconfig), **moment, **ready.extras}))
 
 
-def _print(options: Mapping[str, Any], ready: Ready) -> None:
+def _print(options: ServeOptions, ready: Ready) -> None:
     facts = [
         f"{len(ready.nodes)} node{'s' * (len(ready.nodes) != 1)}" if ready.nodes else "API server alone",
         *([f"{ready.applied} object{'s' * (ready.applied != 1)} applied"] if ready.applied else []),
-        *(["on etcd"] if options["store"] == "etcd" else []),
-        *([f"{options['speed']:g} times as fast as real time"] if options["speed"] != 1 else []),
-        *([f"restored from {options['state']}"] if ready.restored else []),
+        *(["on etcd"] if options.store == "etcd" else []),
+        *([f"{options.speed:g} times as fast as real time"] if options.speed != 1 else []),
+        *([f"restored from {options.state}"] if ready.restored else []),
     ]
     commands = ["kubectl api-resources"]
     if ready.moment:
@@ -194,6 +195,6 @@ def _print(options: Mapping[str, Any], ready: Ready) -> None:
         f"  export KUBECONFIG={shlex.quote(str(ready.kubeconfig))}",
         *(f"  {command}" for command in commands),
         "",
-        f"Ctrl-C ends it, and {f'keeps it in {folder}' if (folder := options['state']) else 'leaves nothing behind'}.",
+        f"Ctrl-C ends it, and {f'keeps it in {folder}' if (folder := options.state) else 'leaves nothing behind'}.",
     ]
     click.echo(terminal_safe("\n".join(lines)))

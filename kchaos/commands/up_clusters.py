@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
 import click
 
 from kchaos.commands.application import node_options
+from kchaos.commands.option_values import ServeOptions
 from kchaos.commands.up_inputs import named_files, question_of, warn_of
 from kchaos.engine.clusters.inputs import Spread, spread_of
 from kchaos.engine.clusters.layout_file import read_clusters
@@ -23,29 +24,24 @@ from kchaos.models.admission.ceiling import MAX_PODS
 
 
 def up_clusters(
-    paths: Sequence[str],
-    options: Mapping[str, Any],
-    chosen: UpOptions,
-    of_members: Sequence[Attachment],
-    warn: Callable[[str], None],
+    options: ServeOptions, chosen: UpOptions, of_members: Sequence[Attachment], warn: Callable[[str], None]
 ) -> NoReturn:
     """Serve until a signal comes, and raise its KeyboardInterrupt. ``chosen`` is for the entrance."""
-    clusters = read_clusters(options["clusters"], node_options(options))
-    question = question_of(paths, options)
+    assert options.clusters is not None
+    clusters = read_clusters(options.clusters, node_options(options))
+    question = question_of(options)
     spread = spread_of(question, clusters, redacted=False)
     warn_of(question, (*spread.loaded.notes, *spread.notes), warn)
     for line in spread.not_modelled:
         warn(f"not simulated: {line}")
     manifests = (*spread.loaded.manifests, *spread.loaded.custom, *spread.written)
-    files = named_files(paths, manifests, spread.loaded.notes)
+    files = named_files(options.paths, manifests, spread.loaded.notes)
     refuse_too_many(
         spread.loaded.manifests, [node for one in spread.layout.members for node in one.topology.nodes], MAX_PODS
     )
 
     def ready(fleet: Fleet) -> None:
-        click.echo(
-            json.dumps(_as_json(fleet)) if options["as_json"] else terminal_safe(_in_words(fleet, spread, chosen))
-        )
+        click.echo(json.dumps(_as_json(fleet)) if options.as_json else terminal_safe(_in_words(fleet, spread, chosen)))
 
     until_signal(lambda stack: Fleet(spread, files, chosen, of_members, warn, ready, stack), warn)
 

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import msgspec
 
 from kchaos.commands.application import application
 from kchaos.commands.file_types import SCENARIO_FILE, STEPS_ON_ETCD, require_type
+from kchaos.commands.option_values import ServeOptions
 from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.inputs.size_limit import refuse_too_many
 from kchaos.engine.request import RunRequest
@@ -26,13 +27,13 @@ from kchaos.models.manifests.load import Manifest, load
 from kchaos.models.manifests.notes import Note
 
 
-def read_application(paths: Sequence[str], options: Mapping[str, Any], warn: Callable[[str], None]) -> Application:
+def read_application(options: ServeOptions, warn: Callable[[str], None]) -> Application:
     """Read what the options describe, and warn of what is wrong in the files. Raises InvalidScenario."""
-    question = question_of(paths, options)
+    question = question_of(options)
     loaded = load(question.texts, question.namespace, question.kubernetes, redacted=False)
     warn_of(question, loaded.notes, warn)
     manifests = (*loaded.manifests, *loaded.custom)
-    files = named_files(paths, manifests, loaded.notes)
+    files = named_files(options.paths, manifests, loaded.notes)
     objects, custom = [one.obj for one in loaded.manifests], [one.obj for one in loaded.custom]
     found = question.cluster_nodes(objects)
     refuse_too_many(loaded.manifests, found.topology.nodes, MAX_PODS)
@@ -42,11 +43,11 @@ def read_application(paths: Sequence[str], options: Mapping[str, Any], warn: Cal
     return Application.of(build(msgspec.to_builtins(found.topology), inputs), manifests, files)
 
 
-def question_of(paths: Sequence[str], options: Mapping[str, Any]) -> RunRequest:
+def question_of(options: ServeOptions) -> RunRequest:
     """Read the files and settings. Raises InvalidScenario."""
-    fixed = options["topology"] is None and options["autoscale"] is None
-    nodes = options["nodes"] or (max(NODES, options["zones"] or 0) if fixed else None)
-    return application(paths, {**options, "nodes": nodes, "beside": (), "python": (), "version": None}).question
+    fixed = options.topology is None and options.autoscale is None
+    nodes = options.nodes or (max(NODES, options.zones or 0) if fixed else None)
+    return application(replace(options, nodes=nodes))
 
 
 def warn_of(question: RunRequest, notes: Sequence[Note], warn: Callable[[str], None]) -> None:

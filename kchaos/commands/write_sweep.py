@@ -11,6 +11,7 @@ import click
 import msgspec
 from rich.console import Console
 
+from kchaos.commands.option_values import RunOptions
 from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.campaign.midway import Midway
 from kchaos.engine.campaign.stale_sweep import stale, with_masters
@@ -44,12 +45,13 @@ SWEEPS = {
 }
 
 
-def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool, publisher: Publisher | None = None) -> int:
+def writes(question: RunRequest, options: RunOptions, publisher: Publisher | None) -> int:
     """Run the sweep and return the exit code.
 
     1: an end state differs, extra objects are deleted, or safety is violated. 3: a case did not trigger, or the budget
     ran out.
     """
+    kind = options.sweep
     prepared = prepare(_with_masters(question) if kind == "stale" else question)
     system, booted = prepared.system, prepared.booted
     names = parse_faults(question.faults, catalog(system.members)) if question.faults is not None else None
@@ -71,7 +73,7 @@ def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool, publishe
             ran += 1
             if news is not None:
                 news.ran(len(rows), f"{operation.do} of {operation.args['target']}", one)
-            if bar.is_terminal and not quiet:
+            if bar.is_terminal and not options.quiet:
                 bar.print(f"{ran} {SWEEPS[kind].noun} tried", end="\r")
             if question.budget.spent(ran, time.monotonic() - began):
                 cut = True
@@ -94,7 +96,7 @@ def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool, publishe
     )
     if news is not None:
         news.conclude(len(rows), verdict, headline)
-    if as_json:
+    if options.as_json:
         document = {
             "schema_version": 1,
             "sweep": kind,
@@ -117,7 +119,7 @@ def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool, publishe
                 f"{name} causes no write, so nothing is known: name operations, such as --faults rollout,drain"
             )
         )
-    if not quiet:
+    if not options.quiet:
         for row in rows:
             _show(row, SWEEPS[kind].noun)
     return int(code)

@@ -103,7 +103,7 @@ formats_option = click.option(
 )
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 @click.option("-v", "--verbose", is_flag=True, help="Also print a story, remarks, assumptions and what was tried.")
-def run(paths: tuple[str, ...], **options: Any) -> int:
+def run(**options: Any) -> int:
     """Run manifests, a chart or a kustomization through every single fault, then pairs and random scenarios.
 
     PATH is a file, a folder, a glob, or - for standard input.
@@ -114,6 +114,7 @@ def run(paths: tuple[str, ...], **options: Any) -> int:
     from kchaos.engine.support.workers import here_to_stay
 
     with here_to_stay():
+        from kchaos.commands.option_values import RunOptions
         from kchaos.commands.run import run as do
 
-    return do(paths, options)
+    return do(RunOptions(**options))

@@ -51,7 +51,7 @@ from kchaos.options.shared import PATH, store_options, together
 @click.option("--no-webhook-calls", is_flag=True, help="Call no webhook at all.")
 @click.option("--api-only", is_flag=True, help="An API server alone: no nodes, no scheduler, no controllers.")
 @click.option("--json", "as_json", is_flag=True, help="When ready, print url, kubeconfig and all other addresses.")
-def up(paths: tuple[str, ...], **options: Any) -> int:
+def up(**options: Any) -> int:
     """Serve a simulated cluster to kubectl, helm and any other client, until Ctrl-C.
 
     FILE is applied at the start: a file, a folder, a chart, a kustomization, a glob, or - for standard input.
@@ -59,9 +59,10 @@ def up(paths: tuple[str, ...], **options: Any) -> int:
     \b
     Exit codes: 130 after Ctrl-C, 143 after SIGTERM, 2 wrong usage, 4 kchaos could not run.
     """
+    from kchaos.commands.option_values import ServeOptions
     from kchaos.commands.up import up as do
 
-    return do(paths, options)
+    return do(ServeOptions(**options))
 
 
 @click.command()

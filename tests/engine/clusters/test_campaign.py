@@ -13,6 +13,7 @@ import pytest
 
 from kchaos import replay
 from kchaos.cli import run_cli
+from kchaos.commands.option_values import RunOptions
 from kchaos.commands.run_progress import ProgressListener
 from kchaos.commands.run_watch import _watched
 from kchaos.errors import InvalidScenario
@@ -314,7 +315,7 @@ def test_watch_follows_the_clusters_file():
     options = command.make_context(
         "run", [str(SAMPLES / "shop.yaml"), "--config", "none.yaml", *map(str, THREE)]
     ).params
-    with_file, without = (_watched(options["paths"], {**options, "clusters": one}) for one in (str(THREE[1]), "3"))
+    with_file, without = (_watched(RunOptions(**{**options, "clusters": one})) for one in (str(THREE[1]), "3"))
     for one in (with_file, without):
         one.begin([])
     assert with_file.count == without.count + 1

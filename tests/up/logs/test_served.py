@@ -116,7 +116,7 @@ def test_a_replay_sends_its_logs_and_keeps_its_digest(
     msgspec.structs.replace(load(SCENARIO), steps=steps).save(file)
     replay(file, True, None)
     plain = capsys.readouterr()
-    replay(file, True, None, options={"logs": store.url})
+    replay(file, True, None, keywords={"logs": store.url})
     logged = capsys.readouterr()
     assert "digest" in plain.out and logged.out == plain.out
     assert logged.err.startswith(f"{len(store.all())} log records sent to {store.url}/logs-kchaos-default")

@@ -1,0 +1,113 @@
+"""The options of `kchaos run`, `replay` and `up`, as typed values. `kchaos.options` declares and describes them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from kchaos.engine.results.replay_command import DEFAULTS, FLAGS, given_options
+
+
+@dataclass(frozen=True, kw_only=True)
+class ApplicationOptions:
+    """An application's files, nodes and assumptions. The defaults are for commands that lack an option."""
+
+    paths: tuple[str, ...] = ()
+    nodes: int | None = None
+    zones: int | None = None
+    node_size: str | None = None
+    autoscale: str | None = None
+    node_delay: str | None = None
+    topology: Path | None = None
+    clusters: str | None = None
+    beside: tuple[str, ...] = ()
+    config: Path | None = None
+    python: tuple[Path, ...] = ()
+    version: str | None = None
+    namespace: str = DEFAULTS["namespace"]
+    values: tuple[str, ...] = ()
+    sets: tuple[str, ...] = ()
+    release_name: str = DEFAULTS["release_name"]
+    api_versions: tuple[str, ...] = ()
+    fetch: bool = False
+    app: str | None = None
+
+    def given(self) -> dict[str, str]:
+        """Return the flag of each option of the application that is not at its default, by name."""
+        return {name: FLAGS[name] for name in given_options(vars(self))}
+
+
+@dataclass(frozen=True, kw_only=True)
+class _WithEtcd(ApplicationOptions):
+    backend: str | None = None
+    binary: str | None = None
+    image: str | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class RunOptions(_WithEtcd):
+    """The command line of `kchaos run`."""
+
+    faults: str | None
+    sweep: str
+    budget: str | None
+    corpus: str | None
+    baseline: Path | None
+    rules: tuple[str, ...]
+    store: str
+    members: int | None
+    speed: float | None
+    shard: str | None
+    seed: int
+    fail_on: str
+    fail_fast: bool
+    watch: bool
+    repository: bool
+    no_shared_runs: bool
+    jobs: int | None
+    workers: str | None
+    formats: str
+    out: Path | None
+    fix: bool
+    dashboard: bool
+    as_json: bool
+    quiet: bool
+    verbose: bool
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReplayOptions(_WithEtcd):
+    """What `kchaos replay` runs a scenario on. ``paths`` are those of --with."""
+
+    logs: str | None = None
+    logs_ca: Path | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class ServeOptions(_WithEtcd):
+    """The command line of `kchaos up`."""
+
+    speed: float
+    state: Path | None
+    replay: Path | None
+    store: str
+    members: str | None
+    port: int | None
+    address: str
+    dashboard_port: int | None
+    no_dashboard: bool
+    kubeconfig: Path | None
+    token_file: Path | None
+    pki: Path | None
+    anonymous_auth: bool | None
+    logs: str | None
+    logs_ca: Path | None
+    audit_log_path: Path | None
+    audit_policy_file: Path | None
+    encryption_provider_config: Path | None
+    feature_gates: tuple[str, ...]
+    webhook: tuple[str, ...]
+    webhook_host: tuple[str, ...]
+    no_webhook_calls: bool
+    api_only: bool
+    as_json: bool

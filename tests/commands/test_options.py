@@ -1,0 +1,25 @@
+"""The declared options, their typed values and the headings of the help agree."""
+
+from __future__ import annotations
+
+from dataclasses import fields
+
+import pytest
+
+from kchaos.cli import cli
+from kchaos.commands.option_values import ApplicationOptions, ReplayOptions, RunOptions, ServeOptions
+
+
+@pytest.mark.parametrize(
+    ("name", "typed", "apart"),
+    [
+        ("run", RunOptions, ()),
+        ("up", ServeOptions, ()),
+        ("replay", ReplayOptions, ("file", "command", "times", "as_json", "save")),
+    ],
+)
+def test_each_option_has_a_field(name: str, typed: type[ApplicationOptions], apart: tuple[str, ...]) -> None:
+    declared = cli.commands[name].make_context(name, ["a.yaml"]).params
+    options = typed(**{key: value for key, value in declared.items() if key not in apart})
+    assert options.given() == {}
+    assert {one.name for one in fields(typed)} <= {*declared, *(one.name for one in fields(ApplicationOptions))}
