@@ -20,8 +20,30 @@ formats_option = click.option(
     help="Reports to write.",
 )
 
+HEADINGS = {
+    "Everyday options": "--faults --budget --fix --watch --all --config --quiet --verbose --help",
+    "Charts and other inputs": "--values --set --release-name --api-versions --fetch --app --namespace --context",
+    "The cluster": "--kubernetes --nodes --zones --node-size --autoscale --node-delay --topology --clusters",
+    "Reports and CI": "--output --out --json --dashboard --fail-on --fail-fast --baseline --corpus",
+    "More to check": "--properties --rules --sweep --seed",
+    "Speed": "--jobs --workers --shard --no-shared-runs",
+    "A control plane on etcd": "--store --members --backend --binary --image --speed",
+}
+"""The order of the help. The order of the declarations is that of the commands which results store."""
 
-@click.command()
+
+class _GroupedHelp(click.Command):
+    """Lists its options under ``HEADINGS``."""
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the options (a callback of click)."""
+        rows = {flag: one.get_help_record(ctx) for one in self.get_params(ctx) for flag in one.opts}
+        for heading, flags in HEADINGS.items():
+            with formatter.section(heading):
+                formatter.write_dl([row for flag in flags.split() if (row := rows.get(flag))])
+
+
+@click.command(cls=_GroupedHelp)
 @click.argument("paths", nargs=-1, required=True, metavar="PATH...")
 @application_options
 @click.option(

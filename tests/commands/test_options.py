@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import fields
 
 import pytest
 
-from kchaos.cli import cli
+from kchaos.cli import cli, run_cli
 from kchaos.commands.option_values import ApplicationOptions, ReplayOptions, RunOptions, ServeOptions
+from kchaos.options.run import HEADINGS, run
 
 
 @pytest.mark.parametrize(
@@ -23,3 +25,12 @@ def test_each_option_has_a_field(name: str, typed: type[ApplicationOptions], apa
     options = typed(**{key: value for key, value in declared.items() if key not in apart})
     assert options.given() == {}
     assert {one.name for one in fields(typed)} <= {*declared, *(one.name for one in fields(ApplicationOptions))}
+
+
+def test_each_option_of_run_is_under_one_heading(capfd: pytest.CaptureFixture[str]) -> None:
+    listed = " ".join(HEADINGS.values()).split()
+    assert sorted(listed) == sorted(["--help", *(one.opts[-1] for one in run.params if one.name != "paths")])
+    assert run_cli(["run", "--help"]) == 0
+    shown = capfd.readouterr().out
+    assert re.findall(r"(?m)^  (?:-\w, )?(--[\w-]+)", shown) == listed
+    assert re.findall(r"(?m)^(\w.*):$", shown) == [*HEADINGS]
