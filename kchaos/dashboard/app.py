@@ -8,7 +8,6 @@ import secrets
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 from urllib.parse import parse_qsl
 
 from starlette.applications import Starlette
@@ -21,10 +20,8 @@ from kchaos.dashboard.page import Action, Document, Page, Refused, Shown, Visit,
 from kchaos.dashboard.pages import ALL
 from kchaos.dashboard.rendering import REFUSALS, Rendered, Renderer, script, sentence, style
 from kchaos.dashboard.sessions import Notice, Session, Sessions, SignedOut
+from kchaos.dashboard.state import Dashboard
 from kchaos.dashboard.updates import Updates
-
-if TYPE_CHECKING:
-    from kchaos.dashboard.server import Dashboard
 
 MAX_FORM_BYTES = 256 * 1024
 _LOOPBACK = re.compile(r"(?:127\.0\.0\.1|localhost|\[::1\])(?::([0-9]{1,5}))?")

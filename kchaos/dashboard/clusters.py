@@ -38,7 +38,9 @@ ROWS = 100
 
 
 def _fleet(visit: Visit) -> Fleet:
-    assert visit.stage.fleet is not None
+    from kchaos.engine.up_clusters.fleet import Fleet
+
+    assert isinstance(visit.stage.fleet, Fleet)
     return visit.stage.fleet
 
 
@@ -48,8 +50,9 @@ def _origin(link: str) -> str:
 
 def whereabouts(visit: Visit) -> Values | None:
     """Return which of several clusters a dashboard shows, and the way to all of them. The entrance has no name."""
-    if (fleet := visit.stage.fleet) is None:
+    if visit.stage.fleet is None:
         return None
+    fleet = _fleet(visit)
     name = next((name for name, one in fleet.members.items() if one.stage is visit.stage), "")
     return {"name": name, "all": _origin(fleet.entrance.extras.get("dashboard", "")) + PATH}
 

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from urllib.parse import quote, urlencode
 
+from kchaos.dashboard.state import Dashboard
 from kchaos.dashboard.viewer import Viewer
 
 if TYPE_CHECKING:
-    from kchaos.dashboard.server import Dashboard
     from kchaos.engine.up.live import Live
     from kchaos.engine.up.stage import Stage
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import secrets
 import socket
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
@@ -16,6 +15,7 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.server import ServerState
 
 from kchaos.dashboard.runs import PATH as RUNS
+from kchaos.dashboard.state import HOST, Dashboard
 from kchaos.dashboard.story.narrator import Story
 
 if TYPE_CHECKING:
@@ -23,22 +23,9 @@ if TYPE_CHECKING:
     from kchaos.engine.up.stage import Stage
     from kchaos.server.caller import Caller
 
-HOST = "127.0.0.1"
-"""Whatever --address says: the pages are plain HTTP, so cookies and tokens must not leave the machine."""
 
-
-class Dashboard:
-    """What all requests share."""
-
-    def __init__(self, stage: Stage, port: int) -> None:
-        self.stage = stage
-        self.secret = secrets.token_urlsafe(18)
-        self.link = f"http://{HOST}:{port}/?key={self.secret}"
-        """Signs in the administrator."""
-        self.kept: dict[object, Any] = {}
-        """What pages keep between requests, by its class."""
-        self.tasks: set[asyncio.Task[None]] = set()
-        """Requests, and work that outlasts one. They are cancelled at the end."""
+class _LazyDashboard(Dashboard):
+    """Imports each handler at its first request."""
 
     @cached_property
     def _app(self) -> App:
@@ -51,7 +38,7 @@ class Dashboard:
         await self._app(scope, receive, send)
 
     async def take_news(self, caller: Caller) -> None:
-        """Take what a run sends. Nothing is imported for it until then."""
+        """Receive the progress that a run publishes."""
         from kchaos.dashboard.runs.route import take
 
         await take(self, self.stage, caller)
@@ -73,7 +60,7 @@ def _listen(port: int, warn: Callable[[str], None]) -> socket.socket:
 async def attached(port: int, stage: Stage) -> AsyncIterator[Mapping[str, str]]:
     """Serve a dashboard, and yield its link. If ``port`` is 0 or can't be had, it takes a free one."""
     with _listen(port, stage.warn) as sock:
-        dashboard = Dashboard(stage, sock.getsockname()[1])
+        dashboard = _LazyDashboard(stage, sock.getsockname()[1])
         stage.add_route(RUNS, dashboard.take_news)
         dashboard.kept[Story] = Story(stage)
         config = Config(

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 
 from kchaos.dashboard.runs import PATH
 from kchaos.dashboard.runs.board import Board
+from kchaos.dashboard.state import Dashboard
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.errors import ApiError
 from kchaos.models.security.escalation import MASTERS
 
 if TYPE_CHECKING:
-    from kchaos.dashboard.server import Dashboard
     from kchaos.engine.up.stage import Stage
     from kchaos.server.caller import Caller
 

@@ -1,4 +1,4 @@
-"""Prepares a ClusterMachine class once: boots its manifests and collects its faults and properties."""
+"""The options of a ClusterMachine class, and its preparation: boot its manifests, collect its faults and properties."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Self
 
 import msgspec
 
@@ -22,9 +22,10 @@ from kchaos.engine.pipeline import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.cluster_view import ClusterView
-from kchaos.engine.simulation.session import ClusterCheck
+from kchaos.engine.simulation.session import ClusterCheck, Outcome
+from kchaos.engine.statemachine.failure import Broken
 from kchaos.engine.statemachine.memory_store import Store
-from kchaos.engine.statemachine.stores import CHOICES, Choice, store_of
+from kchaos.engine.statemachine.stores import CHOICES, RERUNS, Choice, store_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
@@ -38,10 +39,68 @@ from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
 
 if TYPE_CHECKING:
-    from kchaos.engine.statemachine.machine import ClusterMachine
+    from kchaos.engine.statemachine.etcd_store import Trial
 
+DEFAULT_STEPS = 20
+DEFAULT_CORPUS = "kchaos-corpus"
 OWN_RULES = ("pod-kill",)
 """Faults that have their own rule and bundle. In the menu as well, they would run twice as often."""
+
+
+class MachineBase:
+    """The options of a ClusterMachine, and the hooks by which a search drives it. ClusterMachine adds the rules."""
+
+    manifests: ClassVar[Sequence[str] | str] = ()
+    """Paths and globs relative to the class's file, or YAML text."""
+    context: ClassVar[Sequence[str] | str] = ()
+    """Objects that exist and are not under test, in the same form."""
+    faults: ClassVar[Sequence[str] | None] = None
+    """The faults to use. None means all faults of level 1, including drains, rollouts and scaling."""
+    topology: ClassVar[tuple[int, int] | str | None] = None
+    """(nodes, zones), or a file as for --topology. None means three zones and enough nodes for the requests."""
+    config: ClassVar[str] = ""
+    """A kchaos.yaml: assumptions, and findings that are accepted."""
+    fail_on: ClassVar[str] = "error"
+    """Lowest severity at which a built-in property fails the test. The class's own properties always do."""
+    one_at_a_time: ClassVar[bool | None] = None
+    """Whether each fault ends before the next starts. None chooses at random for each example."""
+    seed: ClassVar[int | None] = None
+    """Seed of the cluster and of the examples. None means 0 for the cluster and new examples each time."""
+    examples: ClassVar[int] = 50
+    steps: ClassVar[int] = DEFAULT_STEPS
+    """Most rules in one example."""
+    shrinks: ClassVar[int] = 100
+    """Tries for shrinking a failure, first for Hypothesis and then again for the shrinker of kchaos."""
+    corpus: ClassVar[str] = DEFAULT_CORPUS
+    """Folder for saved failures, relative to the current folder."""
+    store: ClassVar[str] = "memory"
+    """``memory``, or ``etcd`` for a new real etcd in each example. That has its own default faults and limits."""
+    etcd_backend: ClassVar[str | None] = None
+    """``process`` (the default) or ``containers``."""
+    etcd_members: ClassVar[int | None] = None
+    """1, 3 (the default) or 5."""
+    etcd_speed: ClassVar[float | None] = None
+    """Seconds on the cluster's clock per real second; 10 by default."""
+    etcd_binary: ClassVar[str | None] = None
+    etcd_image: ClassVar[str | None] = None
+    reruns: ClassVar[int] = RERUNS
+    """How often a failure on etcd is run again, to count how often it repeats."""
+
+    _kchaos_subject: ClassVar[Definition]
+    _kchaos_idle: ClassVar[str] = ""
+    """Why the last search tested nothing; empty if it tested something."""
+    _subject: Definition
+    _on_ended: Callable[[Trial, BaseException | None], None]
+    _on_broken: Callable[[Broken], None]
+    _on_finished: Callable[[Outcome], None]
+
+    @classmethod
+    def _with(cls, subject: Definition) -> Self:
+        """Return an instance on the store of ``subject``. The ``__init__`` of a subclass takes no arguments."""
+        instance = cls.__new__(cls)
+        instance._subject = subject
+        cls.__init__(instance)
+        return instance
 
 
 class MethodProperty(NamedTuple):
@@ -155,7 +214,7 @@ def _severity(name: str) -> Severity:
 
 
 def definition_of(
-    machine: type[ClusterMachine], options: Choice | None = None, replayed: Scenario | None = None
+    machine: type[MachineBase], options: Choice | None = None, replayed: Scenario | None = None
 ) -> Definition:
     """Return the definition of a class on the store that ``store_of`` chooses. That for memory is cached.
 
@@ -182,7 +241,7 @@ def folder_of(machine: type) -> Path:
     return Path(file).resolve().parent if file else Path.cwd()
 
 
-def _build_definition(machine: type[ClusterMachine], store: Store, faults: Sequence[str] | None) -> Definition:
+def _build_definition(machine: type[MachineBase], store: Store, faults: Sequence[str] | None) -> Definition:
     name, folder = machine.__name__, folder_of(machine)
     where = Location(f"class {name}")
     if not machine.manifests:
@@ -243,7 +302,7 @@ def texts_of(manifests: Sequence[str] | str, folder: Path, name: str) -> list[Te
     return out
 
 
-def _node_factory(machine: type[ClusterMachine], folder: Path) -> Callable[[Sequence[Obj]], ClusterNodes]:
+def _node_factory(machine: type[MachineBase], folder: Path) -> Callable[[Sequence[Obj]], ClusterNodes]:
     topology = machine.topology
     if isinstance(topology, str):
         found = nodes_from_file(folder / topology)
@@ -266,7 +325,7 @@ def _fault_names(faults: Sequence[str] | None, store: Store) -> list[str]:
     return list(out)
 
 
-def _method_properties(machine: type[ClusterMachine]) -> Iterable[MethodProperty]:
+def _method_properties(machine: type[MachineBase]) -> Iterable[MethodProperty]:
     for name, function in inspect.getmembers(machine, inspect.isfunction):
         when = getattr(function, MARK, "")
         if when:

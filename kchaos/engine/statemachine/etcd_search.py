@@ -12,7 +12,6 @@ import warnings
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import hypothesis
 import msgspec
@@ -22,7 +21,7 @@ from kchaos.engine.on_etcd.causes import Found
 from kchaos.engine.on_etcd.rounds import CLIENTS
 from kchaos.engine.results.saved_failure import write
 from kchaos.engine.statemachine import report
-from kchaos.engine.statemachine.definition import Definition, NotCheckable
+from kchaos.engine.statemachine.definition import Definition, MachineBase, NotCheckable
 from kchaos.engine.statemachine.etcd_reruns import SHRINKS, Reruns, for_etcd, on_system, program_warnings, up_to
 from kchaos.engine.statemachine.etcd_store import EtcdStore, Trial
 from kchaos.engine.statemachine.failure import Broken, Undecided
@@ -31,14 +30,11 @@ from kchaos.engine.statemachine.stores import check_reruns
 from kchaos.errors import InvalidScenario, Location
 from kchaos.scenario import load
 
-if TYPE_CHECKING:
-    from kchaos.engine.statemachine.machine import ClusterMachine
-
 DEFAULTS = {"examples": 4, "steps": 12, "shrinks": SHRINKS}
 """They replace those of ClusterMachine, because an example takes real seconds."""
 
 
-def _limit(machine: type[ClusterMachine], name: str) -> int:
+def _limit(machine: type[MachineBase], name: str) -> int:
     set_by_user = sum(name in vars(one) for one in machine.__mro__) > 1
     return int(getattr(machine, name)) if set_by_user else DEFAULTS[name]
 
@@ -46,7 +42,7 @@ def _limit(machine: type[ClusterMachine], name: str) -> int:
 class EtcdSearch:
     """One search of a class on etcd. ``folder`` is the class's corpus folder."""
 
-    def __init__(self, machine: type[ClusterMachine], subject: Definition, wish: Overrides, folder: Path) -> None:
+    def __init__(self, machine: type[MachineBase], subject: Definition, wish: Overrides, folder: Path) -> None:
         assert isinstance(subject.store, EtcdStore)
         check_reruns(machine.reruns)
         self._machine, self._subject, self._store, self._wish = machine, subject, subject.store, wish
@@ -128,7 +124,7 @@ class EtcdSearch:
             left = new if self._first is None else self._tries
             return self._error is None and left > 0 and (self._in_time() or not self._examples)
 
-        def make() -> ClusterMachine:
+        def make() -> MachineBase:
             if not goes_on():
                 raise BudgetSpent
             return self._instance()
@@ -144,7 +140,7 @@ class EtcdSearch:
             except BaseException as error:  # also pytest.fail(); it is raised or reported once a finding is safe
                 self._error = self._error or error
 
-    def _instance(self) -> ClusterMachine:
+    def _instance(self) -> MachineBase:
         if self._first is None:
             self._examples += 1
         else:

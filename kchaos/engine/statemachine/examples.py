@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import hypothesis
 from hypothesis.control import current_build_context
@@ -12,11 +12,8 @@ from hypothesis.internal.conjecture.providers import AVAILABLE_PROVIDERS, Hypoth
 
 from kchaos.engine.remote.seat import first_line
 from kchaos.engine.simulation.session import Outcome
-from kchaos.engine.statemachine.definition import Definition
+from kchaos.engine.statemachine.definition import Definition, MachineBase
 from kchaos.engine.statemachine.searching import profile, search_with
-
-if TYPE_CHECKING:
-    from kchaos.engine.statemachine.machine import ClusterMachine
 
 BACKEND = "kchaos-machine"
 _ALMOST_SURE = 1 - 2**-32
@@ -36,10 +33,10 @@ def warn_unless_portable() -> None:
         warnings.warn(f"{text}: update kchaos, or install the version in its constraints.txt", stacklevel=3)
 
 
-def run_example(make: Callable[[], ClusterMachine], settings: hypothesis.settings, seed: int, number: int) -> None:
+def run_example(make: Callable[[], MachineBase], settings: hypothesis.settings, seed: int, number: int) -> None:
     """Run one example. If it fails, Hypothesis shrinks it as the settings say, and raises its error."""
 
-    def make_new() -> ClusterMachine:
+    def make_new() -> MachineBase:
         if number:  # Hypothesis always begins with the simplest example, and once is enough
             hypothesis.assume(current_build_context().data.draw_boolean(_ALMOST_SURE))
         return make()
@@ -52,7 +49,7 @@ def run_example(make: Callable[[], ClusterMachine], settings: hypothesis.setting
 class Examples(NamedTuple):
     """What a worker needs to run any example of a search."""
 
-    machine: type[ClusterMachine]
+    machine: type[MachineBase]
     subject: Definition
     steps: int
     seed: int
@@ -69,7 +66,7 @@ def try_example(examples: Examples, number: int) -> Tried:
     """Run an example without shrinking it (a job of a pool)."""
     outcomes: list[Outcome] = []
 
-    def make() -> ClusterMachine:
+    def make() -> MachineBase:
         instance = examples.machine._with(examples.subject)
         instance._on_finished = outcomes.append
         return instance

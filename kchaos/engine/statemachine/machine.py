@@ -9,9 +9,9 @@ from __future__ import annotations
 import math
 import sys
 import unittest
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from hypothesis import reject
 from hypothesis import strategies as st
@@ -30,12 +30,9 @@ from hypothesis.stateful import invariant as after_each_rule
 from kchaos.check.property import Property, Violation
 from kchaos.engine.inputs.decorators import eventually, invariant
 from kchaos.engine.simulation.cluster_view import ClusterView
-from kchaos.engine.simulation.session import Outcome
-from kchaos.engine.statemachine.definition import Definition, definition_of
+from kchaos.engine.statemachine.definition import MachineBase, definition_of
 from kchaos.engine.statemachine.failure import Broken, Undecided, type_for
-from kchaos.engine.statemachine.search import DEFAULT_CORPUS, explore
-from kchaos.engine.statemachine.searching import DEFAULT_STEPS
-from kchaos.engine.statemachine.stores import RERUNS
+from kchaos.engine.statemachine.search import explore
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.faults.catalog import faults_with
@@ -90,49 +87,13 @@ def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
     return type(f"{machine.__name__}.TestCase", (unittest.TestCase,), attributes)
 
 
-class ClusterMachine(RuleBasedStateMachine):
+class ClusterMachine(MachineBase, RuleBasedStateMachine):
     """Base class for state machines over a cluster, in memory or on a real etcd. See docs/applications/state-machines.md.
 
     A subclass specifies its ``manifests``, its ``faults`` (names and groups from `kchaos faults`, including user
     operations) and its properties (methods decorated with :func:`invariant` or :func:`eventually`). The built-in
-    properties are checked in every run too. ``Shop.TestCase`` is the test.
+    properties are checked in every run too. ``Shop.TestCase`` is the test. :class:`MachineBase` has all options.
     """
-
-    manifests: ClassVar[Sequence[str] | str] = ()
-    """Paths and globs relative to the class's file, or YAML text."""
-    context: ClassVar[Sequence[str] | str] = ()
-    """Objects that exist and are not under test, in the same form."""
-    faults: ClassVar[Sequence[str] | None] = None
-    """The faults to use. None means all faults of level 1, including drains, rollouts and scaling."""
-    topology: ClassVar[tuple[int, int] | str | None] = None
-    """(nodes, zones), or a file as for --topology. None means three zones and enough nodes for the requests."""
-    config: ClassVar[str] = ""
-    """A kchaos.yaml: assumptions, and findings that are accepted."""
-    fail_on: ClassVar[str] = "error"
-    """Lowest severity at which a built-in property fails the test. The class's own properties always do."""
-    one_at_a_time: ClassVar[bool | None] = None
-    """Whether each fault ends before the next starts. None chooses at random for each example."""
-    seed: ClassVar[int | None] = None
-    """Seed of the cluster and of the examples. None means 0 for the cluster and new examples each time."""
-    examples: ClassVar[int] = 50
-    steps: ClassVar[int] = DEFAULT_STEPS
-    """Most rules in one example."""
-    shrinks: ClassVar[int] = 100
-    """Tries for shrinking a failure, first for Hypothesis and then again for the shrinker of kchaos."""
-    corpus: ClassVar[str] = DEFAULT_CORPUS
-    """Folder for saved failures, relative to the current folder."""
-    store: ClassVar[str] = "memory"
-    """``memory``, or ``etcd`` for a new real etcd in each example. That has its own default faults and limits."""
-    etcd_backend: ClassVar[str | None] = None
-    """``process`` (the default) or ``containers``."""
-    etcd_members: ClassVar[int | None] = None
-    """1, 3 (the default) or 5."""
-    etcd_speed: ClassVar[float | None] = None
-    """Seconds on the cluster's clock per real second; 10 by default."""
-    etcd_binary: ClassVar[str | None] = None
-    etcd_image: ClassVar[str | None] = None
-    reruns: ClassVar[int] = RERUNS
-    """How often a failure on etcd is run again, to count how often it repeats."""
 
     workloads: Bundle[str] = Bundle("workloads")
     nodes: Bundle[str] = Bundle("nodes")
@@ -141,17 +102,14 @@ class ClusterMachine(RuleBasedStateMachine):
     under_way: Bundle[int] = Bundle("under_way")
     """Steps that can be undone, by index."""
 
-    _kchaos_subject: ClassVar[Definition]
-    _kchaos_idle: ClassVar[str] = ""
-    """Why the last search tested nothing; empty if it tested something."""
     TestCase = _TestCase()  # type: ignore[assignment]  # Hypothesis' own property has a type of its own
 
     def __init__(self) -> None:
         super().__init__()
-        self._subject: Definition = vars(self).get("_subject") or definition_of(type(self))
-        self._on_ended: Callable[[Trial, BaseException | None], None] = _require_verdict
-        self._on_broken: Callable[[Broken], None] = _ignore
-        self._on_finished: Callable[[Outcome], None] = _ignore
+        self._subject = vars(self).get("_subject") or definition_of(type(self))
+        self._on_ended = _require_verdict
+        self._on_broken = _ignore
+        self._on_finished = _ignore
         self._sequential = False
         self._may_wait = not self._subject.faults
         """Whether a step has run yet. Hypothesis disables rules at random, so some examples would only wait."""
@@ -165,14 +123,6 @@ class ClusterMachine(RuleBasedStateMachine):
         self._trial = cast("Trial", self._session) if subject.store.real else None
         if self._trial is not None:
             self._trial.start_clients()
-
-    @classmethod
-    def _with(cls, subject: Definition) -> Self:
-        """Return an instance on the store of ``subject``. The ``__init__`` of a subclass takes no arguments."""
-        instance = cls.__new__(cls)
-        instance._subject = subject
-        cls.__init__(instance)
-        return instance
 
     # -- building blocks for rules -------------------------------------------------------------------------------------
 

@@ -6,16 +6,12 @@ import os
 import re
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from kchaos.check.property import Property, Violation
 from kchaos.engine.campaign.examples import describe_step
 from kchaos.engine.results.saved_failure import FailureToSave, short_fingerprint, test_name_of
-from kchaos.engine.statemachine.definition import Definition
+from kchaos.engine.statemachine.definition import Definition, MachineBase
 from kchaos.scenario import Scenario
-
-if TYPE_CHECKING:
-    from kchaos.engine.statemachine.machine import ClusterMachine
 
 SUFFIX = ".scenario.json"
 
@@ -26,7 +22,7 @@ def key_of(machine: type) -> str:
 
 
 def to_save(
-    machine: type[ClusterMachine],
+    machine: type[MachineBase],
     subject: Definition,
     scenario: Scenario,
     prop: Property,

@@ -16,7 +16,6 @@ from contextlib import closing
 from functools import partial
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING
 
 import hypothesis
 import hypothesis.core
@@ -31,12 +30,18 @@ from kchaos.engine.results.replay_command import replay_command, replay_options
 from kchaos.engine.results.saved_failure import write
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import Outcome, run
-from kchaos.engine.statemachine.definition import Definition, NotCheckable, definition_of
+from kchaos.engine.statemachine.definition import (
+    DEFAULT_CORPUS,
+    DEFAULT_STEPS,
+    Definition,
+    MachineBase,
+    NotCheckable,
+    definition_of,
+)
 from kchaos.engine.statemachine.examples import Examples, Tried, run_example, try_example, warn_unless_portable
 from kchaos.engine.statemachine.failure import Broken
 from kchaos.engine.statemachine.report import SUFFIX, current_test, file_of, key_of, step_lines, title, to_save
 from kchaos.engine.statemachine.searching import (
-    DEFAULT_STEPS,
     BudgetSpent,
     Failed,
     Overrides,
@@ -50,11 +55,6 @@ from kchaos.engine.support.pool import Pool, in_order
 from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.scenario import load
-
-if TYPE_CHECKING:
-    from kchaos.engine.statemachine.machine import ClusterMachine
-
-DEFAULT_CORPUS = "kchaos-corpus"
 
 
 class _Search:
@@ -104,7 +104,7 @@ class _Search:
 
 
 def explore(
-    machine: type[ClusterMachine], settings: hypothesis.settings | None = None, wish: Overrides | None = None
+    machine: type[MachineBase], settings: hypothesis.settings | None = None, wish: Overrides | None = None
 ) -> None:
     """Replay a state machine's saved failures, then search for new ones.
 
@@ -129,7 +129,7 @@ def explore(
     warn_unless_portable()
     search = _Search(machine.shrinks, wish.seconds)
 
-    def make() -> ClusterMachine:
+    def make() -> MachineBase:
         search.begin()
         instance = machine._with(subject)
         instance._on_broken = search.take
@@ -186,7 +186,7 @@ def _on_workers(pool: Pool, examples: Examples, search: _Search, count: int) -> 
     return None
 
 
-def _replay_saved(machine: type[ClusterMachine], subject: Definition, paths: Sequence[Path]) -> None:
+def _replay_saved(machine: type[MachineBase], subject: Definition, paths: Sequence[Path]) -> None:
     """Replay saved failures on the current application and nodes."""
     __tracebackhide__ = True
     for path in paths:
@@ -223,7 +223,7 @@ def _worst(subject: Definition, outcome: Outcome) -> tuple[Property, Violation] 
 
 
 def _report_failure(
-    machine: type[ClusterMachine], subject: Definition, search: _Search, best: Broken, folder: Path
+    machine: type[MachineBase], subject: Definition, search: _Search, best: Broken, folder: Path
 ) -> str:
     """Confirm, shrink and save a failure, and return its report."""
     head = f"{subject.name} found after {search.examples} example{'s' if search.examples > 1 else ''}: "
@@ -273,7 +273,7 @@ def _story_lines(outcome: Outcome, violation: Violation) -> list[str]:
     return ["", "how it happened:", *(f"  {sentence}" for sentence in story(outcome.run, violation.object))]
 
 
-def _command(machine: type[ClusterMachine], subject: Definition, prop: Property, *places: Path) -> str:
+def _command(machine: type[MachineBase], subject: Definition, prop: Property, *places: Path) -> str:
     """Return the command that reproduces a failure on the current manifests. A class's own property needs pytest."""
     user_defined = any(claim.property.id == prop.id for claim in subject.claims)
     tests = [place for place in places if place.suffix == ".py"]
@@ -284,7 +284,7 @@ def _command(machine: type[ClusterMachine], subject: Definition, prop: Property,
     return replay_command(str(scenarios[0]), _input_options(machine, subject)) if scenarios else ""
 
 
-def _input_options(machine: type[ClusterMachine], subject: Definition) -> str:
+def _input_options(machine: type[MachineBase], subject: Definition) -> str:
     """Return the options that make `kchaos replay` read a class's files."""
 
     def found(names: Sequence[str] | str) -> tuple[str, ...]:

@@ -16,9 +16,7 @@ from kchaos.errors import HarnessError
 from kchaos.scenario import Scenario
 
 if TYPE_CHECKING:
-    from kchaos.engine.statemachine.machine import ClusterMachine
-
-DEFAULT_STEPS = 20
+    from kchaos.engine.statemachine.definition import MachineBase
 
 
 class Overrides(NamedTuple):
@@ -64,13 +62,13 @@ def size_of(scenario: Scenario) -> tuple[int, float]:
     return len(scenario.steps), scenario.budget.chaos_at_least_s
 
 
-def search_with(make: Callable[[], ClusterMachine], settings: hypothesis.settings) -> None:
+def search_with(make: Callable[[], MachineBase], settings: hypothesis.settings) -> None:
     """Run the state machine with at least half of its steps. Hypothesis often stops too early to find anything."""
     least = settings.stateful_step_count // 2
     run_state_machine_as_test(make, settings=settings, _min_steps=least)  # type: ignore[arg-type]  # any factory will do
 
 
-def profile(machine: type[ClusterMachine], base: hypothesis.settings | None) -> hypothesis.settings:
+def profile(machine: type[MachineBase], base: hypothesis.settings | None) -> hypothesis.settings:
     """Return the Hypothesis settings for a run, independent of the loaded profile.
 
     Under CI=1, Hypothesis loads a profile that generates the same examples every time, but a chaos test should keep

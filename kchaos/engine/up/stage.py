@@ -22,7 +22,6 @@ from kchaos.server.handler import OWN, Page
 
 if TYPE_CHECKING:
     from kchaos.engine.up.faults import Faults
-    from kchaos.engine.up_clusters.fleet import Fleet
 
 T = TypeVar("T")
 LONGEST_STEP_S = 3600
@@ -57,8 +56,8 @@ class Stage:
         """The option to blame for what cannot be had here."""
         self.together: Sequence[Stage] = (self,)
         """Those that have the same time: a change of speed, a pause and a step hold for all of them."""
-        self.fleet: Fleet | None = None
-        """With --clusters: all clusters and their entrance, one of which this is."""
+        self.fleet: object | None = None
+        """With --clusters: the ``Fleet`` that this belongs to. It is a layer above; only the dashboard reads it."""
         self.origin = life.booted.moment
         """Where the cluster of now has come from, in words, unless it has run since the start."""
         self.replayed = bool(life.booted.moment)
