@@ -1,1 +1,1 @@
-"""The web pages of `kchaos up`: sign-in, what a user may see, and the buttons."""
+"""The web dashboard of `kchaos up`: sign-in, pages and actions."""

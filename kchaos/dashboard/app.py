@@ -1,4 +1,4 @@
-"""The web application: who gets in, and how pages and buttons are answered."""
+"""The dashboard's web application: sign-in, routing, and the handling of pages and forms."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The cluster's time: the bar above each page, its buttons, and the moments to go back to."""
+"""The time controls above each page: pause, speed, step, and saved moments to go back to."""
 
 from __future__ import annotations
 

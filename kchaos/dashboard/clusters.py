@@ -1,4 +1,4 @@
-"""The entrance's pages of all clusters. Who may read an object at the entrance sees it over all of them.
+"""The pages of `kchaos up --clusters`. Whoever may read an object at the entrance sees it in all clusters.
 
 The modules of several clusters are imported within the functions, so that the dashboard of one does without them.
 """

@@ -1,4 +1,4 @@
-"""The logs of pods, and of the components that are none."""
+"""The log pages: for pods, and for components that do not run as pods."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ NAMED, NAMED_IN_ALL = 24, 200
 
 
 class _Place(NamedTuple):
-    """A node. Who may not list nodes knows only its name, from their pods."""
+    """A node. A user who may not list nodes sees only its name, taken from their pods."""
 
     name: str
     state: State

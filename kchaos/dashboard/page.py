@@ -19,7 +19,7 @@ Values = Mapping[str, Any]
 
 
 class Refused(Exception):
-    """A page or a button that can't be had. Its text is shown as a sentence; a button's on the page ``to``."""
+    """A page or action is refused. The text is shown to the user; for an action, on the page ``to``."""
 
     def __init__(self, text: str, status: int = 403, to: str = "") -> None:
         super().__init__(text)
@@ -139,14 +139,14 @@ class Document:
 
 
 class Done(NamedTuple):
-    """What a button did, and where it leads: by default back to its page."""
+    """The result of an action: a message, and where to redirect. The default is back to its page."""
 
     text: str = ""
     to: str = ""
 
 
 class Shown(NamedTuple):
-    """A button's answer that has no address, and is not updated."""
+    """The result of an action as a page of its own, without a URL or live updates."""
 
     template: str
     values: Values

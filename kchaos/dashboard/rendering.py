@@ -67,7 +67,7 @@ def script() -> str:
 
 
 class Renderer:
-    """The templates of this package."""
+    """Renders the Jinja templates of this package."""
 
     def __init__(self, pages: Sequence[Page]) -> None:
         self._navigation = [one for one in pages if one.nav]

@@ -1,4 +1,4 @@
-"""The dashboard's socket. Its libraries are imported at the first request, so that no start waits for them."""
+"""The dashboard's HTTP server. The web libraries are imported at the first request, to keep startup fast."""
 
 from __future__ import annotations
 

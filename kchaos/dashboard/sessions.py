@@ -1,4 +1,4 @@
-"""Signed-in browsers. A cookie names a session, which holds the credential; that is checked anew each time."""
+"""Browser sessions. A cookie names a session, whose credential is checked again at each request."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MAX_SESSIONS = 1000
 
 
 class Notice(NamedTuple):
-    """A sentence for the next page."""
+    """A message to show on the next page."""
 
     text: str
     refused: bool = False
@@ -27,14 +27,14 @@ class Notice(NamedTuple):
 
 @dataclass
 class Session:
-    """One browser."""
+    """One signed-in browser."""
 
     credential: Credential
     notices: deque[Notice] = field(default_factory=lambda: deque(maxlen=5))
 
 
 class SignedOut(Exception):
-    """Nobody is signed in. The text says why, unless nobody was."""
+    """The request has no valid session. The text says why, and is empty if it never had one."""
 
 
 class Sessions:

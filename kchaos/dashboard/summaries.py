@@ -1,4 +1,4 @@
-"""What lists need of each object: its state, its place in the order, and the text that a filter searches."""
+"""Summarises objects for lists: state, sort key, and the text that the filter searches."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class State(NamedTuple):
 
 
 class Summary(NamedTuple):
-    """One object."""
+    """The summary of one object."""
 
     order: tuple[Any, ...]
     table: str
@@ -117,7 +117,7 @@ def summary_of(table: str, key: str, obj: Obj) -> Summary:
 
 
 class Summaries:
-    """Keeps summaries, so that an update costs little more than what has changed."""
+    """Caches summaries, so that an update recomputes only those of changed objects."""
 
     def __init__(self) -> None:
         self._known: dict[str, dict[str, Summary]] = {}

@@ -43,7 +43,7 @@ class Paged(NamedTuple, Generic[T]):
 
 
 class Table(NamedTuple):
-    """Rows by a key that stays."""
+    """A table whose rows have stable keys."""
 
     headers: Sequence[str]
     rows: Mapping[str, Sequence[Cell]]

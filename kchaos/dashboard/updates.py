@@ -17,7 +17,7 @@ SHARE = 0.1
 
 
 class Updates:
-    """The streams of one dashboard."""
+    """The event streams of one dashboard's open pages."""
 
     def __init__(self, renderer: Renderer) -> None:
         self._renderer = renderer

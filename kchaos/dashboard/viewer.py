@@ -1,4 +1,4 @@
-"""Who looks at a page, and what the cluster's authorisers let them see. Pages read objects only through this.
+"""The signed-in user's view of the cluster, filtered by its authorisers. Pages read objects only through this.
 
 It reads the store and not an API server, so it works while they are down. Times are on the cluster's clock.
 """

@@ -1,1 +1,1 @@
-"""The topology of the network, and the ways of a request. The models decide; this package asks them and explains."""
+"""The network page: the topology and the paths of a request. It explains what the models decide."""

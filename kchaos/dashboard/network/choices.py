@@ -1,4 +1,4 @@
-"""What a viewer can send a request from and to, and how an address names it."""
+"""The sources and destinations that a viewer can choose for a request, and their form in the URL."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Option = tuple[str, str]
 
 
 class Options(NamedTuple):
-    """A group in a list."""
+    """A labelled group of options in a drop-down list."""
 
     label: str
     options: list[Option]

@@ -1,4 +1,4 @@
-"""Lays out the topology: a row for each host, the ways of a request to the left, and the links to the right."""
+"""Lays out the topology: a row for each host, a request's paths on the left, the links on the right."""
 
 from __future__ import annotations
 

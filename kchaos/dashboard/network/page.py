@@ -28,7 +28,7 @@ TROUBLES = 20
 
 
 class Asked(NamedTuple):
-    """What the address asks for, as far as it exists, and the ways or why there are none."""
+    """The request that the URL selects, with its paths or the reason why it has none."""
 
     target: str = ""
     source: Source | None = None

@@ -1,4 +1,4 @@
-"""The tables of a running cluster, as far as requests to one Service meet them."""
+"""The network state of a running cluster that affects requests to one Service."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Follows a request to the host of an Ingress or HTTPRoute, by the model of the way in."""
+"""Traces a request to the host of an Ingress or HTTPRoute through the ingress model."""
 
 from __future__ import annotations
 

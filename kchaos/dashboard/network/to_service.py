@@ -36,11 +36,11 @@ _ENDS = {"answered": ANSWERED, "refused": REFUSED}
 
 
 class NoWay(Exception):
-    """No request sets out. Its argument is a Phrase that says why."""
+    """The request cannot be sent at all. The argument is a Phrase that says why."""
 
 
 class Source(NamedTuple):
-    """``pod`` and a key, ``node`` and a name, or ``outside`` and the node at which it enters."""
+    """A request's origin: ``pod`` and a key, ``node`` and a name, or ``outside`` and the node where it enters."""
 
     kind: str
     name: str

@@ -26,7 +26,7 @@ ODD = 5
 
 
 class Trouble(NamedTuple):
-    """What is wrong between two groups of hosts. ``kind`` is ``cut`` or ``slow``."""
+    """A network fault between two groups of hosts. ``kind`` is ``cut`` or ``slow``."""
 
     kind: str
     here: Sequence[str]

@@ -1,4 +1,4 @@
-"""The ways of a request, as the page tells them."""
+"""The paths that a request can take, as the network page shows them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ APART = 8
 
 
 class Hop(NamedTuple):
-    """One step on a way. ``ends`` marks the one at which it fails."""
+    """One step of a path. ``ends`` marks the step at which the request fails."""
 
     name: str
     text: Phrase
@@ -21,7 +21,7 @@ class Hop(NamedTuple):
 
 
 class Way(NamedTuple):
-    """The ``share`` of the requests that takes the same ``hops``. ``alike`` is equal for ways that end alike."""
+    """One path: its ``hops``, and the ``share`` of requests on it. Paths with the same result have equal ``alike``."""
 
     share: float
     end: str
@@ -33,7 +33,7 @@ class Way(NamedTuple):
 
 
 class Trace(NamedTuple):
-    """The ``hops`` that all ways have in common, and the ways from there. ``node`` is where the request sets out."""
+    """The ``hops`` that all paths share, and the paths from there. The request starts on ``node``."""
 
     hops: tuple[Hop, ...]
     ways: tuple[Way, ...]

@@ -1,4 +1,4 @@
-"""The runs that a dashboard knows. It forgets the oldest that have ended, to stay within its bounds."""
+"""The runs shown on a dashboard. The oldest finished runs are dropped to limit memory."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ SILENT_S = 6 * HEARTBEAT_S
 
 @dataclass(slots=True)
 class Run:
-    """Times are on the board's clock."""
+    """One run with its progress and files. Times are on the board's clock."""
 
     id: str
     began_s: float
@@ -46,7 +46,7 @@ class Run:
 
 
 class Board:
-    """``runs`` has the oldest first. Its methods raise InvalidScenario."""
+    """Stores the runs, oldest first. Its methods raise InvalidScenario."""
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
         self.now = now

@@ -1,4 +1,4 @@
-"""The process that takes the news of one command to the cluster. It prints only why it has failed."""
+"""The helper process that sends a command's progress to the cluster. It prints only errors."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def _ends(load: Load, run: str) -> bool:
 
 
 class _Inbox:
-    """Reads on while the cluster is slow."""
+    """Buffers updates on a thread, so that a slow cluster never blocks the sender."""
 
     def __init__(self, whole: str, if_killed: str) -> None:
         self._load: Load = {}

@@ -1,4 +1,4 @@
-"""What a run tells the dashboard, and where.
+"""The format of the progress that a run publishes to the dashboard.
 
 ``PATCH /kchaos/runs/ID`` has the fields of :class:`News` that have changed. ``PUT /kchaos/runs/ID/FILE`` has a file in
 gzip. The dashboard never opens a path that a run names.

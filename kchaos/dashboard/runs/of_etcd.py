@@ -1,4 +1,4 @@
-"""The news of a real etcd: its members, faults and operations as they are recorded, and the result of `kchaos etcd`."""
+"""Publishes the progress of a run on a real etcd: members, faults, operations, and the result."""
 
 from __future__ import annotations
 

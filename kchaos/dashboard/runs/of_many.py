@@ -1,4 +1,4 @@
-"""The news of `kchaos run --all`, and of a sweep of writes."""
+"""Publishes the progress of `kchaos run --all`, and of a sweep of writes."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _NO_SCENARIO = Moment(note="This sweep compares end states and saves no scenario
 
 
 class RepositoryNews:
-    """Each application is a run of its own, whose process sends its parcels through this one."""
+    """Shows each application as a separate run, and relays the updates of its process."""
 
     def __init__(self, publisher: Publisher, total: int) -> None:
         self._publisher = publisher

@@ -1,4 +1,4 @@
-"""The news of `kchaos operator`. The values of Secrets are hidden as in its reports."""
+"""Publishes the progress of `kchaos operator`. The values of Secrets are hidden as in its reports."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _TONES = {"held": "pass", "problem": "fail", "healed late": "warning"}
 
 
 class OperatorNews:
-    """``listener`` passes all on to ``inner``."""
+    """Publishes a campaign's progress. ``listener`` also forwards each call to ``inner``."""
 
     def __init__(self, publisher: Publisher, inner: Listener) -> None:
         self._publisher, self._inner = publisher, inner

@@ -1,4 +1,4 @@
-"""The news of `kchaos run` on one application."""
+"""Publishes the progress of `kchaos run` on one application."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def found_of(one: Finding, moment: Moment, details: Sequence[str] = ()) -> Found
 
 
 class Rate:
-    """Counts what is done, and how fast."""
+    """Counts finished work and measures its rate."""
 
     def __init__(self) -> None:
         self.done = 0

@@ -33,7 +33,7 @@ _ENDS = {
 
 
 class Standing(NamedTuple):
-    """How a run stands, as both pages say it."""
+    """The status of a run, for the list and for its own page."""
 
     run: Run
     state: str

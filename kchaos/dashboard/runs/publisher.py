@@ -1,4 +1,4 @@
-"""What a run uses to tell its news."""
+"""Publishes progress to the dashboard."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ LONGEST = 2000
 
 
 class Parcel(NamedTuple):
-    """Values of a run that replace earlier ones: its ``news``, or by name its ``files`` (paths) or ``texts``."""
+    """One update of a run. It replaces earlier values: ``news``, or by name ``files`` (paths) or ``texts``."""
 
     run: str
     part: str

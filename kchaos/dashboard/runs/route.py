@@ -1,4 +1,4 @@
-"""The endpoint to which runs send their news. Like that for faults, it works while the API servers are down."""
+"""The endpoint that receives the progress of runs. It works while the API servers are down."""
 
 from __future__ import annotations
 

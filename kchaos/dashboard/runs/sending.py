@@ -1,4 +1,4 @@
-"""Gets a run's news to the running `kchaos up`, without ever waiting for it between start and end.
+"""Sends a run's progress to the running `kchaos up`. It blocks only at the start and at the end.
 
 A process of its own sends them. A thread would keep workers from being forked, and could not say that the run was
 killed.
@@ -30,7 +30,7 @@ Say = Callable[[str], None]
 
 
 class _Courier:
-    """The pipe to that process. If the cluster goes away, it says so once and does nothing more."""
+    """The pipe to the helper process. If the cluster goes away, it warns once and stops sending."""
 
     def __init__(self, kubeconfig: Path, run: str, if_killed: str, warn: Say) -> None:
         self._warn = warn

@@ -1,4 +1,4 @@
-"""What is really the case with machines and the control plane, whatever the API shows."""
+"""The true state of the machines and the control plane, which the API may not show."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Facts, the lines that equal facts are merged into, and a bounded journal of lines."""
+"""The story's data: facts, the lines that merge similar facts, and a journal of limited length."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Shift(NamedTuple):
 
 
 class Sort(NamedTuple):
-    """What equal facts have in common.
+    """The type of a fact. Facts of one type are merged into a line.
 
     ``text`` is ours, never a user's. In it ``{them}`` stands for the objects, ``{who}`` for ``actor``, ``{detail}`` for
     ``detail``, and ``[is|are]`` for one of two words. The viewer must be allowed to list ``table``, and ``also``.
@@ -68,7 +68,7 @@ class Fact(NamedTuple):
 
 @dataclass(slots=True)
 class Group:
-    """The objects of a line in one namespace, which is what a viewer sees all or nothing of."""
+    """A line's objects in one namespace. A viewer sees either all of them or none."""
 
     notes: dict[str, Phrase | Shift] = field(default_factory=dict)
     owners: dict[str, None] = field(default_factory=dict)
@@ -76,7 +76,7 @@ class Group:
 
 @dataclass(slots=True)
 class Line:
-    """Equal facts from ``first_s`` to ``last_s`` on the world's clock. ``cause`` numbers the cause that it is."""
+    """Similar facts from ``first_s`` to ``last_s`` on the world's clock. If it is a cause, ``cause`` is its number."""
 
     number: int
     sort: Sort
@@ -111,7 +111,7 @@ class Line:
 
 
 class Journal:
-    """Lines in the order of their beginnings."""
+    """The lines of a story, ordered by start time."""
 
     def __init__(self) -> None:
         self.lines: deque[Line] = deque()

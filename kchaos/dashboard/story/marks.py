@@ -1,4 +1,4 @@
-"""The facts in one mark. Most are told in the words of the reports."""
+"""Turns a mark of the history into story facts, mostly in the wording of the reports."""
 
 from __future__ import annotations
 

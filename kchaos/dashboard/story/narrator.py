@@ -1,4 +1,4 @@
-"""Listens to a served cluster from its start, and keeps the journal of its story."""
+"""Watches a served cluster from its start, and writes what happens to the story's journal."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _MAX_REMEMBERED = 1000
 
 
 class Kept(NamedTuple):
-    """What a saved moment has of the story."""
+    """The story's state in a saved moment."""
 
     journal: Journal
     failing: Mapping[Target, Failing]
@@ -51,7 +51,7 @@ class Kept(NamedTuple):
 
 
 class Story:
-    """The narrator of a stage's cluster of now; None while that is an API server alone."""
+    """Holds the narrator of the current cluster, or None if only an API server is served."""
 
     def __init__(self, stage: Stage) -> None:
         self.narrator: Narrator | None = None
@@ -63,7 +63,7 @@ class Story:
 
 
 class Narrator:
-    """Call it outside the cluster's loop. What the recorder holds already, as after a replay, is told too."""
+    """Records a cluster's story, including earlier history, as after a replay. Call it outside the cluster's loop."""
 
     def __init__(self, cluster: Cluster, real_s: Callable[[], float], kept: Kept | None = None) -> None:
         self._cluster, self._real_s = cluster, real_s

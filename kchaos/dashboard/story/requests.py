@@ -1,4 +1,4 @@
-"""Sends the model's requests to the Services of a served cluster, and tells when they fail and stop failing."""
+"""Probes the Services of a served cluster with simulated requests, and reports failures and recoveries."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ Target = tuple[str, str]
 
 
 class Failing(NamedTuple):
-    """Since when requests fail, which share of them does now, the main reasons, and the least since it was told."""
+    """An ongoing failure: its start, the failing share, the main reasons, and the lowest share since reported."""
 
     since_s: float
     share: float
@@ -78,7 +78,7 @@ def failure(target: Target, failing: Failing) -> Fact:
 
 
 class Requests:
-    """``tell`` takes a time and a fact. ``failing`` is what fails at the start."""
+    """Probes the Services. ``tell`` takes a time and a fact. ``failing`` is what fails at the start."""
 
     def __init__(
         self, cluster: Cluster, tell: Callable[[float, Fact], None], failing: Mapping[Target, Failing]

@@ -1,4 +1,4 @@
-"""What a cluster is waiting for now. The times are those of the models' own timers, and are not worked out again."""
+"""Lists what a cluster is waiting for. The times are read from the models' own timers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from kchaos.models.node.runtime import ContainerRuntime
 
 
 class Wait(NamedTuple):
-    """What will happen in ``left_s`` seconds, or with None, what waits for no time."""
+    """Something that will happen in ``left_s`` seconds. That is None if no timer is involved."""
 
     fact: Fact
     left_s: float | None

@@ -1,4 +1,4 @@
-"""Puts a line into words for one viewer. What they may not see is left out here, and nowhere else."""
+"""Formats a story line for one viewer. This is the only place that hides what they may not see."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The facts in one write to an object."""
+"""Turns a write to an object into story facts."""
 
 from __future__ import annotations
 

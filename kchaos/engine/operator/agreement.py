@@ -1,4 +1,4 @@
-"""How far the cluster that a controller has met agrees with a real Kubernetes. A wrong model makes false findings."""
+"""Reports how well the simulated cluster matches real Kubernetes in the parts that a controller has used."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A Case as a file. It has all that a run needs but the command's program and the values of Secrets."""
+"""Saves and loads a Case. The file has all that a run needs, except the program and the values of Secrets."""
 
 from __future__ import annotations
 

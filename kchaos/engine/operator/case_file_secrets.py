@@ -20,7 +20,7 @@ _VALUES = ("data", "stringData")
 
 
 class SecretFiles:
-    """Each file is read once, since a chart may make up other values each time."""
+    """Reads each file only once, since a chart may generate different values each time."""
 
     def __init__(self, setup: Setup, case: Path) -> None:
         self._setup, self._case = setup, case

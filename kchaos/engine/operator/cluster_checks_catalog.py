@@ -56,7 +56,7 @@ def meddles(write: Write) -> bool:
 
 
 class Weigher:
-    """Follows a run's writes, to tell what the controller is to blame for."""
+    """Follows a run's writes, to decide which violations the controller has caused."""
 
     def __init__(self, store: Store, stated: Mapping[str, Obj]) -> None:
         self._store = store

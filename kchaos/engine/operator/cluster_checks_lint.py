@@ -1,4 +1,4 @@
-"""The mistakes that `kchaos run` finds in manifests, looked for in the objects that a controller has made."""
+"""Runs the manifest checks of `kchaos run` on the objects that a controller has created."""
 
 from __future__ import annotations
 

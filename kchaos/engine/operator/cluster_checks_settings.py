@@ -1,4 +1,4 @@
-"""What kchaos.yaml says about a controller's runs, and the cluster that they get."""
+"""Reads the settings in kchaos.yaml for a controller's runs and their cluster."""
 
 from __future__ import annotations
 

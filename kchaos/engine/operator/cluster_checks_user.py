@@ -29,7 +29,7 @@ Finding = tuple[Property, Violation, bool]
 
 
 class UserChecks:
-    """Feed it each entry. ``exercised`` has the ids of the properties that were checked."""
+    """Checks the user's properties on each entry. ``exercised`` has the ids of those that were checked."""
 
     def __init__(self, declared: Sequence[Declared], store: Store, now: Callable[[], float]) -> None:
         self.exercised: dict[str, None] = {}

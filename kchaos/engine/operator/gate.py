@@ -1,4 +1,4 @@
-"""Stands between the HTTP layer and the cluster for one process of the controller: records, and lets faults strike."""
+"""A proxy between one controller process and the cluster: records its requests, and applies faults to them."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ INITIAL_END = {"k8s.io/initial-events-end": "true"}
 
 
 class Striker(Protocol):
-    """The faults of a run. Either method may raise the ApiError to answer with."""
+    """The hooks that inject faults into requests. Either method may raise the ApiError to answer with."""
 
     def before(self, call: Call) -> None:
         """Act on a request before the cluster gets it."""

@@ -121,7 +121,7 @@ class InProcess:
 
 
 class _Connections:
-    """Tells one start where its thread connects to, and the threads that have begun since."""
+    """Reports the connections of a controller's thread, and of the threads started since."""
 
     def __init__(self) -> None:
         self._owner: tuple[Threaded, set[threading.Thread]] | None = None
@@ -161,7 +161,7 @@ class _Lines(logging.Handler):
 
 
 class Threaded:
-    """One start of a function. ``prepare`` is called first, on its thread."""
+    """A controller function that runs on a thread. ``prepare`` is called first, on that thread."""
 
     def __init__(self, function: Function, kubeconfig: str, prepare: Callable[[], None] = lambda: None) -> None:
         self._function, self._kubeconfig, self._prepare = function, kubeconfig, prepare

@@ -1,4 +1,4 @@
-"""Makes a Setup of the options and files of `kchaos operator`."""
+"""Builds a Setup from the options and files of `kchaos operator`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Chooses what of an install manifest is applied before the controller starts."""
+"""Selects the objects of an install manifest to apply before the controller starts."""
 
 from __future__ import annotations
 

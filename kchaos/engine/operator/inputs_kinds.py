@@ -1,4 +1,4 @@
-"""The kinds that a run knows, built in or defined, and what the API server would say to an object of one."""
+"""The built-in and custom kinds of a run, and the validation of objects against them."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _OF_THE_SERVER = ("resourceVersion", "uid", "managedFields", "creationTimestamp"
 
 
 class Kinds:
-    """With ``mutated``, a webhook may complete an object, so its schema is not held against it."""
+    """The known kinds. With ``mutated``, a webhook may complete an object, so its schema is not enforced."""
 
     def __init__(self, definitions: Sequence[Manifest] = (), mutated: bool = False) -> None:
         self._mutated = mutated

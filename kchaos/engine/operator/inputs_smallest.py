@@ -1,4 +1,4 @@
-"""Makes the smallest valid object of a definition, for a run without samples."""
+"""Generates the smallest valid object of a CustomResourceDefinition, for a run without samples."""
 
 from __future__ import annotations
 

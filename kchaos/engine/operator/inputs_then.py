@@ -1,4 +1,4 @@
-"""Makes operations of the steps of --then. It follows what they do to each object, to check them before any run."""
+"""Turns the steps of --then into operations, and validates them before any run by tracking each object."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _HEAD = ("apiVersion", "kind", "metadata")
 
 
 class Script:
-    """The objects that the user has made so far."""
+    """Tracks the objects that the user's steps have created so far."""
 
     def __init__(
         self, kinds: Kinds, installed: Sequence[Obj], samples: Sequence[Obj], namespace: str, warn: Warn

@@ -1,4 +1,4 @@
-"""The order for one run, and how long it waits."""
+"""The specification of one run, and its timeouts."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ Linger = Callable[[Trace], Awaitable[bool]]
 
 
 class Pace(NamedTuple):
-    """What has been learnt of a controller's timing."""
+    """The measured timing of a controller."""
 
     pauses_s: tuple[float, ...] = ()
     """For each operation, the longest silence that it has ended with a change."""
@@ -66,7 +66,7 @@ class Pace(NamedTuple):
 
 
 class Job(NamedTuple):
-    """One run. Without a ``reference`` it learns, and waits longer."""
+    """What one run does. Without a ``reference`` it records one, and waits longer."""
 
     operations: tuple[Operation, ...]
     faults: tuple[Fault, ...] = ()

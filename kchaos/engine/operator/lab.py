@@ -1,4 +1,4 @@
-"""Decides where a controller's runs are made and how many at a time, and learns what it does without faults."""
+"""Schedules a controller's runs, limits how many run at once, and records its behaviour without faults."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ async def together(work: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
 
 
 class Known:
-    """What runs without faults have shown for one list of operations."""
+    """The baseline for one list of operations, from runs without faults."""
 
     def __init__(self, traces: Sequence[Trace]) -> None:
         self.traces = list(traces)
@@ -67,7 +67,7 @@ class Known:
 
 
 class Slot:
-    """The right to make one run. A run that lingers gives it to the next."""
+    """A concurrency slot for one run. A run that is only waiting releases it early."""
 
     def __init__(self, lab: Lab) -> None:
         self._lab, self._held = lab, lab.slots
@@ -92,7 +92,7 @@ class Slot:
 
 
 class Lab:
-    """Call :meth:`open` first, and :meth:`close` whatever happens."""
+    """Schedules runs. Call :meth:`open` first, and always call :meth:`close`."""
 
     def __init__(self, setup: Setup, jobs: int | None, launcher: Launcher | None) -> None:
         self._setup, self._launcher = setup, launcher

@@ -1,4 +1,4 @@
-"""Records what a trace lacks to be served as a cluster, and puts together the objects at a finding."""
+"""Reconstructs the cluster's objects at a finding, and records what a trace lacks for that."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The operations that are made up for samples when the user has written none. Pure and deterministic."""
+"""Generates operations on the samples when the user has written none. Pure and deterministic."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def patch_for(obj: Obj, path: FieldPath, value: Any) -> Obj:
 
 
 class Generated(NamedTuple):
-    """What follows the creation of the samples, and the fields that none of it changes."""
+    """The operations after the samples are created, and the fields that none of them changes."""
 
     operations: list[Operation]
     left_out: list[str]
@@ -122,7 +122,7 @@ def _in_turns(objects: Sequence[Obj], kinds: Kinds) -> Iterator[tuple[Obj, Field
 
 
 class _Plan:
-    """The changes so far, and what they have made of the samples."""
+    """The changes planned so far, and the samples after them."""
 
     def __init__(self, objects: Sequence[Obj], kinds: Kinds) -> None:
         self.operations: list[Operation] = []

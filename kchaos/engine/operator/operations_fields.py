@@ -61,7 +61,7 @@ _TEMPLATES = {
 
 
 class Sort(IntEnum):
-    """What a change is about, the most telling first."""
+    """The category of a change, the most revealing first."""
 
     COUNT = 0
     IMAGE = 1

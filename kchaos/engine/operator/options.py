@@ -1,4 +1,4 @@
-"""How much a campaign on a controller tries, and what it tells its caller meanwhile."""
+"""The options of a campaign on a controller, and its progress callbacks."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ GROUPS = {**FAMILIES, "none": (), "all": tuple(KINDS)}
 
 
 class Options(NamedTuple):
-    """``budget`` is None for all crash points and :data:`OTHERS`; one without limits means all there is."""
+    """How much to try. ``budget`` None means all crash points and :data:`OTHERS`; one without limits, everything."""
 
     kinds: frozenset[str] = frozenset(KINDS)
     budget: BudgetOption | None = None
@@ -63,7 +63,7 @@ def _kinds(names: Sequence[str]) -> frozenset[str]:
 
 
 class Listener(NamedTuple):
-    """Gets the news of a campaign."""
+    """Callbacks for a campaign's progress."""
 
     learnt: Callable[[Outcome], None] = lambda _: None
     """After the runs without faults."""

@@ -1,4 +1,4 @@
-"""All that a campaign on a controller has found out. ``result.py`` makes the published document of it."""
+"""The raw results of a campaign on a controller. ``result.py`` builds the published document from them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class Tried(NamedTuple):
-    """One run with faults. ``text`` says what struck; ``root`` is that of its worst problem."""
+    """One run with faults. ``text`` describes the faults; ``root`` is that of its worst problem."""
 
     faults: tuple[Fault, ...]
     ended: Literal["held", "problem", "healed late", "not reached", "not run"]

@@ -1,4 +1,4 @@
-"""Starts the controller's command, and ends it with all that it has started."""
+"""Starts the controller's command, and stops it together with its child processes."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _SET_CHILD_SUBREAPER = 36
 
 
 class Start(NamedTuple):
-    """What one start of a controller is given."""
+    """The inputs for starting a controller once."""
 
     kubeconfig: Path
     environment: Mapping[str, str]
@@ -42,7 +42,7 @@ class Start(NamedTuple):
 
 
 class Running(Protocol):
-    """One start of a controller. No method may block for long."""
+    """A started controller. No method may block for long."""
 
     def exit_code(self) -> int | None:
         """Return how it has ended by itself, negative for a signal; None while it runs."""
@@ -64,7 +64,7 @@ class Running(Protocol):
 
 
 class Launcher(Protocol):
-    """Starts a controller, again and again."""
+    """Starts a controller, as often as needed."""
 
     def start(self, start: Start) -> Running:
         """Raises InvalidScenario if it cannot be started."""

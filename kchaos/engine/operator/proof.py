@@ -1,4 +1,4 @@
-"""From a problem to its proof: the smallest case that shows it, repeated, and the same case without its faults."""
+"""Confirms a problem: shrinks it to the smallest case, repeats that, and runs it without faults as a control."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ REPLAY_PATIENCE_S = 10.0
 
 
 class _Trying(NamedTuple):
-    """Faults in the first operations of a reference."""
+    """A candidate case: faults within the first ``length`` operations of a reference."""
 
     known: Known
     length: int
@@ -62,7 +62,7 @@ def shown(known: Known, trace: Trace, root: Root) -> Problem | None:
 
 
 class Prover:
-    """Improves a proof step by step, so that it is whole whenever the campaign is interrupted."""
+    """Improves a proof step by step, so that it is valid whenever the campaign is interrupted."""
 
     def __init__(self, lab: Lab, known: Known, proof: Proof, patience_s: float) -> None:
         self._lab, self._known, self._proof, self._patience_s = lab, known, proof, patience_s

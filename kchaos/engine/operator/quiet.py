@@ -30,7 +30,7 @@ Ending = Literal["quiet", "wrong", "restless"]
 
 
 class Quiet:
-    """``tend`` is called at each look, and returns whether something is still to come, such as a start."""
+    """Waits for quiet. ``tend`` is called at each poll, and returns whether something is pending, such as a start."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""Builds the trace of a run, and knows when something last happened that was more than routine."""
+"""Records the trace of a run, and the time of its last activity that was not routine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a campaign must say about itself: what it could not try, and how the controller's waits have bounded it."""
+"""The caveats in a campaign's report: what it could not try, and how the controller's delays limited it."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ WEBHOOK_CERTIFICATES = "k8s-webhook-server"
 
 
 class Place(NamedTuple):
-    """Where runs are made."""
+    """What all runs need to start the controller: its launcher, certificates and network."""
 
     launcher: Launcher
     pki: Pki
@@ -42,7 +42,7 @@ class Place(NamedTuple):
 
 @dataclass(slots=True)
 class Replica:
-    """One start of the controller."""
+    """One started instance of the controller."""
 
     gate: Gate
     running: Running
@@ -54,7 +54,7 @@ class Replica:
 
 
 class Replicas:
-    """Starts and ends them. ``folder`` is the run's own."""
+    """Starts and stops the controller's replicas. ``folder`` is the run's own."""
 
     def __init__(
         self, setup: Setup, place: Place, folder: Path, live: Live, recording: Recording, views: Views

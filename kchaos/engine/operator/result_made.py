@@ -1,4 +1,4 @@
-"""What a controller has made, as manifests that `kchaos run` takes."""
+"""Exports the objects that a controller has created, as manifests for `kchaos run`."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ _NAMES = ("name", "namespace")
 
 
 class Hider:
-    """Knows the values of all Secrets that a campaign was given or has seen in its reported runs."""
+    """Redacts the values of all Secrets that a campaign was given or has seen in its reported runs."""
 
     def __init__(self, outcome: Outcome) -> None:
         given = [*outcome.setup.installed, *(obj for one in outcome.setup.operations for obj in one.objects)]

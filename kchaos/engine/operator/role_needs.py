@@ -1,4 +1,4 @@
-"""The rules that a controller needs in production, from what it has asked for with the samples."""
+"""Derives the RBAC rules that a controller needs in production from its requests during the runs."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def _unnamed(rule: Rule, lasting: set[str]) -> Rule:
 
 
 class _Scope:
-    """Tells the requests that would go to any namespace with a sample from those that always go to the same."""
+    """Separates requests that follow a sample's namespace from those that always go to the same namespace."""
 
     def __init__(self, setup: Setup, calls: Sequence[Call]) -> None:
         asked = [call for call in calls if call.asked is not None]

@@ -1,4 +1,4 @@
-"""Where runs are made: in worker processes, or in this one for a controller that lives here too."""
+"""Executes runs in worker processes, or in this process for an in-process controller."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ _MAIN = "import sys; sys.path += sys.argv[2:]; from kchaos.engine.operator.worke
 
 
 class NoOwnNetwork(HarnessError):
-    """This machine gives no network namespaces."""
+    """Network namespaces are not available on this machine."""
 
 
 class Runner(Protocol):
-    """Makes as many runs at a time as it is given."""
+    """Executes runs, with no limit of its own on how many at once."""
 
     async def run(self, job: Job, linger: Linger) -> Trace:
         """Make a run. Raises KchaosError."""

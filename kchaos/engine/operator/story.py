@@ -1,4 +1,4 @@
-"""Tells how a finding came about, in a few numbered sentences. It needs only the traces."""
+"""Explains a finding in a few numbered sentences, from the traces alone."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _SKIPPING = ("missed-events", "downtime")
 
 
 class _Sentence(NamedTuple):
-    """``spare`` is higher for a sentence that a long story can better do without."""
+    """A sentence of a story. Those with a higher ``spare`` are dropped first from a long one."""
 
     t: float
     text: str

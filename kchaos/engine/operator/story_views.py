@@ -1,4 +1,4 @@
-"""Answers two questions about any moment of a run: what was true, and what the controller had been told."""
+"""Looks up, for any moment of a run, the true state and the state that the controller had seen."""
 
 from __future__ import annotations
 
@@ -157,7 +157,7 @@ class Past:
 
 
 class Twin(Past):
-    """A run with which another is compared. Its generated names would mean nothing in that one's story."""
+    """A run for comparison. Its generated names are masked, since they differ from the other run's."""
 
     def name(self, table: str, key: str) -> str:
         """Return ``Pod default/a-*`` for a generated name."""

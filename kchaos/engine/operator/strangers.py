@@ -1,4 +1,4 @@
-"""What others do to a controller's objects: another client, a drain, a power cut."""
+"""External interference with a controller's objects: another client, a drain, a power cut."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _CLIENT = Identity(STRANGER, USER.groups, STRANGER)
 
 
 class Act(NamedTuple):
-    """Something to do. If it lasts, it must not be undone while ``holds`` is true."""
+    """One external action and how to undo it. It must not be undone while ``holds`` is true."""
 
     text: str
     do: Callable[[], Awaitable[None]]
@@ -47,7 +47,7 @@ def foreign_change(resource: str, obj: Obj) -> tuple[str, Obj] | None:
 
 
 class Strangers:
-    """The others in one run."""
+    """The external actors of one run."""
 
     def __init__(self, live: Live, recording: Recording) -> None:
         self._live, self._recording, self._store = live, recording, recording.store

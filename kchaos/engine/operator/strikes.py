@@ -1,4 +1,4 @@
-"""Carries out the faults of one run: at a request, before an operation, or when all is quiet."""
+"""Injects the faults of one run: at a request, before an operation, or when the cluster is quiet."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class _Lasting:
 
 
 class Strikes:
-    """The ``Striker`` of a run."""
+    """Injects a run's faults. It implements ``Striker``."""
 
     def __init__(
         self, faults: tuple[Fault, ...], recording: Recording, views: Views, replicas: Replicas, strangers: Strangers

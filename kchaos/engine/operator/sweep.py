@@ -1,4 +1,4 @@
-"""Tries one fault after another, and tells a wrong end state from one that the controller is slow to mend."""
+"""Tries each fault in turn, and distinguishes a wrong end state from a slow recovery."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ Root = tuple[str, str]
 
 
 class Sighting(NamedTuple):
-    """A run that has shown a problem. It has no ``faults`` if the problem came before they struck."""
+    """A run that has shown a problem. It has no ``faults`` if the problem came before their injection."""
 
     problem: Problem
     faults: Faults
@@ -56,7 +56,7 @@ class _Doubt:
 
 @dataclass(slots=True)
 class _Attempt:
-    """What has become of a run at a wrong end state."""
+    """The state of a run that has reached a wrong end state."""
 
     run: asyncio.Future[Trace] = field(init=False)
     so_far: Trace | None = None
@@ -65,7 +65,7 @@ class _Attempt:
 
 
 class Sweep:
-    """``sighted`` gets each problem that stands, ``finished`` each run; ``spent`` says if it is too late for one."""
+    """Runs the faults. ``sighted`` gets each lasting problem, ``finished`` each run; ``spent`` says if time is up."""
 
     def __init__(
         self,

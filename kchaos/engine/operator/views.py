@@ -1,4 +1,4 @@
-"""The controller's watches, and the faults of its view.
+"""The controller's watches, and the faults that make its cache stale.
 
 They break no promise of the API: a watch keeps its order and skips nothing unless it ends, and only reads at
 resourceVersion 0 are stale (kubernetes.io/docs/reference/using-api/api-concepts/#resource-versions).

@@ -1,4 +1,4 @@
-"""A process that makes one run after another, each as its parent orders. It ends when its input does."""
+"""A worker process that executes the runs its parent sends. It exits when its input closes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The jobs that wait for a worker: how many of them make one task, and what happens when a task is lost."""
+"""The queue of jobs for the workers: batches them into tasks, and handles lost tasks."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class Task:
 
 
 class Backlog:
-    """The jobs in the order of their submission, and the tasks that are out."""
+    """The waiting jobs in order of submission, and the running tasks."""
 
     def __init__(self) -> None:
         self._jobs: deque[Job] = deque()

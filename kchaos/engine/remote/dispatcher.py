@@ -59,7 +59,7 @@ class _Worker:
 
 
 class Dispatcher:
-    """All its methods run on one event loop. Other threads may read ``size`` and ``usable``."""
+    """Sends tasks to the workers. Runs on one event loop; other threads may read ``size`` and ``usable``."""
 
     def __init__(self, address: str, wait_s: float, say: Callable[[str], None]) -> None:
         self._address, self._say = address, say

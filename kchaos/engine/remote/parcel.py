@@ -1,4 +1,4 @@
-"""Packs a shared object for workers that have none of the user's files: the user's code travels inside it."""
+"""Serialises a shared object together with the user's code, for workers that lack the user's files."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def _installed_in(path: tuple[str, ...]) -> list[Path]:
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle brings no types
-    """Pickles the functions and classes of the user's own modules by value, and notes what it comes across."""
+    """Pickles the functions and classes of the user's own modules by value, and records what it has seen."""
 
     def __init__(self) -> None:
         self._out = io.BytesIO()

@@ -1,4 +1,4 @@
-"""The pool on a Dask cluster, as its caller's thread sees it. A thread of its own keeps the workers busy."""
+"""A worker pool on a Dask cluster, with a blocking interface. A background thread feeds the workers."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _NOISY = ("distributed", "tornado")
 
 
 class ClusterLost(KeyboardInterrupt):
-    """The cluster cannot go on. As an interrupt, it makes callers stop and keep what they have found."""
+    """The Dask cluster is lost. It is an interrupt, so that callers stop and keep their findings."""
 
 
 class _Sent(Deferred[A]):

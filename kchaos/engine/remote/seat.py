@@ -1,4 +1,4 @@
-"""What runs in a Dask worker: it tells which kchaos it has, keeps a shared object, and runs jobs on it."""
+"""The code that runs in a Dask worker: reports its kchaos version, holds a shared object, and runs jobs."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def first_line(error: BaseException) -> str:
 
 
 class Seat:
-    """A shared object on one worker. Dask keeps it as the result of a task, so it goes when its client does."""
+    """A shared object on one worker. Dask holds it as a task result, and frees it when the client disconnects."""
 
     def __init__(self, parcel: bytes) -> None:
         self._parcel = parcel

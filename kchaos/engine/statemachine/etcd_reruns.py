@@ -40,7 +40,7 @@ class Tally(NamedTuple):
 
 
 class Reruns:
-    """Runs scenarios until something stops it. That is kept in ``stopped``, so that no finding is lost to it."""
+    """Reruns scenarios. An error or interrupt is kept in ``stopped`` and not raised, so no finding is lost."""
 
     def __init__(self, start: Callable[[Scenario], Trial], counts: Counts, ident: str = "") -> None:
         """With ``ident``, only violations of that property count."""

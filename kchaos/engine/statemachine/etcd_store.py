@@ -46,7 +46,7 @@ _ARGUMENTS = {"etcd-kill-loop": {"times": 3, "serving_ms": 500}}
 
 
 class Histories(NamedTuple):
-    """All that is known of a real run, which cannot be made again."""
+    """The recorded histories of a run on etcd. They are kept because such a run cannot be reproduced."""
 
     run: Run
     etcd_run: Run
@@ -164,7 +164,7 @@ class Trial(EtcdSession):
 
 
 class EtcdStore(Store):
-    """The store etcd."""
+    """The store that runs each test on a real etcd."""
 
     real = True
     subfolder = "etcd"

@@ -56,7 +56,7 @@ class Examples(NamedTuple):
 
 
 class Tried(NamedTuple):
-    """What a worker says of an example. Its caller runs one with an error again, and shrinks it."""
+    """The result of an example on a worker. If it has an error, the caller reruns and shrinks it."""
 
     injected: bool
     error: str = ""

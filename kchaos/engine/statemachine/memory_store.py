@@ -23,7 +23,7 @@ from kchaos.scenario import Scenario, Step
 
 
 class Store:
-    """What a test does differently on each store. This class is the store in memory."""
+    """The in-memory store, and the base class of the others."""
 
     real = False
     members = 0

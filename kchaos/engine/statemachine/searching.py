@@ -1,4 +1,4 @@
-"""What the searches on both stores share: options, the ways they end, and the settings of Hypothesis."""
+"""Shared by the searches in memory and on etcd: options, exceptions, and Hypothesis settings."""
 
 from __future__ import annotations
 

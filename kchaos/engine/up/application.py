@@ -1,4 +1,4 @@
-"""What a served cluster is made of: its nodes, how containers behave, and the objects to apply at the start."""
+"""The inputs of a served cluster: its nodes, how containers behave, and the objects to apply at the start."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ NODES = 3
 
 
 class Application(NamedTuple):
-    """A cluster without files or settings has no ``system``: the modules that read those take long to import."""
+    """A cluster's inputs. Without files or settings there is no ``system``, which saves slow imports."""
 
     topology: Topology
     constants: Constants = Constants()

@@ -30,7 +30,7 @@ MAX_ANNOTATION = 200_000
 
 
 class Applier:
-    """Objects without a namespace go into ``namespace``."""
+    """Applies objects to a cluster. Those without a namespace go into ``namespace``."""
 
     def __init__(self, live: Live, namespace: str, warn: Callable[[str], None]) -> None:
         self._live = live

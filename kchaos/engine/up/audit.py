@@ -48,7 +48,7 @@ def _without_nulls(tree: object) -> object:
 
 
 class _File:
-    """Gets one write for each event, so that a reader never waits for a line. A full disk stops no request."""
+    """The audit file. Each event is written at once, and a full disk fails no request."""
 
     def __init__(self, path: Path, descriptor: int, warn: Callable[[str], None]) -> None:
         self._path, self._descriptor, self._warn = path, descriptor, warn

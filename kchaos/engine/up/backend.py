@@ -1,4 +1,4 @@
-"""Carries the requests of real clients into the simulated network, from the user's host, and the answers back.
+"""Passes the requests of real clients into the simulated network, and returns the responses.
 
 Like a load balancer, it turns to the next API server if one refuses the connection.
 """
@@ -40,7 +40,7 @@ _PUT_OFF = (ApiServer._update_cache, ApiServer._hold, ApiServer._respond)
 
 @dataclass(slots=True)
 class _Call:
-    """A request or a watch, and the server that has it."""
+    """A request or a watch in progress, and the API server that handles it."""
 
     message: tuple[str, int, Request]
     server: str = ""

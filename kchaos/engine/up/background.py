@@ -1,4 +1,4 @@
-"""A served cluster on a thread of its own, at an address that stays the same while the clusters behind it change."""
+"""Serves a cluster on a background thread, at an address that stays the same when the cluster is replaced."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Points the Kubernetes clients of this process, and the programs that it starts, at a cluster, and back again."""
+"""Points the Kubernetes clients of this process and its children at a cluster, and restores their settings."""
 
 from __future__ import annotations
 

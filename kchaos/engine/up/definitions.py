@@ -1,4 +1,4 @@
-"""Spares the clusters of one process from checking the same CustomResourceDefinition again and again.
+"""Caches the validation of CustomResourceDefinitions across the clusters of one process.
 
 Those of real operators have megabytes, and checking them takes ten times as long as starting a cluster.
 """

@@ -1,4 +1,4 @@
-"""Faults as people type and read them, on the command line and in the dashboard."""
+"""Parses and formats faults for the command line and the dashboard."""
 
 from __future__ import annotations
 

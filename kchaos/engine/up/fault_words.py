@@ -1,4 +1,4 @@
-"""The words of `kchaos inject`: kubectl's spellings of targets, the names of clients, and examples that work."""
+"""The arguments of `kchaos inject`: kubectl's spellings of targets, client names, and working examples."""
 
 from __future__ import annotations
 

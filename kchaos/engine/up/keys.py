@@ -1,4 +1,4 @@
-"""The keys with which a served cluster encrypts what it stores: those of a file that is watched, or one of its own."""
+"""A served cluster's keys for encryption at rest: from a watched file, or generated."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ OPTION = "--encryption-provider-config"
 
 
 class Keys:
-    """``saved`` is the cluster of ``folder``, decrypted. Raises InvalidScenario if a key is missing or wrong."""
+    """Holds the keys. ``saved`` is the decrypted cluster of ``folder``. A bad or missing key raises InvalidScenario."""
 
     def __init__(self, given: Path | None, folder: StateFolder | None, warn: Callable[[str], None]) -> None:
         self._folder, self._warn = folder, warn

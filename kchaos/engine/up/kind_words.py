@@ -1,4 +1,4 @@
-"""kubectl's words for kinds."""
+"""The names that kubectl accepts for kinds."""
 
 from __future__ import annotations
 

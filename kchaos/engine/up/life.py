@@ -1,4 +1,4 @@
-"""One cluster of `kchaos up`, from its boot until the end or until another takes its place."""
+"""The lifetime of one cluster in `kchaos up`, from its boot until shutdown or replacement."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class Place(NamedTuple):
-    """What all clusters of one start have in common."""
+    """The address, certificates and event loop that successive clusters of one `kchaos up` share."""
 
     loop: asyncio.AbstractEventLoop
     url: str
@@ -34,7 +34,7 @@ class Place(NamedTuple):
 
 
 class Life:
-    """``stack`` has what its boot has opened. With ``kubeadm``, it gets the objects by which nodes join."""
+    """One booted cluster. It owns the resources on ``stack``. ``kubeadm`` adds the objects that nodes join by."""
 
     def __init__(self, place: Place, booted: Booted, stack: ExitStack, kubeadm: bool, default_class: bool) -> None:
         self.booted = booted

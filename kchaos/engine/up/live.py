@@ -1,4 +1,4 @@
-"""A control plane that follows real time for as long as the user likes: its backend, its failures and its memory."""
+"""Runs a control plane in real time, indefinitely: its backend, its failures, and the limits on its memory."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ COMPACT_S = 300.0
 
 
 class Trust(NamedTuple):
-    """What a cluster recognises its clients by, and what they recognise it by."""
+    """The credentials by which a cluster and its clients authenticate each other."""
 
     tokens: Mapping[str, Identity]
     signing_key: bytes
@@ -39,7 +39,7 @@ class Trust(NamedTuple):
 
 
 class Live:
-    """``cluster`` is None if there is only an API server. Nothing runs until :meth:`start`."""
+    """A control plane in real time. ``cluster`` is None for an API server alone. Nothing runs until :meth:`start`."""
 
     def __init__(
         self,

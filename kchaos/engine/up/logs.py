@@ -1,4 +1,4 @@
-"""Gives each cluster of `kchaos up` the logs of its components, and sends them on if a store is named."""
+"""Sets up component logs for each cluster of `kchaos up`, and forwards them if a log store is given."""
 
 from __future__ import annotations
 

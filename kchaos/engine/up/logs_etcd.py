@@ -1,4 +1,4 @@
-"""Reads what the members of a real etcd write into the logs of the cluster on it."""
+"""Copies the logs of a real etcd's members into the logs of the served cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Hands what a served cluster logs to a shipper, at the times that clients see."""
+"""Forwards a served cluster's logs to a shipper, with the timestamps that clients see."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def stamped(documents: Documents, real_s: Callable[[float], float], life: int) -
 
 
 class Forwarder:
-    """One shipper for all clusters of a stage, so that ids go on after a return to a moment."""
+    """Uses one shipper for all successive clusters, so that ids continue after going back to a moment."""
 
     def __init__(self, store: Store, warn: Callable[[str], None]) -> None:
         self._shipper = Shipper(store, warn)

@@ -1,4 +1,4 @@
-"""Serves the metrics of a stage to Prometheus: its targets, their discovery, and a prometheus.yml that finds them."""
+"""Serves a cluster's metrics to Prometheus: the targets, their discovery, and a prometheus.yml for them."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ class _Scraper:
 
 
 class _Served:
-    """Answers below ``PATH``. It asks no API server who may read, so that their failures can be watched."""
+    """Serves ``PATH``. It authorises without the API servers, so it works while they are down."""
 
     scraper: _Scraper
 

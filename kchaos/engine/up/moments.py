@@ -1,4 +1,4 @@
-"""Saved moments of a served cluster, and the way back to one."""
+"""Saves snapshots of a served cluster ("moments"), and restores them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class Content(NamedTuple):
-    """All from which a cluster goes on. It shares its objects with others, and refers to no cluster."""
+    """The state needed to resume a cluster. It shares its objects with others, and refers to no cluster."""
 
     image: Image
     epoch_s: float

@@ -1,4 +1,4 @@
-"""The objects of a cluster at a finding of `kchaos operator`, as a file beside its case, and the cluster of them.
+"""Saves the objects at a finding of `kchaos operator` beside its case, and boots a cluster from them.
 
 A controller's run does not repeat exactly, so its moment is recorded, where that of a simulation is found again.
 """

@@ -1,4 +1,4 @@
-"""The options of `kchaos up`, and what it tells its caller."""
+"""The options of `kchaos up`, and its callbacks."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Attachment = Callable[[Stage], AbstractAsyncContextManager[Mapping[str, str]]]
 
 
 class UpOptions(NamedTuple):
-    """Options that are known to fit together."""
+    """The validated options of `kchaos up`."""
 
     application: Application | None
     """None for an API server alone, and for a replay."""
@@ -48,7 +48,7 @@ class UpOptions(NamedTuple):
 
 
 class Ready(NamedTuple):
-    """A cluster that serves."""
+    """Describes a cluster that is ready for clients."""
 
     url: str
     kubeconfig: Path
@@ -62,7 +62,7 @@ class Ready(NamedTuple):
 
 
 class Listener(NamedTuple):
-    """Gets the news of a start."""
+    """Callbacks for when the cluster is ready, and for warnings."""
 
     ready: Callable[[Ready], None]
     warn: Callable[[str], None]

@@ -1,4 +1,4 @@
-"""Runs a simulated world from a real event loop, as far as its clock allows.
+"""Drives a simulated world in real time from an asyncio event loop.
 
 Both loops live in one thread, and the world runs only inside the calls here. So nothing needs a lock.
 """
@@ -29,7 +29,7 @@ HELD_S = 0.005
 
 
 class Pump:
-    """Keeps a world's wall clock at ``clock``, and never ahead. ``failed`` gets what a callback raised, and whose."""
+    """Advances a world up to ``clock``, never beyond. ``failed`` gets a callback's exception and its owner."""
 
     def __init__(
         self,

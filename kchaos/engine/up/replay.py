@@ -27,7 +27,7 @@ AFTER_S = 0.0001
 
 
 class _Reached(Exception):
-    """Leaves the session, wherever it is."""
+    """Raised to stop the replay at the wanted moment."""
 
 
 def _stop() -> None:

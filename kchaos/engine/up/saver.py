@@ -32,7 +32,7 @@ class _Snapshot(NamedTuple):
 
 
 class Saver:
-    """``base`` has what does not change while the cluster runs."""
+    """Saves a cluster periodically. ``base`` has the fields that do not change while it runs."""
 
     def __init__(self, folder: StateFolder, live: Live, base: Saved, keys: Keys) -> None:
         self._folder = folder

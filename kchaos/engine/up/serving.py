@@ -39,7 +39,7 @@ def up(options: UpOptions, listener: Listener) -> NoReturn:
 
 
 class Service(Protocol):
-    """What one process serves."""
+    """What one process serves: one cluster, or several."""
 
     loop: asyncio.AbstractEventLoop
 
@@ -79,7 +79,7 @@ async def _serve(
 
 
 class Run:
-    """One start. What must be undone is on ``stack``."""
+    """One run of `kchaos up`. Its cleanup is registered on ``stack``."""
 
     def __init__(self, options: UpOptions, listener: Listener, stack: ExitStack) -> None:
         self._options, self._listener, self._stack = options, listener, stack

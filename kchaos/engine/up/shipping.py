@@ -1,4 +1,4 @@
-"""Brings each record to a log store once, from a thread of its own, whatever the store does meanwhile.
+"""Delivers each log record to a log store once, from a background thread, and retries on failures.
 
 A record has an id and is sent with ``create``, so the store refuses a repeat with 409, which counts as delivered.
 """
@@ -26,7 +26,7 @@ _SLOW = "it is slow"
 
 
 class Limits(NamedTuple):
-    """Sizes and waits of shipping."""
+    """The buffer sizes and retry delays of a shipper."""
 
     backlog_bytes: int = 256 * 1024 * 1024
     batch_records: int = 2000
@@ -43,7 +43,7 @@ USUAL = Limits()
 
 
 class Shipper:
-    """``warn`` gets one sentence when trouble begins and one when it is over, from either thread."""
+    """Sends records to a store. ``warn`` is called when trouble begins and when it ends, from either thread."""
 
     def __init__(self, store: Store, warn: Callable[[str], None], limits: Limits = USUAL) -> None:
         self._store, self._warn, self._limits = store, warn, limits

@@ -1,4 +1,4 @@
-"""A log store behind Elasticsearch's bulk interface: its address, and one request to it.
+"""A client for log stores with Elasticsearch's bulk API.
 
 Source: https://www.elastic.co/docs/api/doc/elasticsearch/operation/operation-bulk.
 """
@@ -83,7 +83,7 @@ class _Reply(NamedTuple):
 
 @dataclass(frozen=True)
 class Store:
-    """``shown`` is the address without credentials and query. ``index`` is the path of an index to create, if any."""
+    """A log store. ``shown`` is its URL without credentials and query; ``index``, the path of an index to create."""
 
     shown: str
     host: str

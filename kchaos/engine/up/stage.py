@@ -1,4 +1,4 @@
-"""What `kchaos up` serves, with the control of its time. It outlives a change of cluster."""
+"""Supervises the cluster of `kchaos up`: controls its time, and replaces it with a saved moment or a replay."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _ON_ETCD = "a cluster on a real etcd cannot go to another moment, because etcd's
 
 
 class Stage:
-    """All of it is called on ``live.loop``. What cannot be done raises InvalidScenario, and changes nothing."""
+    """Holds the current cluster. Call it on ``live.loop``. A refusal raises InvalidScenario, and changes nothing."""
 
     def __init__(
         self, place: Place, life: Life, kubeconfig: Path, gates: Mapping[str, bool], warn: Callable[[str], None]

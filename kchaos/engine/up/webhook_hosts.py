@@ -1,4 +1,4 @@
-"""Which hosts a served cluster may call. Manifests may name any, so it is this machine and what the user allows."""
+"""Limits the webhook hosts that a served cluster may call to this machine and those that the user allows."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _ROUTE = re.compile(rf"([a-z0-9-]+/[a-z0-9-]+)=({_NAME}|\[[0-9A-Fa-f:.]+\]):([0-
 
 
 class Reach(NamedTuple):
-    """The options --webhook and --webhook-host."""
+    """The allowed webhook hosts, from --webhook and --webhook-host."""
 
     routes: Mapping[str, tuple[str, int]] = {}
     hosts: frozenset[str] = frozenset()

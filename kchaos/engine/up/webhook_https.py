@@ -1,4 +1,4 @@
-"""One HTTPS POST to a webhook, which fails with the words of Go's client.
+"""Sends one HTTPS POST to a webhook. Its error messages match those of Go's client.
 
 Sources: net/http and crypto/x509 in Go.
 """
@@ -33,7 +33,7 @@ _X509 = {
 
 
 class CallFailed(Exception):
-    """There is no answer."""
+    """The webhook gave no response."""
 
 
 class Answer(NamedTuple):

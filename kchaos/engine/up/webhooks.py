@@ -1,4 +1,4 @@
-"""Makes the calls to webhooks that the API servers of a served cluster wait for, on the real loop and in real seconds.
+"""Calls webhooks for the API servers of a served cluster, on the real event loop and in real time.
 
 Sources: client-go/rest/request.go, apimachinery/pkg/api/errors/errors.go (NewGenericServerResponse).
 """

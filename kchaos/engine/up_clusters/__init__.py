@@ -1,1 +1,1 @@
-"""`kchaos up --clusters`: serves each cluster, and an entrance that spreads objects and shows them over all."""
+"""`kchaos up --clusters`: serves several clusters, and an entrance that propagates objects to them."""

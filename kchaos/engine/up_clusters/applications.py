@@ -1,4 +1,4 @@
-"""What the entrance and each cluster start with."""
+"""The initial nodes and objects of the entrance and of each member cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What clients of the entrance get: its own API server, and beside its objects the pods of all clusters.
+"""Answers the entrance's clients: from its own API server, and with the pods of all member clusters.
 
 The entrance's API server authorises each request first. The hub then asks the clusters in its own name, as Karmada's
 search proxy does.

@@ -1,4 +1,4 @@
-"""The faults that the entrance takes: losses of clusters, regions, links and the hub, and any fault in one cluster.
+"""Injects faults at the entrance: the loss of a cluster, region, link or the hub, or a fault in one cluster.
 
 An order for the latter names its ``cluster``. All share one row of numbers, so that one list shows and undoes them.
 """

@@ -1,4 +1,4 @@
-"""`kchaos up --clusters` from start to end."""
+"""Starts, serves and stops the clusters of `kchaos up --clusters`."""
 
 from __future__ import annotations
 

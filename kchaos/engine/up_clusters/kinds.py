@@ -1,4 +1,4 @@
-"""Karmada's kinds at the entrance, and the objects by which the hub shows what it knows.
+"""Karmada's kinds at the entrance, and the objects in which the hub publishes its state.
 
 Source: karmada-io/karmada pkg/apis/{cluster,policy,work}. The entrance checks policies itself, so no schema is needed.
 """

@@ -42,7 +42,7 @@ _OF_THE_ENTRANCE = (
 
 
 class Part(Run):
-    """One address."""
+    """One served member cluster, or the entrance, on its own port."""
 
     def __init__(
         self,

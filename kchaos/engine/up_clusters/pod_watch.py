@@ -1,4 +1,4 @@
-"""A watch of the pods of all clusters. It outlasts the loss of one, and catches up when that answers again."""
+"""Watches the pods of all clusters. It survives the loss of a cluster, and catches up when that returns."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def for_member(request: Request, version: str, own: bool = False) -> Request:
 
 
 class PodWatch:
-    """It lasts as long as the client's own watch at the entrance, which decides whether it is allowed."""
+    """A watch of all clusters' pods. It ends with the client's watch at the entrance, which authorises it."""
 
     def __init__(
         self,

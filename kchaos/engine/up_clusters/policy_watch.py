@@ -18,7 +18,7 @@ _UNKNOWN_CLUSTER = "KC342"
 
 
 class PolicyWatch:
-    """What does not depend on other objects is told at once. All that still holds a little later becomes Events."""
+    """Reports errors within a policy at once. Problems that persist a little later become Events."""
 
     def __init__(self, hub: Spreading, loop: asyncio.AbstractEventLoop) -> None:
         self._hub, self._loop = hub, loop

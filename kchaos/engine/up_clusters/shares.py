@@ -1,4 +1,4 @@
-"""One object over all clusters, as the entrance's tables and its dashboard show it."""
+"""How an object is distributed over the clusters, for the entrance's tables and its dashboard."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _COUNTED = {
 
 
 class Share(NamedTuple):
-    """What one cluster has of an object."""
+    """One cluster's share of an object."""
 
     replicas: str
     """Ready and wanted replicas, such as ``2/3``; empty for a kind without."""

@@ -1,4 +1,4 @@
-"""Runs the hub between the entrance and the clusters: objects go out, and their status comes back."""
+"""Runs the hub: propagates objects from the entrance to the clusters, and collects their status."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class _Dark:
 
 
 class Spreading:
-    """The hub of served clusters. Its time is the entrance's."""
+    """The hub for served clusters. It runs on the entrance's clock."""
 
     def __init__(self, layout: Layout, entrance: Live, members: Mapping[str, Part]) -> None:
         self.layout, self.members = layout, members

@@ -1,4 +1,4 @@
-"""Which of the entrance's objects the hub gets, and without which of the fields that the entrance has added.
+"""Selects the entrance's objects for the hub, and strips the fields that the entrance has added.
 
 Source: karmada-io/karmada pkg/detector (what is skipped), pkg/resourceinterpreter/default/native/prune.
 """
