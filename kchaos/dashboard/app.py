@@ -55,7 +55,7 @@ class App:
             Route("/sign-in", self._sign_in, methods=["POST"]),
             Route("/sign-out", self._sign_out, methods=["POST"]),
             Route("/", self._home),
-            *(Route(one.path, partial(self._page, one)) for one in pages),
+            *(Route(page.path, partial(self._page, page)) for page in pages),
             *(Route(one.path, partial(self._act, one), methods=["POST"]) for one in ALL if isinstance(one, Action)),
             *(Route(one.path, partial(self._own_document, one)) for one in ALL if isinstance(one, Document)),
             Route("/{anything:path}", self._unknown),

@@ -53,7 +53,7 @@ def whereabouts(visit: Visit) -> Values | None:
     if visit.stage.fleet is None:
         return None
     fleet = _fleet(visit)
-    name = next((name for name, one in fleet.members.items() if one.stage is visit.stage), "")
+    name = next((name for name, member in fleet.members.items() if member.stage is visit.stage), "")
     return {"name": name, "all": _origin(fleet.entrance.extras.get("dashboard", "")) + PATH}
 
 
@@ -82,7 +82,7 @@ def _clusters(visit: Visit) -> list[dict[str, Any]]:
                 "ready": is_true(shown[name], "Ready"),
                 "answers": name in reached,
                 "counts": counts,
-                "taints": [f"{one['key']}:{one['effect']}" for one in spec.get("taints", ())],
+                "taints": [f"{taint['key']}:{taint['effect']}" for taint in spec.get("taints", ())],
             }
         )
     return found
@@ -96,13 +96,13 @@ def _all(visit: Visit) -> Values:
     space, words = visit.query.get("namespace", ""), visit.query.get("text", "").lower().split()
     names = [
         name
-        for name, one in hub.bindings.items()
+        for name, binding in hub.bindings.items()
         if name in hub.tables
-        and one.template["kind"] != "Namespace"
-        and (one.policy or one.replicas or get(one.template, "spec", "template"))
-        and space in ("", given_namespace(one.template))
+        and binding.template["kind"] != "Namespace"
+        and (binding.policy or binding.replicas or get(binding.template, "spec", "template"))
+        and space in ("", given_namespace(binding.template))
         and all(word in name.lower() for word in words)
-        and viewer.sees(hub.tables[name], key_of(one.template))
+        and viewer.sees(hub.tables[name], key_of(binding.template))
     ]
     names.sort(key=lambda name: (not get(hub.objects[name], "spec", "template"), name))  # workloads first
     page = paged(visit, names, ROWS)
@@ -117,9 +117,9 @@ def _all(visit: Visit) -> Values:
         for name in page.items
     ]
     active = visit.stage.faults.active() if as_admin(visit) else []
-    struck = {(one["fault"], one["targets"][0]): one["number"] for one in active if "cluster" not in one}
+    struck = {(fault["fault"], fault["targets"][0]): fault["number"] for fault in active if "cluster" not in fault}
     others = [
-        (one.name, target) for one in KINDS if one.name != CLUSTER_LOSS for target in targets(hub.layout, one.name)
+        (kind.name, target) for kind in KINDS if kind.name != CLUSTER_LOSS for target in targets(hub.layout, kind.name)
     ]
     return {
         "title": "Clusters",
@@ -128,11 +128,11 @@ def _all(visit: Visit) -> Values:
         "columns": list(hub.members),
         "rows": rows,
         "page": page,
-        "active": [{**one, "named": named(one)} for one in active],
+        "active": [{**fault, "named": named(fault)} for fault in active],
         "struck": struck,
         "losses": [one for one in others if one not in struck],
         "assumptions": hub.assumptions(),
-        "events": [(hub.now_s - one.at_s, one.text()) for one in reversed(hub.events)] if as_admin(visit) else [],
+        "events": [(hub.now_s - event.at_s, event.text()) for event in reversed(hub.events)] if as_admin(visit) else [],
     }
 
 
@@ -145,7 +145,7 @@ def _pods_of(template: Obj, pods: list[Obj]) -> list[Obj]:
     if not isinstance(selector, dict) or not (selector.get("matchLabels") or selector.get("matchExpressions")):
         return []
     selects = compile_selector(selector)
-    return [one for one in pods if given_namespace(one) == given_namespace(template) and selects(labels(one))]
+    return [pod for pod in pods if given_namespace(pod) == given_namespace(template) and selects(labels(pod))]
 
 
 def _one(visit: Visit) -> Values:
@@ -164,11 +164,11 @@ def _one(visit: Visit) -> Values:
         pods = sorted(_pods_of(obj, there), key=given_name)
         shown = [
             (
-                given_name(one),
-                summary_of("pods", key_of(one), one).state,
-                _way(visit, name, object_address("pods", key_of(one))),
+                given_name(pod),
+                summary_of("pods", key_of(pod), pod).state,
+                _way(visit, name, object_address("pods", key_of(pod))),
             )
-            for one in pods[:ROWS]
+            for pod in pods[:ROWS]
         ]
         href = _way(visit, name, object_address(table, key))
         places.append({"name": name, "href": href, "share": share, "pods": shown, "more": len(pods) - len(shown)})

@@ -53,7 +53,7 @@ def _all(visit: Visit) -> Values:
     for kind in faults.catalog:
         if all(word in f"{kind.name} {kind.summary} {kind.klass} {kind.target}".lower() for word in words):
             groups.setdefault(kind.klass, []).append(kind)
-    active = [{**one, "named": named(one), "evidence": evidence_of(one)} for one in faults.active()]
+    active = [{**fault, "named": named(fault), "evidence": evidence_of(fault)} for fault in faults.active()]
     return {"title": "Faults", "active": active, "groups": groups}
 
 
@@ -149,7 +149,7 @@ async def _inject(visit: Visit) -> Done:
 
 async def _undo(visit: Visit) -> Done:
     number = visit.query.get("number", "")
-    if number != "all" and number not in (str(one["number"]) for one in visit.stage.faults.active()):
+    if number != "all" and number not in (str(fault["number"]) for fault in visit.stage.faults.active()):
         raise Refused("This fault is no longer active.")
     undone = await visit.stage.faults.act("DELETE", None if number == "all" else number)
     return Done(f"Undone: {'; '.join(map(named, undone))}." if undone else "No fault was active.")

@@ -59,7 +59,7 @@ def _of_any_kind(visit: Visit) -> Values:
 
 def _kinds(visit: Visit) -> Values:
     viewer, namespace = visit.viewer, visit.query.get("namespace", "")
-    kinds = {one.table: viewer.kind(one.table) for one in visit.live.backend.catalog.kinds() if "list" in one.verbs}
+    kinds = {kind.table: viewer.kind(kind.table) for kind in visit.live.backend.catalog.kinds() if "list" in kind.verbs}
     counts = [(kind, len(viewer.objects(table, namespace))) for table, kind in sorted(kinds.items()) if kind]
     return {"title": "All kinds", "kinds": [(kind, count) for kind, count in counts if count]}
 

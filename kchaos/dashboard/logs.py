@@ -57,7 +57,7 @@ def _components(visit: Visit) -> Values:
     components = visit.live.containers.components
     assert components is not None
     text = visit.query.get("text", "").strip().lower()
-    pods = sorted((one for one in components.pods() if text in name(one)), key=lambda one: natural(name(one)))
+    pods = sorted((pod for pod in components.pods() if text in name(pod)), key=lambda one: natural(name(one)))
     return {"title": "Component logs", "page": paged(visit, pods)}
 
 

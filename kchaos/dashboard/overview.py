@@ -43,7 +43,7 @@ def _tiles(visit: Visit, nodes: Sequence[Summary], pods: Sequence[Summary]) -> l
         marks = Counter(one.state.mark for one in found)
         count, total = marks["ready"], len(found) - marks["ended"]
         if found is nodes:  # one that is cordoned or short of space is Ready too
-            count = sum(is_true(one.obj, "Ready") for one in nodes)
+            count = sum(is_true(node.obj, "Ready") for node in nodes)
         return _Tile(name, path, count, total, bool(marks["unready"] or marks["pending"]))
 
     tiles = [tile("nodes ready", "/nodes", nodes)] if lists("nodes") else []
@@ -53,14 +53,14 @@ def _tiles(visit: Visit, nodes: Sequence[Summary], pods: Sequence[Summary]) -> l
         tiles.append(tile("pods ready", address("/pods", **kept), pods))
     if lists("events"):
         events = visit.viewer.objects("events", visit.query.get("namespace", "")).values()
-        count = sum(one.get("type") == "Warning" for one in events)
+        count = sum(event.get("type") == "Warning" for event in events)
         href = address("/events", namespace=kept["namespace"], state="unready")
         tiles.append(_Tile("warning" + "s" * (count != 1), href, count, None, False))
     return tiles
 
 
 def _overview(visit: Visit) -> Values:
-    pods, nodes = filtered(visit, "pods"), {one.key: one for one in summaries(visit, "nodes")}
+    pods, nodes = filtered(visit, "pods"), {summary.key: summary for summary in summaries(visit, "nodes")}
     on: dict[str, list[Summary]] = defaultdict(list)
     for pod in pods:
         on[pod.node].append(pod)

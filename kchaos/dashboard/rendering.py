@@ -58,7 +58,7 @@ def _with_code(text: str) -> Markup:
 def style() -> str:
     """Return the report's style, and after it the dashboard's."""
     files = dict.fromkeys([_REPORTS / "report.css", _OWN / "dashboard.css", *sorted(_OWN.rglob("*.css"))])
-    return "\n".join(one.read_text(encoding="utf-8") for one in files)
+    return "\n".join(file.read_text(encoding="utf-8") for file in files)
 
 
 def script() -> str:
@@ -70,7 +70,7 @@ class Renderer:
     """Renders the Jinja templates of this package."""
 
     def __init__(self, pages: Sequence[Page]) -> None:
-        self._navigation = [one for one in pages if one.nav]
+        self._navigation = [page for page in pages if page.nav]
         self._templates = Environment(
             loader=FileSystemLoader(_OWN),
             autoescape=True,

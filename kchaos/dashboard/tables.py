@@ -58,7 +58,7 @@ def summaries(visit: Visit, table: str, namespace: str = "") -> list[Summary]:
 def filtered(visit: Visit, *tables: str) -> list[Summary]:
     """Return what the viewer may list and the query asks for, in no order."""
     query = visit.query
-    found = [one for table in tables for one in summaries(visit, table, query.get("namespace", ""))]
+    found = [summary for table in tables for summary in summaries(visit, table, query.get("namespace", ""))]
     for word in query.get("text", "").lower().split():
         found = [one for one in found if word in one.searched]
     if mark := query.get("state"):

@@ -48,7 +48,7 @@ class Viewer:
         if (api_version, name) not in self._named:
             wanted = (api_version.rpartition("/")[0], name)
             kinds = self._live.backend.catalog.kinds()
-            found = (one for one in kinds if (one.resource.group, one.resource.kind) == wanted)
+            found = (kind for kind in kinds if (kind.resource.group, kind.resource.kind) == wanted)
             self._named[api_version, name] = next(found, None)
         return self._named[api_version, name]
 
@@ -102,7 +102,7 @@ class Viewer:
 
     def creates_in(self, table: str) -> list[str]:
         """Return those of their namespaces where they may create objects of a table."""
-        return [one for one in self.namespaces() if self.may("create", table, one)]
+        return [namespace for namespace in self.namespaces() if self.may("create", table, namespace)]
 
     async def request(
         self, verb: str, table: str, key: str = "", subresource: str = "", body: Any = None, **options: Any
@@ -135,4 +135,4 @@ class Viewer:
         kind = self.kind(table)
         if kind is None or not kind.resource.namespaced:
             return set()
-        return {one for one in self._bound_in() if self.may("list", table, one)}
+        return {namespace for namespace in self._bound_in() if self.may("list", table, namespace)}

@@ -57,7 +57,7 @@ def sources(viewer: Viewer, chosen: Source | None) -> list[Options]:
     groups = (("pod", "A pod", sorted(keys), len(pods)), ("node", "A node", nodes, len(nodes)))
     found = []
     for kind, label, names, total in (*groups, ("outside", "Outside, by a node port", nodes, len(nodes))):
-        options = (_option(Source(kind, one)) for one in names)
+        options = (_option(Source(kind, name)) for name in names)
         found.append(_group(label, options, total, _option(chosen) if chosen and chosen.kind == kind else None))
     return [one for one in found if one.options]
 
@@ -89,7 +89,7 @@ def likely_source(cluster: Cluster, viewer: Viewer, service: Obj) -> Source:
     keys = [key for _, _, key in ranked[:MAX_OPTIONS]]
     if server := next((pods[key] for _, is_behind, key in ranked if is_behind), None):
         policies = list(cluster.control.store.table("networkpolicies").values())
-        declared = (one for container in server["spec"]["containers"] for one in container.get("ports") or ())
+        declared = (port for container in server["spec"]["containers"] for port in container.get("ports") or ())
         ports = [Port(one.get("protocol", "TCP"), one["containerPort"], one.get("name", "")) for one in declared]
         admitted = (key for key in keys if not blocks(policies, subject(pods[key]), subject(server), ports, {}))
         keys = [*islice(admitted, 1), *keys]
@@ -103,7 +103,7 @@ def likely_source(cluster: Cluster, viewer: Viewer, service: Obj) -> Source:
 def ports_of(key: str, service: Obj) -> dict[str, Obj]:
     """Return a Service's ports by values such as ``shop/web:80/TCP``."""
     ports = service["spec"].get("ports") or ()
-    return {f"{key}:{one['port']}/{one.get('protocol', 'TCP')}": one for one in ports}
+    return {f"{key}:{port['port']}/{port.get('protocol', 'TCP')}": port for port in ports}
 
 
 def targets(services: Mapping[str, Obj], addresses: list[str], chosen: str) -> list[Options]:

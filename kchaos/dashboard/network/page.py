@@ -89,7 +89,7 @@ def _tone(end: str) -> str:
 
 
 def _verdict(trace: Trace, source: Source | None) -> tuple[str, str]:
-    shares = {tone: sum(one.share for one in trace.ways if _tone(one.end) == tone) for tone in ("fail", "unknown")}
+    shares = {tone: sum(way.share for way in trace.ways if _tone(way.end) == tone) for tone in ("fail", "unknown")}
     which = "requests" + " that enter at this node" * (source is not None and source.kind == "outside")
     if shares["fail"]:
         return "fail", f"{percent(shares['fail'])} of the {which} fail.".replace("100 % of the", "All")
@@ -105,7 +105,7 @@ def _hops(viewer: Viewer, hops: Iterable[Hop], home: str) -> list[tuple[str, Wor
             return part
         return "the sender's node" if part.key == home else "another node"
 
-    return [(one.name, capital(phrase(viewer, tuple(map(told, one.text)))), one.ends) for one in hops]
+    return [(hop.name, capital(phrase(viewer, tuple(map(told, hop.text)))), hop.ends) for hop in hops]
 
 
 def _way(viewer: Viewer, way: Way, home: str) -> Values:
@@ -130,12 +130,12 @@ def _map(cluster: Cluster, viewer: Viewer, asked: Asked) -> Values:
     source, astray = "", 0.0
     if trace is not None:
         source = choices.source_label(asked.source) if asked.source else "outside"
-        astray = sum(one.share for one in trace.ways if _tone(one.end) == "fail") - sum(one.failed for one in rows)
+        astray = sum(way.share for way in trace.ways if _tone(way.end) == "fail") - sum(row.failed for row in rows)
     states = [state for state in ORDER if any(row.pods.get(state) for row in rows)]
     return {
         "drawing": draw(rows, troubles, source, astray if astray > 1e-6 else 0.0),
-        "rows": [_row(one) for one in rows],
-        "troubles": [one.text for one in troubles[:TROUBLES]],
+        "rows": [_row(row) for row in rows],
+        "troubles": [trouble.text for trouble in troubles[:TROUBLES]],
         "more_troubles": max(0, len(troubles) - TROUBLES),
         "legend": [(state, shape(state, 7, 7), _STATES.get(state, state)) for state in states],
         "pods": "Pods behind it" if asked.service is not None or trace is not None else "Pods",

@@ -33,7 +33,7 @@ class Scene:
 
     def __init__(self, cluster: Cluster, client: Client, protocol: str, endpoints: Iterable[Endpoint]) -> None:
         self._cluster, self._client, self._protocol = cluster, client, protocol
-        wanted = {one.address: one for one in endpoints}
+        wanted = {endpoint.address: endpoint for endpoint in endpoints}
         self.holders = {
             state.ip: Holder(state.key, node)
             for node in cluster.node_names()
@@ -46,7 +46,7 @@ class Scene:
         store = self._cluster.control.store
         if not store.table("networkpolicies"):
             return {}
-        keys = [self._client.name, *(one.pod for one in self.holders.values())]
+        keys = [self._client.name, *(holder.pod for holder in self.holders.values())]
         pods = [pod for key in keys if (pod := store.get("pods", key)) is not None]
         return compile_policies(store.table("networkpolicies").values(), pods, store.table("namespaces").values())
 
@@ -69,17 +69,17 @@ class Scene:
     def fabric(self, endpoints: Iterable[Endpoint], rules: Mapping[str, Mapping[str, Table]]) -> Fabric:
         """Return the network with the client, some of the endpoints, and kube-proxy's ``rules`` by node."""
         cluster, client, world = self._cluster, self._client, self._cluster.world
-        nodes = {name: one._replace(ports={}) for name, one in cluster.network.fabric().nodes.items()}
+        nodes = {name: node._replace(ports={}) for name, node in cluster.network.fabric().nodes.items()}
         ports: dict[str, dict[int, Port]] = {client.node: {client.address: Port(client.name)}}
         listens: dict[str, frozenset[tuple[str, int]]] = {}
         outside = {OUTSIDE.name: OUTSIDE} | self._masters(nodes)
         down = servers_down(cluster.control)
-        for one in endpoints:
-            served, address = frozenset({(self._protocol, one.port)}), number(one.address)
-            if (holder := self.holders.get(one.address)) is not None:
+        for endpoint in endpoints:
+            served, address = frozenset({(self._protocol, endpoint.port)}), number(endpoint.address)
+            if (holder := self.holders.get(endpoint.address)) is not None:
                 ports.setdefault(holder.node, {})[address] = Port(holder.pod)
-                listens[holder.pod] = served if self.listens(one) else frozenset()
-            elif not one.node:
+                listens[holder.pod] = served if self.listens(endpoint) else frozenset()
+            elif not endpoint.node:
                 for host in outside.values():
                     if host.address == address and host.name not in down:
                         outside[host.name] = host._replace(listens=served)
@@ -87,7 +87,7 @@ class Scene:
             nodes[name] = nodes[name]._replace(ports=ports[name], policies=self.policies)
         for name, tables in rules.items():
             nodes[name] = nodes[name]._replace(rules=with_masquerade(dict(tables), NETWORK, nodes[name].subnet.text))
-        cut = [*world.network.cuts(), *((OUTSIDE.name, one) for one in rules if not reachable(cluster, one))]
+        cut = [*world.network.cuts(), *((OUTSIDE.name, rule) for rule in rules if not reachable(cluster, rule))]
         dead = frozenset(name for name, host in world.hosts.items() if not host.up or host.paused)
         return Fabric(nodes, outside, listens, frozenset(cut), dead)
 

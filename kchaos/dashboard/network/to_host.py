@@ -22,9 +22,9 @@ def addresses(cluster: Cluster, viewer: Viewer) -> list[str]:
     """Return the hosts, and the hosts with a path, of which the viewer may read all routes."""
     entrance = cluster.addon(Entrance)
     routes = entrance.routing.routes if entrance is not None else []
-    hidden = {one.host for one in routes if not (viewer.is_admin or viewer.sees(*_source(one)))}
-    paths = {one.host + one.path for one in routes if one.kind in (EXACT, PREFIX) and one.path.strip("/")}
-    found = {one.host for one in routes} | paths
+    hidden = {route.host for route in routes if not (viewer.is_admin or viewer.sees(*_source(route)))}
+    paths = {route.host + route.path for route in routes if route.kind in (EXACT, PREFIX) and route.path.strip("/")}
+    found = {route.host for route in routes} | paths
     return sorted(one for one in found if one.partition("/")[0] not in hidden)
 
 
@@ -50,7 +50,7 @@ def trace(cluster: Cluster, address: str) -> Trace:
 
 
 def _controllers(entrance: Entrance, routes: list[Route], pods: list[str]) -> Phrase:
-    if not any(one.owner in entrance.routing.controllers for one in routes):
+    if not any(route.owner in entrance.routing.controllers for route in routes):
         return ("The files have no controller for these rules. One outside the cluster stands in, and never fails.",)
     if not pods:
         return ("No pod of the controller is reached.",)

@@ -161,7 +161,7 @@ class _Tracer:
 
     def _through_rules(self) -> Iterator[Way]:
         here, proxy = Ref("nodes", self._node), self._cluster.proxies.get(self._node)
-        zone = next((one.zone for one in self._cluster.topology.nodes if one.name == self._node), "")
+        zone = next((node.zone for node in self._cluster.topology.nodes if node.name == self._node), "")
         written = due = self._of_port(in_use(self._service, self._slices, Options(self._node, zone=zone)))
         if proxy is not None:
             written = self._of_port(proxy.rules[self._key].use if self._key in proxy.rules else ())
@@ -210,7 +210,7 @@ class _Tracer:
 
     def _entrance(self, to: str) -> Phrase:
         text: Phrase = ("The request goes to the node port of ", Ref("nodes", self._node), f", {to}.")
-        if any(one.status != 200 for one in health_checks(self._service, self._slices, self._node)):
+        if any(check.status != 200 for check in health_checks(self._service, self._slices, self._node)):
             return (*text, " A load balancer avoids this node once it has noticed that its health check fails.")
         return text
 
@@ -340,13 +340,13 @@ class _Tracer:
 def _classes(scene: Scene, endpoints: Sequence[Endpoint]) -> list[list[Endpoint]]:
     """Return the endpoints in groups, of which it is enough to follow the first. A few are each followed."""
     found: dict[object, list[Endpoint]] = {}
-    for one in endpoints:
-        found.setdefault(scene.likeness(one) if len(endpoints) > APART else one.key, []).append(one)
+    for endpoint in endpoints:
+        found.setdefault(scene.likeness(endpoint) if len(endpoints) > APART else endpoint.key, []).append(endpoint)
     return list(found.values())
 
 
 def _named(policies: Sequence[Obj]) -> Phrase:
-    parts = [part for one in policies[:3] for part in (", ", Ref("networkpolicies", key_of(one)))]
+    parts = [part for policy in policies[:3] for part in (", ", Ref("networkpolicies", key_of(policy)))]
     return (*parts[1:], *([f" and {len(policies) - 3} more"] if policies[3:] else []))
 
 

@@ -55,7 +55,7 @@ class Row(NamedTuple):
 
 def troubles(cluster: Cluster) -> list[Trouble]:
     """Return the links that are cut or slow, and the nodes between which the overlay fails."""
-    network, zones = cluster.world.network, {one.name: one.zone for one in cluster.topology.nodes}
+    network, zones = cluster.world.network, {node.name: node.zone for node in cluster.topology.nodes}
     known = {*zones, *cluster.control.hosts}
     cuts = {pair for pair in network.cuts() if known.issuperset(pair)}
     by_words: dict[tuple[str, str], set[tuple[str, str]]] = {}
@@ -94,7 +94,7 @@ def _impairment(link: Link) -> str:
 
 def _overlay(cluster: Cluster, zones: Mapping[str, str]) -> Iterator[Trouble]:
     network = cluster.network
-    up = [one for one in zones if one in network.home and hosts.machine_state(cluster, one) in ("", hosts.CUT)]
+    up = [zone for zone in zones if zone in network.home and hosts.machine_state(cluster, zone) in ("", hosts.CUT)]
     odd = [one for one in up if one in network.drops_overlay or one not in network.leases]
     odd += [one for one in up if network.touched and one not in odd and not network.peers.in_sync(one)]
     for index, node in enumerate(odd[:ODD]):
@@ -120,9 +120,9 @@ def rows(
     members = [(set(one.here), set(one.there)) for one in found[:DRAWN]]
     specs = sorted(cluster.topology.nodes, key=lambda one: (one.zone, natural(one.name)))
     places = [
-        (CONTROL, one, _master_state(cluster, one)) for one in cluster.control.hosts if one not in cluster.kubelets
+        (CONTROL, host, _master_state(cluster, host)) for host in cluster.control.hosts if host not in cluster.kubelets
     ]
-    places += [(one.zone, one.name, _node_state(cluster, one.name, nodes.get(one.name))) for one in specs]
+    places += [(spec.zone, spec.name, _node_state(cluster, spec.name, nodes.get(spec.name))) for spec in specs]
     alike: dict[object, list[Row]] = {}
     for zone, host, (state, says) in places:
         place = tuple(1 if host in here else 2 if host in there else 0 for here, there in members)
@@ -160,5 +160,5 @@ def _node_state(cluster: Cluster, name: str, node: Obj | None) -> tuple[str, str
         ("hit", "kube-proxy stopped" * (proxy is not None and proxy.stopped)),
         ("cordoned", "cordoned" * bool(node and node["spec"].get("unschedulable"))),
     )
-    found = [one for one in facts if one[1]]
+    found = [fact for fact in facts if fact[1]]
     return found[0][0] if found else "", ", ".join(says for _, says in found)

@@ -102,14 +102,14 @@ class EtcdNews:
         """Show the result of `kchaos etcd`."""
         findings = [
             Found(
-                id=one.id,
-                name=one.property,
-                severity=one.severity.value,
-                summary=one.summary,
-                details=one.witness[:MAX_ROWS],
-                moment=Moment(note=_NO_CLUSTER, commands=(one.replay,) if one.replay else ()),
+                id=finding.id,
+                name=finding.property,
+                severity=finding.severity.value,
+                summary=finding.summary,
+                details=finding.witness[:MAX_ROWS],
+                moment=Moment(note=_NO_CLUSTER, commands=(finding.replay,) if finding.replay else ()),
             )
-            for one in result.findings
+            for finding in result.findings
         ]
         self._tell_totals(result)
         self._publisher.show(findings)
@@ -132,7 +132,7 @@ class EtcdNews:
             self._injected += 1
             self._faults.appendleft(mark)
         elif mark.data["action"] == "healed":
-            shown = {one.data["step"] for one in self._faults}
+            shown = {fault.data["step"] for fault in self._faults}
             self._healed_s = {step: t for step, t in self._healed_s.items() if step in shown}
             self._healed_s[mark.data["step"]] = mark.t
 
@@ -146,13 +146,13 @@ class EtcdNews:
             Table("The last faults of etcd", ("Fault", "Target", "Injected", "Healed"), tuple(self._fault_rows())),
             Table("The last operations", ("Request", "Member", "Answer"), tuple(map(_operation, self._operations))),
         ]
-        own = (_named(one) for one in reversed(self._faults) if one.data["step"] not in self._healed_s)
+        own = (_named(fault) for fault in reversed(self._faults) if fault.data["step"] not in self._healed_s)
         active = list(self._of_cluster.values()) or own  # the cluster's steps include those of its etcd
         done_s = min(self._chaos_s, now_s - self._chaos_began_s) if self._chaos_began_s is not None else 0
         self._publisher.tell(done=round(done_s), figures=figures, tables=tables, now=", ".join(active))
 
     def _members(self) -> Iterator[Row]:
-        terms = [one["raft_term"] for one in self._statuses.values() if "error" not in one]
+        terms = [status["raft_term"] for status in self._statuses.values() if "error" not in status]
         for name, status in sorted(self._statuses.items()):
             event = self._events.get(name, "")
             if "error" in status or event in _DOWN:
@@ -165,9 +165,9 @@ class EtcdNews:
             yield Row((name, *numbers, role + " in an old term" * (is_behind and bool(leader))), tone)
 
     def _fault_rows(self) -> Iterator[Row]:
-        for one in self._faults:
-            healed_s = self._healed_s.get(one.data["step"])
-            cells = (one.data["name"], str(one.data["args"]["target"]), f"{one.t:.1f} s")
+        for fault in self._faults:
+            healed_s = self._healed_s.get(fault.data["step"])
+            cells = (fault.data["name"], str(fault.data["args"]["target"]), f"{fault.t:.1f} s")
             yield Row((*cells, "not yet"), "warning") if healed_s is None else Row((*cells, f"{healed_s:.1f} s"))
 
 

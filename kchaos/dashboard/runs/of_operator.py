@@ -84,7 +84,7 @@ class OperatorNews:
 
     def _named(self, faults: tuple[Fault, ...]) -> str:
         title = self._hider.text(self._outcome.setup.operations[faults[0].operation].title)
-        return f"{' + '.join(one.kind for one in faults)} during “{title}”"
+        return f"{' + '.join(fault.kind for fault in faults)} during “{title}”"
 
     def _now(self) -> str:
         return "; ".join(dict.fromkeys(map(self._named, list(self._running)[-3:])))

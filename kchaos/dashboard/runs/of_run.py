@@ -159,7 +159,7 @@ def show_result(publisher: Publisher, result: Result, in_python: Collection[str]
     """Show the open findings of a result, and return them by fingerprint."""
     findings = open_findings(result)
     shown = {one.fingerprint: found_of(one, _moment(one, result, one.id in in_python)) for one in findings}
-    publisher.show(list(shown.values()), [Path(one.replay) for one in findings if one.replay])
+    publisher.show(list(shown.values()), [Path(finding.replay) for finding in findings if finding.replay])
     return shown
 
 

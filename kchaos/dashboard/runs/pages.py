@@ -59,14 +59,14 @@ def _standing(board: Board, run: Run) -> Standing:
 
 
 def _counted(run: Run) -> str:
-    counts = Counter(one.severity for one in run.news.findings)
+    counts = Counter(finding.severity for finding in run.news.findings)
     parts = [f"{counts[one]} {one}{'s' * (counts[one] != 1)}" for one in ("error", "warning", "info") if counts[one]]
     return ", ".join([*parts, *[f"{run.news.more_findings} more"] * bool(run.news.more_findings)])
 
 
 def _list(visit: Visit) -> Values:
     board = visit.kept(Board)
-    runs = [_standing(board, one) for one in reversed(board.runs.values()) if one.news.part_of not in board.runs]
+    runs = [_standing(board, run) for run in reversed(board.runs.values()) if run.news.part_of not in board.runs]
     return {"title": "Runs", "runs": runs, "counted": _counted, "kubeconfig": shlex.quote(str(visit.stage.kubeconfig))}
 
 

@@ -47,8 +47,8 @@ class Publisher:
 
     def show(self, findings: Sequence[Found], files: Sequence[Path] = ()) -> None:
         """Replace the findings. Among ``files`` are those that their moments name."""
-        wanted = {one.moment.file for one in findings[:MAX_FINDINGS]}
-        if paths := {one.name: str(one.absolute()) for one in files if one.name in wanted}:
+        wanted = {finding.moment.file for finding in findings[:MAX_FINDINGS]}
+        if paths := {file.name: str(file.absolute()) for file in files if file.name in wanted}:
             self.send(Parcel(self.run, "files", paths))
         self.tell(findings=findings[:MAX_FINDINGS], more_findings=len(findings[MAX_FINDINGS:]))
 
@@ -61,7 +61,7 @@ class Publisher:
 
     def conclude(self, tone: str, headline: str, reasons: Sequence[str] = ()) -> None:
         """Tell the verdict."""
-        further = tuple(one for one in reasons if one not in headline)[:MAX_FINDINGS]
+        further = tuple(reason for reason in reasons if reason not in headline)[:MAX_FINDINGS]
         self.tell(verdict=Verdict(tone, headline, further), now="")
 
 

@@ -106,7 +106,7 @@ class Line:
 
     def copy(self) -> Line:
         """Return a line that stays as this one is now."""
-        groups = {space: Group(dict(one.notes), dict(one.owners)) for space, one in self.groups.items()}
+        groups = {space: Group(dict(group.notes), dict(group.owners)) for space, group in self.groups.items()}
         return replace(self, groups=groups)
 
 

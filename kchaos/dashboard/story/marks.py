@@ -25,7 +25,7 @@ def linked(text: str, find: Callable[[str], Ref | None]) -> Phrase:
             parts += [ref, ""]
         else:
             parts[-1] = f"{parts[-1]}{word}"
-    return tuple(one for one in parts if one)
+    return tuple(part for part in parts if part)
 
 
 def said(text: str, store: Store, table: str = FAULTS, tone: str = "") -> Fact:

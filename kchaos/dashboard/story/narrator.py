@@ -194,7 +194,7 @@ class Narrator:
         if entry.actor in self._people:
             deeds = [one for one in (*ordered, *facts) if one.sort.actor]
             self._by_hand(entry, deeds or [writes.plainly(entry)] * _is_news(entry))
-            ordered, facts = [], [one for one in facts if not one.sort.actor]
+            ordered, facts = [], [fact for fact in facts if not fact.sort.actor]
         for fact in ordered:
             if entry.actor != USER.actor and entry.t - self._told_s >= QUIET_S:
                 self._cause(entry.t, fact, (entry.actor, entry.t))
@@ -336,6 +336,6 @@ def _is_news(entry: Write) -> bool:
     if terminating(new) != terminating(old):
         return True
     fields = ("labels", "annotations", "finalizers")
-    return any(old["metadata"].get(one) != new["metadata"].get(one) for one in fields) or any(
+    return any(old["metadata"].get(field) != new["metadata"].get(field) for field in fields) or any(
         old.get(one) != new.get(one) for one in (old.keys() | new.keys()) - {"metadata", "status"}
     )

@@ -56,7 +56,7 @@ def _story(visit: Visit) -> Values:
     chosen = int(asked) if asked else next(iter(causes), 0)
     first = causes.get(chosen, lines[0])
     began_s = first.first_s
-    told = [one for one in lines if one.number >= first.number and _is_seen(viewer, one)]
+    told = [line for line in lines if line.number >= first.number and _is_seen(viewer, line)]
     left_out = 0 if visit.query.get("all") or len(told) <= LINES + 5 else len(told) - LINES
     parts = (told[: LINES // 2], told[-LINES // 2 :]) if left_out else (told, [])
     waiting = _waiting(viewer, waits(cluster, narrator.refused()))

@@ -113,7 +113,7 @@ def _of_controllers(cluster: Cluster) -> Iterator[Wait]:
             grace_s = constants.node_monitor_grace_s
             overdue_s = constants.node_lease_renew_s + 2 * constants.node_monitor_period_s
             # Only a pass marks a node. After a return to a moment, passes come at other times than before.
-            passes = (one.when() for one in loop.timers() if one.callback == controller.monitor_nodes)
+            passes = (timer.when() for timer in loop.timers() if timer.callback == controller.monitor_nodes)
             pass_s = next(passes, loop.time()) - loop.time()
             for node, silent_s in controller.silences().items():
                 if silent_s > overdue_s or (node in cluster.kubelets and hosts.machine_state(cluster, node)):

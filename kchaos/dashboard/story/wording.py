@@ -45,7 +45,7 @@ BREAK = Word("\n")
 
 def plain(words: Iterable[Word]) -> str:
     """Return the text alone."""
-    return "".join(one.text for one in words)
+    return "".join(word.text for word in words)
 
 
 def noun_of(viewer: Viewer, table: str) -> str:
@@ -72,22 +72,22 @@ def name(viewer: Viewer, ref: Ref, with_log: bool = False, short: bool = False) 
 
 def phrase(viewer: Viewer, parts: Phrase) -> Words:
     """Return a phrase with links."""
-    return [Word(one) if isinstance(one, str) else name(viewer, one) for one in parts]
+    return [Word(part) if isinstance(part, str) else name(viewer, part) for part in parts]
 
 
 def joined(items: Sequence[Words], more: int = 0) -> Words:
     """Return ``a, b and c``, or ``a, b and 7 more``."""
     items = [*items, [Word(f"{more:,} more")]] if more else items
     out: Words = []
-    for index, one in enumerate(items):
-        out += [Word(" and " if index == len(items) - 1 else ", "), *one] if index else one
+    for index, item in enumerate(items):
+        out += [Word(" and " if index == len(items) - 1 else ", "), *item] if index else item
     return out
 
 
 def may_see(viewer: Viewer, sort: Sort, namespace: str = "") -> bool:
     """Return whether a viewer sees facts of a sort in a namespace."""
     tables = (one for one in (sort.table, sort.also) if one != ANYBODY)
-    return viewer.is_admin or all(one != FAULTS and viewer.may("list", one, namespace) for one in tables)
+    return viewer.is_admin or all(table != FAULTS and viewer.may("list", table, namespace) for table in tables)
 
 
 def sentence(viewer: Viewer, line: Line) -> Words:
@@ -96,7 +96,7 @@ def sentence(viewer: Viewer, line: Line) -> Words:
     groups = [group for space, group in line.groups.items() if may_see(viewer, sort, space)]
     if not groups and (line.groups or not may_see(viewer, sort)):
         return [Word("An administrator injects a fault.")] if line.cause and sort.table == FAULTS else []
-    count = sum(len(one.notes) for one in groups)
+    count = sum(len(group.notes) for group in groups)
     them, note, names = _objects(viewer, sort, groups, count)
     first, stop, rest = sort.text.partition(". ")
     out: Words = []
@@ -137,7 +137,7 @@ def _objects(viewer: Viewer, sort: Sort, groups: Sequence[Group], count: int) ->
     short = sort.table == "pods" and count > 1 and len(groups) == 1
     found = [
         (Word(key, True) if sort.noun else name(viewer, Ref(sort.table, key), True, short), _note(viewer, note))
-        for key, note in islice(chain.from_iterable(one.notes.items() for one in groups), shown)
+        for key, note in islice(chain.from_iterable(group.notes.items() for group in groups), shown)
     ]
     noun, items = sort.noun or noun_of(viewer, sort.table), [[word, *note] for word, note in found]
     if not count or (sort.table == "nodes" and count == shown):
@@ -163,13 +163,13 @@ def _note(viewer: Viewer, note: Phrase | Shift) -> Words:
 
 def _owners(viewer: Viewer, groups: Sequence[Group], pods: int) -> Words:
     """Return `` of web and db``, or `` of 40 workloads``."""
-    count = sum(len(one.owners) for one in groups)
+    count = sum(len(group.owners) for group in groups)
     if count > OWNERS:
         return [Word(f" of {count:,} workloads")] if count < pods else []
-    refs = list(_refs(owner for one in groups for owner in one.owners))
-    if not refs or len(refs) < count or not all(viewer.sees(*one) for one in refs):
+    refs = list(_refs(owner for group in groups for owner in group.owners))
+    if not refs or len(refs) < count or not all(viewer.sees(*ref) for ref in refs):
         return []
-    return [Word(" of "), *joined([[name(viewer, one)] for one in refs])]
+    return [Word(" of "), *joined([[name(viewer, ref)] for ref in refs])]
 
 
 def _refs(owners: Iterable[str]) -> Iterator[Ref]:

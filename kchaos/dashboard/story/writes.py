@@ -134,9 +134,9 @@ def of_node(entry: Write) -> Iterator[Fact]:
 def _taints(node: Obj) -> list[str]:
     """Return the taints, but not those that only repeat a condition or a cordon."""
     return [
-        f"{one['key']}:{one['effect']}"
-        for one in node["spec"].get("taints") or ()
-        if one["effect"] == _NO_EXECUTE or not one["key"].startswith(_OWN_TAINTS)
+        f"{taint['key']}:{taint['effect']}"
+        for taint in node["spec"].get("taints") or ()
+        if taint["effect"] == _NO_EXECUTE or not taint["key"].startswith(_OWN_TAINTS)
     ]
 
 
@@ -187,7 +187,7 @@ def _complete(workload: Obj) -> int:
     else:
         wanted, fields = workload["spec"].get("replicas", 1), ["replicas", "readyReplicas"]
         fields += ["updatedReplicas"] * (workload["kind"] in ROLLED)
-    return int(wanted) if all(status.get(one, 0) == wanted for one in fields) else 0
+    return int(wanted) if all(status.get(field, 0) == wanted for field in fields) else 0
 
 
 def _stalled(workload: Obj) -> bool:
@@ -209,7 +209,7 @@ def service_of(endpoint_slice: Obj) -> str:
 def ready_endpoints(endpoint_slice: Obj | None) -> int:
     """Return how many endpoints of a slice are ready."""
     endpoints = get(endpoint_slice, "endpoints", default=()) or ()
-    return sum((one.get("conditions") or {}).get("ready") is not False for one in endpoints)
+    return sum((endpoint.get("conditions") or {}).get("ready") is not False for endpoint in endpoints)
 
 
 def of_endpoints(service: str, before: int, after: int) -> Fact:

@@ -76,7 +76,7 @@ class Compared(msgspec.Struct, frozen=True, kw_only=True):
 
 def agreement(baseline: Trace | None) -> tuple[Compared, ...]:
     """Return the figures of the API, then those of the built-in controllers that a run has set to work."""
-    actors = dict.fromkeys(_name(one.actor) for one in (baseline.commits if baseline is not None else ()))
+    actors = dict.fromkeys(_name(commit.actor) for commit in (baseline.commits if baseline is not None else ()))
     groups = {group for group, figures in CONTROLLERS.items() if not actors.keys().isdisjoint(figures.actors)}
     return (
         *(

@@ -49,7 +49,7 @@ def run_campaign(setup: Setup, options: Options, listener: Listener, launcher: L
             raise
         outcome.interrupted, outcome.signal = True, signal
     except KchaosError as error:  # such as a program that is built anew meanwhile
-        if not any(one.problem.severity == "error" for one in outcome.proofs):
+        if not any(proof.problem.severity == "error" for proof in outcome.proofs):
             raise
         outcome.reasons.append(f"it ended before all faults were tried: {error}")
     outcome.duration_s = time.monotonic() - began_s
@@ -183,7 +183,7 @@ class _Campaign:
 
     async def _search(self, known: Known, baseline: Trace) -> None:
         outcome, options, budget = self._outcome, self._options, self._options.budget
-        possible = candidates(baseline, [one for one in known.traces if one is not baseline])
+        possible = candidates(baseline, [trace for trace in known.traces if trace is not baseline])
         chosen = {
             kind: faults
             for kind, faults in possible.items()

@@ -41,10 +41,10 @@ def in_order(possible: dict[str, list[Faults]], others: int | None) -> list[Faul
     """Return all crash points and so many other faults, taking turns, so that a short budget sees all kinds."""
     crashes = _in_turn(*(possible.get(kind, []) for kind in CRASHES))
     ranked = [
-        (len(faults) + at if at and kind in ONCE else at // SHARES.get(kind, 1), kind not in ONCE, one)
+        (len(faults) + at if at and kind in ONCE else at // SHARES.get(kind, 1), kind not in ONCE, fault)
         for kind, faults in possible.items()
         if kind not in CRASHES
-        for at, one in enumerate(faults)
+        for at, fault in enumerate(faults)
     ]
     rest = [one for *_, one in sorted(ranked, key=lambda entry: entry[:2])][:others]
     return _in_turn(crashes, rest)
@@ -90,7 +90,7 @@ class _Plan:
         self._usual = [
             call
             for call in baseline.calls
-            if call.operation and call.point and all((call.operation, call.point) in one for one in points)
+            if call.operation and call.point and all((call.operation, call.point) in point for point in points)
         ]
         """The requests that do not depend on timing."""
         self._working = [call for call in self._usual if call.verb in WRITES]
@@ -191,7 +191,7 @@ class _Plan:
         operations, stages = self._trace.operations, self._trace.stages
         for at in range(1, self._last):
             if (operations[at].verb, operations[at + 1].verb) == ("delete", "apply"):
-                first = next((one for one in self._trace.commits if one.rv > stages[at - 1].revision), None)
+                first = next((commit for commit in self._trace.commits if commit.rv > stages[at - 1].revision), None)
                 if first is not None and first.type == "DELETED" and (kind == "downtime" or self._changed(at)):
                     resource = "" if kind == "downtime" else first.resource
                     yield Fault(kind=kind, operation=at, resource=resource, until=at + 1)
@@ -214,7 +214,7 @@ class _Plan:
                 unguarded.append(call)
 
     def _holds_a_lease(self) -> bool:
-        leases = (one.obj for one in self._trace.commits if (one.resource, one.actor) == ("leases", ACTOR))
+        leases = (commit.obj for commit in self._trace.commits if (commit.resource, commit.actor) == ("leases", ACTOR))
         return any(0 < get(lease, "spec", "leaseDurationSeconds", default=0) <= LONGEST_LEASE_S for lease in leases)
 
     def _old_lists(self, firsts: list[Call]) -> Iterator[Fault]:
@@ -271,6 +271,6 @@ class _Plan:
         """Return a key with a star for the part that differs from run to run."""
         if not obj["metadata"].get("generateName") and not self._is_random_key(resource, key):
             return key
-        others = [one.key for twin in self._twins for one in twin.commits if one.resource == resource]
+        others = [commit.key for twin in self._twins for commit in twin.commits if commit.resource == resource]
         stems = [key[: found.end()] for found in re.finditer(r"[-/.]", key)]
         return next((stem for stem in reversed(stems) if any(one.startswith(stem) for one in others)), "") + "*"

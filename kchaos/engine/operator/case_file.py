@@ -97,11 +97,11 @@ def _decoded(path: Path) -> _File:
 def _flaw(case: Case) -> str:
     """Return what a run could not make sense of, or ""."""
     setup = case.setup
-    if [one.verb == "start" for one in setup.operations] != [True] + [False] * (len(setup.operations) - 1):
+    if [operation.verb == "start" for operation in setup.operations] != [True] + [False] * (len(setup.operations) - 1):
         return "its first operation, and no other, must be the start"
     for obj in (*setup.installed, *setup.rights.objects, *(obj for one in setup.operations for obj in one.objects)):
         parts = obj.get("apiVersion"), obj.get("kind"), get(obj, "metadata", "name")
-        if not all(isinstance(one, str) and one for one in parts):
+        if not all(isinstance(part, str) and part for part in parts):
             return "an object has no apiVersion, kind or name"
     for fault in case.faults:
         if fault.kind not in KINDS:
@@ -126,7 +126,7 @@ def _with_files(setup: Setup, moved: Callable[[str], str]) -> Setup:
 
     return replace(
         setup,
-        operations=tuple(replace(one, place=place(one.place)) for one in setup.operations),
+        operations=tuple(replace(operation, place=place(operation.place)) for operation in setup.operations),
         places={name: place(text) for name, text in setup.places.items()},
         rights=replace(setup.rights, places={name: place(text) for name, text in setup.rights.places.items()}),
     )

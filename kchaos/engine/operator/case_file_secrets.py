@@ -51,7 +51,7 @@ class SecretFiles:
             raise missing("they came from no file", "put the Secret into a file, and run `kchaos operator` again")
         path = Path(place[1])
         if "(rendered)" in place[2]:  # a subchart needs the values of the chart around it
-            path = next((one for one in reversed(path.parents) if (one / "Chart.yaml").is_file()), path)
+            path = next((parent for parent in reversed(path.parents) if (parent / "Chart.yaml").is_file()), path)
         if not path.is_file() and not path.is_dir():
             raise missing(f"{path} is gone")
         found = [

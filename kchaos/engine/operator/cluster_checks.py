@@ -56,7 +56,7 @@ class Checks:
         self._lints = lint
         self._problems: dict[tuple[str, str], Problem] = {}
         self._operation, self._quiet = 0, False
-        self._up_from = next((number for number, one in enumerate(setup.operations) if one.objects), 0)
+        self._up_from = next((number for number, operation in enumerate(setup.operations) if operation.objects), 0)
         self._made: dict[tuple[str, str], None] = {}
         self._members: dict[str, Mark] = {}
         self._weigher = Weigher(self._store, self._settings["workloads"])
@@ -108,7 +108,7 @@ class Checks:
         for name in () if ids is THROUGHOUT else _WORKLOADS:
             tables[name] = {key: _plain(obj) for key, obj in self._store.table(name).items()}
         facts["epoch_s"] = self._cluster.world.epoch_s
-        monitors = Monitors([CATALOG[one] for one in ids], Context(View(tables), self._settings, facts))
+        monitors = Monitors([CATALOG[ident] for ident in ids], Context(View(tables), self._settings, facts))
         t = self._cluster.world.loop.time()
         for mark in (*self._members.values(), Mark(t, "phase", {"name": "chaos"})):
             monitors.feed(mark._replace(t=t))

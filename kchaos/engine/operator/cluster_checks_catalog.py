@@ -152,4 +152,4 @@ def _placing(pods: Iterable[Obj]) -> Iterator[object]:
         yield pod["spec"].get("nodeSelector")
         required = get(pod, "spec", "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution")
         for term in get(required, "nodeSelectorTerms", default=()):
-            yield [[one["key"], one.get("values")] for one in term.get("matchExpressions") or ()]
+            yield [[expression["key"], expression.get("values")] for expression in term.get("matchExpressions") or ()]

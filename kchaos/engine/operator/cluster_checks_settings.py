@@ -54,7 +54,7 @@ def accepted(setup: Setup, problem: Problem) -> str:
 def application_of(setup: Setup) -> Application:
     """Return a cluster that has room for the samples, and the node labels and classes that they name."""
     stated = Settings(**{name: setup.settings.get(name, {}) for name in ("defaults", "workloads", "webhooks")})
-    fields = [field for one in setup.operations for obj in one.objects for field in _fields(obj)]
+    fields = [field for operation in setup.operations for obj in operation.objects for field in _fields(obj)]
     inputs = {
         "kubernetes": setup.settings.get("kubernetes", DEFAULT),
         "objects": [],
@@ -83,13 +83,13 @@ def _nodes(count: int, fields: Sequence[tuple[str, object]]) -> Topology:
                     check_labels(errors, {key: text}, "")
                     labels |= {} if errors else {key: text}
     nodes = spread_over_zones(count, min(count, NODES), CPU, MEMORY).nodes
-    return Topology(nodes=tuple(msgspec.structs.replace(one, labels=labels, ephemeral_storage=DISK) for one in nodes))
+    return Topology(nodes=tuple(msgspec.structs.replace(node, labels=labels, ephemeral_storage=DISK) for node in nodes))
 
 
 def _classes(setup: Setup, fields: Sequence[tuple[str, object]]) -> Iterator[Obj]:
     """Yield the storage and priority classes that the samples name, and that nobody makes."""
-    objects = (*setup.installed, *(obj for one in setup.operations for obj in one.objects))
-    made = {get(one, "metadata", "name") for one in objects if one["kind"] in ("StorageClass", "PriorityClass")}
+    objects = (*setup.installed, *(obj for operation in setup.operations for obj in operation.objects))
+    made = {get(obj, "metadata", "name") for obj in objects if obj["kind"] in ("StorageClass", "PriorityClass")}
     named = {(name, value): None for name, value in fields if isinstance(value, str) and value and value not in made}
     for name, value in named:
         if name.lower().endswith(("storageclassname", "storageclass")) and value != "standard":

@@ -53,7 +53,7 @@ class UserChecks:
         """Begin to check an operation."""
         self._operation, self._began_s = operation, self._now()
         self._were_resized, self._creating, self._removing = bool(self._resized), operation.verb == "start", False
-        self._monitors = self._attached([one for one in self._properties if not self._is_final(one)])
+        self._monitors = self._attached([prop for prop in self._properties if not self._is_final(prop)])
 
     def feed(self, entry: Entry) -> None:
         """Take an entry of the cluster's history."""
@@ -75,7 +75,7 @@ class UserChecks:
         if monitors is None:
             return
         monitors.feed(Mark(self._now(), "phase", {"name": "final"}))
-        meant = [one for one in self._properties if is_up and self._is_meant(self._declared[one.id])]
+        meant = [prop for prop in self._properties if is_up and self._is_meant(self._declared[prop.id])]
         throughout = {one.id for one in meant if self._holds_throughout(self._declared[one.id])}
         self.exercised |= dict.fromkeys(throughout.intersection(monitors.exercised()))
         for prop, violation in monitors.violations:

@@ -98,7 +98,7 @@ def _is_news(record: logging.LogRecord) -> bool:
 def _of_registry(registry: Any) -> Handlers:
     """Return all handlers but those that log in, which could lead to another cluster."""
     parts = {name: part for name, part in vars(registry).items() if hasattr(part, "get_all_handlers")}
-    found = [(name, one) for name, part in parts.items() for one in part.get_all_handlers()]
+    found = [(name, handler) for name, part in parts.items() for handler in part.get_all_handlers()]
     return [(name, one) for name, one in found if getattr(getattr(one, "activity", None), "name", "") != _LOGIN]
 
 
@@ -124,7 +124,7 @@ def _of_module(module: ModuleType, own: Handlers | None = None) -> Handlers:
                 waiting.append(other)
     registries = [one for one in vars(module).values() if isinstance(one, kopf.OperatorRegistry)]
     found = [(name, one) for name, one in known if _module_of(one) in reached]
-    return found or [handler for one in registries for handler in _of_registry(one)]
+    return found or [handler for registry in registries for handler in _of_registry(registry)]
 
 
 def _module_of(handler: Any) -> str:

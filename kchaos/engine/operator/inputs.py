@@ -85,7 +85,7 @@ def read_setup(
         operations.append(Operation(verb="apply", title=title, objects=ordered, place=place))
     if steps:
         script = Script(kinds, [one.obj for one in installed], objects, namespace, warn)
-        operations += [one for step in steps for one in script.operations(step)]
+        operations += [operation for step in steps for operation in script.operations(step)]
     else:
         generated = generate(objects, kinds, [one.obj for one in installed])
         operations += generated.operations
@@ -100,7 +100,7 @@ def read_setup(
             sorted(install_order([one.obj for one in installed]), key=lambda o: o["kind"] in WEBHOOK_KINDS)
         ),
         operations=tuple(operations),
-        ready=tuple(text for one in conditions for text in _fitted(one, subjects(operations), kinds)),
+        ready=tuple(text for condition in conditions for text in _fitted(condition, subjects(operations), kinds)),
         rights=rights,
         settings=read_settings(config, [Path(one) for one in (*crds, *samples)]),
         webhooks=tuple(webhooks),
@@ -115,7 +115,7 @@ def _name(command: Sequence[str]) -> str:
     name = Path(words[0]).stem if _SCRIPT.fullmatch(words[0]) else Path(words[0]).name
     if modules and len(words) == 2:
         parts = modules[0].split(".")
-        name = next((one for one in reversed(parts) if one not in (*_NO_NAMES, "operator", "controller")), parts[0])
+        name = next((part for part in reversed(parts) if part not in (*_NO_NAMES, "operator", "controller")), parts[0])
     name = Path.cwd().name if name.lower() in _NO_NAMES else name
     return re.sub(r"[^\w.-]+", "-", name).strip("-.") or "controller"
 
@@ -124,11 +124,11 @@ def _once(manifests: Sequence[Manifest], warn: Warn) -> list[Manifest]:
     """Return each object once. The later one wins, as with `kubectl apply`."""
     found: dict[tuple[str, str], Manifest] = {}
     twice: list[str] = []
-    for one in manifests:
-        key = one.id, one.obj["apiVersion"].rpartition("/")[0]
-        if key in found and found[key].obj != one.obj:
-            twice.append(f"{names([one])} ({place_of(one)}, not {place_of(found[key])})")
-        found[key] = one
+    for manifest in manifests:
+        key = manifest.id, manifest.obj["apiVersion"].rpartition("/")[0]
+        if key in found and found[key].obj != manifest.obj:
+            twice.append(f"{names([manifest])} ({place_of(manifest)}, not {place_of(found[key])})")
+        found[key] = manifest
     if twice:
         warn(f"declared twice, and the later one is used: {listed(twice, 1)}")
     return list(found.values())
@@ -148,7 +148,7 @@ def _installed(
     """Return what is applied before the start, apart from what ``rights`` brings."""
     if unknown := [one for one in given if kinds.resource(one.obj) is None]:
         warn(f"left out, since no definition declares the kind: {names(unknown)}")
-    elsewhere = {*(one.id for one in samples), *map(object_id, rights.objects)}
+    elsewhere = {*(sample.id for sample in samples), *map(object_id, rights.objects)}
     known = [kinds.placed(one, namespace) for one in given if kinds.resource(one.obj) is not None]
     # With --role, the other roles of an install manifest stay: the controller may bind them to what it makes.
     found = [

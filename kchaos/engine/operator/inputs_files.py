@@ -36,17 +36,17 @@ def read_objects(paths: Sequence[str], namespace: str, warn: Warn, needed: Seque
     # A shell's config/samples/*.yaml names the kustomization beside its own files.
     for path in [one for one in paths if Path(one).name not in KUSTOMIZATION] or paths:
         texts = list(_texts(path, namespace, warn, ()))
-        examples = [one for one in texts if needed and _is_example(one.name, path)]
+        examples = [text for text in texts if needed and _is_example(text.name, path)]
         if examples:
             warn(f"left out: {counted(len(examples), 'file')} of examples in {path} (--sample takes those to test)")
-        texts = [one for one in texts if one not in examples]
+        texts = [text for text in texts if text not in examples]
         for text in texts:
             if text.name not in read:
                 read[text.name] = _objects(text, namespace, warn, needed)
         if not any(read[text.name] for text in texts):
             hint = "give YAML or JSON manifests, a folder, a kustomization or a chart"
             raise InvalidScenario("there is no Kubernetes object in it", location=Location(path), hint=hint)
-    return [one for objects in read.values() for one in objects]
+    return [obj for objects in read.values() for obj in objects]
 
 
 def _is_example(file: str, given: str) -> bool:

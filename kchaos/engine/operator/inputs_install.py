@@ -18,20 +18,20 @@ from kchaos.models.security.webhooks import webhook_address
 
 def names(manifests: Sequence[Manifest]) -> str:
     """Return ``Deployment a, Job b``."""
-    return listed([f"{one.obj['kind']} {given_name(one.obj)}" for one in manifests], 3)
+    return listed([f"{manifest.obj['kind']} {given_name(manifest.obj)}" for manifest in manifests], 3)
 
 
 def without_patches(manifests: Sequence[Manifest]) -> list[Manifest]:
     """Return the objects without those definitions that are only kustomize's patches for a whole one."""
     whole = {one.id for one in manifests if one.obj["kind"] == DEFINITION and get(one.obj, "spec", "names")}
-    return [one for one in manifests if one.id not in whole or get(one.obj, "spec", "names")]
+    return [manifest for manifest in manifests if manifest.id not in whole or get(manifest.obj, "spec", "names")]
 
 
 def without_workloads(manifests: Sequence[Manifest], warn: Warn) -> list[Manifest]:
     """Leave out what would run the controller in a real cluster."""
-    if workloads := [one for one in manifests if one.obj["kind"] in WORKLOAD_KINDS]:
+    if workloads := [manifest for manifest in manifests if manifest.obj["kind"] in WORKLOAD_KINDS]:
         warn(f"left out, since the command runs in its place: {names(workloads)} (--sample takes any that it needs)")
-    return [one for one in manifests if one.obj["kind"] not in WORKLOAD_KINDS]
+    return [manifest for manifest in manifests if manifest.obj["kind"] not in WORKLOAD_KINDS]
 
 
 def without_unanswered(manifests: Sequence[Manifest], routes: Collection[str], warn: Warn) -> list[Manifest]:
@@ -39,22 +39,22 @@ def without_unanswered(manifests: Sequence[Manifest], routes: Collection[str], w
     kept: list[Manifest] = []
     silent: dict[str, list[Manifest]] = {}
     named: set[str] = set()
-    for one in manifests:
-        obj, kind = one.obj, one.obj["kind"]
+    for manifest in manifests:
+        obj, kind = manifest.obj, manifest.obj["kind"]
         if kind in WEBHOOK_KINDS:
             hooks = obj.get("webhooks") or []
             named.update(map(webhook_address, hooks))
             answered = [hook for hook in hooks if _answers(hook, routes)]
             for address in dict.fromkeys(webhook_address(hook) for hook in hooks if hook not in answered):
-                silent.setdefault(address, []).append(one)
-            kept += [one._replace(obj={**obj, "webhooks": answered})] if answered else []
+                silent.setdefault(address, []).append(manifest)
+            kept += [manifest._replace(obj={**obj, "webhooks": answered})] if answered else []
         elif kind == "APIService" and get(obj, "spec", "service"):
-            warn(f"left out, since nobody would answer it: {names([one])}")
+            warn(f"left out, since nobody would answer it: {names([manifest])}")
         elif kind == DEFINITION and get(obj, "spec", "conversion", "strategy") == "Webhook":
             named.add(webhook_address(get(obj, "spec", "conversion", "webhook", default={})))
-            kept.append(_converted(one, routes, warn))
+            kept.append(_converted(manifest, routes, warn))
         else:
-            kept.append(one)
+            kept.append(manifest)
     for address, users in silent.items():
         hint = "" if "://" in address else f" (if the command serves them: --webhook {address}=127.0.0.1:9443)"
         warn(f"left out, since nobody would answer at {address}: the webhooks of {names(users)}{hint}")

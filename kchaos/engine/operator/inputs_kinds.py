@@ -36,8 +36,8 @@ class Kinds:
         for crd in map(_accepted, definitions):
             served = sorted((one for one in crd["spec"]["versions"] if one["served"]), key=lambda v: not v["storage"])
             kinds = [kind_of(crd, version) for version in served]
-            self._custom |= {(one.api_version, one.resource.kind): CustomStrategy(one) for one in kinds}
-            self.defined += [one.resource for one in kinds[:1]]
+            self._custom |= {(kind.api_version, kind.resource.kind): CustomStrategy(kind) for kind in kinds}
+            self.defined += [kind.resource for kind in kinds[:1]]
 
     def custom(self, obj: Obj) -> CustomStrategy | None:
         """Return the rules of a custom resource's version."""

@@ -63,7 +63,7 @@ def _value(schema: Obj, name: str) -> Any:
     if "default" in schema and schema.get("type") != "object":
         return schema["default"]
     candidates = [*([schema["example"]] if "example" in schema else []), *schema.get("enum", ()), *_made(schema, name)]
-    return next((one for one in candidates if _fits(one, schema)), candidates[-1])
+    return next((candidate for candidate in candidates if _fits(candidate, schema)), candidates[-1])
 
 
 def _fits(value: Any, schema: Obj) -> bool:

@@ -162,7 +162,7 @@ def _file(name: str, where: Location) -> list[Manifest]:
     if path is None:
         hint = f"write {EXAMPLES['apply']}; the path begins at {Path(where.file).parent}/"
         raise InvalidScenario(f"there is no file {name}", location=where, hint=hint)
-    found = [one for text in read_paths([str(path)]) for one in _documents(text)]
+    found = [document for text in read_paths([str(path)]) for document in _documents(text)]
     for one in found:
         if not isinstance(one.obj, dict):
             hint = "a file that a step names holds manifests"

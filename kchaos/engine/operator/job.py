@@ -41,12 +41,12 @@ class Pace(NamedTuple):
     def of(cls, traces: Sequence[Trace]) -> Pace:
         """Return the pace of runs without faults."""
         pauses = [
-            min(one.stages[at].longest_pause_s for one in traces if at < len(one.stages))
-            for at in range(max(len(one.stages) for one in traces))
+            min(trace.stages[at].longest_pause_s for trace in traces if at < len(trace.stages))
+            for at in range(max(len(trace.stages) for trace in traces))
         ]
         watches = [
-            {call.resource for call in one.calls if (call.verb, call.operation, call.code) == ("watch", 0, 200)}
-            for one in traces
+            {call.resource for call in trace.calls if (call.verb, call.operation, call.code) == ("watch", 0, 200)}
+            for trace in traces
         ]
         return cls((0.0, *pauses[1:]), frozenset(set.intersection(*watches)))
 

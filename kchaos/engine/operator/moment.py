@@ -61,12 +61,12 @@ def objects_at(proof: Proof, outcome: Outcome, hider: Hider) -> Objects | None:
     around = trace.around
     tables = {DEFINITIONS: dict(baseline.around.before.get(DEFINITIONS, {}))}
     tables |= {table: dict(objects) for table, objects in around.before.items()}
-    commits = [one for one in trace.commits if one.t <= problem.t]
-    for one in commits:
-        if one.type == "DELETED":
-            tables.get(one.resource, {}).pop(one.key, None)
+    commits = [commit for commit in trace.commits if commit.t <= problem.t]
+    for commit in commits:
+        if commit.type == "DELETED":
+            tables.get(commit.resource, {}).pop(commit.key, None)
         else:
-            tables.setdefault(one.resource, {})[one.key] = one.obj
+            tables.setdefault(commit.resource, {})[commit.key] = commit.obj
     pods: dict[str, list[SavedPod]] = {}
     for pod in tables.get("pods", {}).values():
         if running := around.containers.get(pod["metadata"]["resourceVersion"]):

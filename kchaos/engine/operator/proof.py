@@ -53,7 +53,7 @@ def case_of(setup: Setup, operations: tuple[Operation, ...], faults: Faults, pro
 
 def length_of(sighting: Sighting) -> int:
     """Return how many operations it takes to show a problem."""
-    return max([sighting.problem.operation, *(one.until or one.operation for one in sighting.faults)]) + 1
+    return max([sighting.problem.operation, *(fault.until or fault.operation for fault in sighting.faults)]) + 1
 
 
 def shown(known: Known, trace: Trace, root: Root) -> Problem | None:
@@ -91,7 +91,7 @@ class Prover:
 
     async def _repeat(self, trying: _Trying, times: int) -> list[tuple[Problem, Trace]]:
         traces = await self._runs(trying, times)
-        return [(problem, one) for one in traces if (problem := shown(trying.known, one, self._root)) is not None]
+        return [(problem, trace) for trace in traces if (problem := shown(trying.known, trace, self._root)) is not None]
 
     def _take(self, trying: _Trying, problem: Problem, trace: Trace) -> None:
         proof = self._proof
@@ -137,10 +137,10 @@ class Prover:
             operations = tuple(best.operations[at] for at in kept)
             known = await self._lab.learn(operations, REFERENCES, self._patience_s, self._known.pace)
             faults = tuple(
-                replace(one, operation=kept.index(one.operation), until=one.until and kept.index(one.until))
-                for one in best.faults
+                replace(fault, operation=kept.index(fault.operation), until=fault.until and kept.index(fault.until))
+                for fault in best.faults
             )
-            whole = all(len(one.stages) == len(kept) for one in known.traces)
+            whole = all(len(trace.stages) == len(kept) for trace in known.traces)
             if whole and await self._is_sure(smaller := _Trying(known, len(kept), faults)):
                 return smaller
         return best
@@ -149,13 +149,13 @@ class Prover:
 def _fewer_faults(faults: Faults) -> Iterator[Faults]:
     """Yield smaller sets, the smallest first."""
     if len(faults) > 1:
-        yield from ((one,) for one in faults)
+        yield from ((fault,) for fault in faults)
 
 
 def _fewer_operations(trying: _Trying, shown_in: int) -> Iterator[list[int]]:
     """Yield the indexes of the operations to keep, the fewest first. Faults and the problem keep theirs."""
-    needed = {0, 1, shown_in, *(at for one in trying.faults for at in (one.operation, one.until or 0))}
-    changes = {at for at, one in enumerate(trying.operations) if one.verb == "patch"}
+    needed = {0, 1, shown_in, *(at for fault in trying.faults for at in (fault.operation, fault.until or 0))}
+    changes = {at for at, operation in enumerate(trying.operations) if operation.verb == "patch"}
     before = {max(0, at - 1) for at in needed}
     tried = {trying.length}
     for kept in (needed, set(range(trying.length)) - changes | needed, needed | before):

@@ -112,7 +112,7 @@ def _behind(obj: Obj, condition: Obj) -> str:
         return ""
     writers = get(obj, "metadata", "managedFields", default=())
     # Where the status is no subresource, writing it makes a new generation.
-    own_write = bool(writers) and not any(one.get("subresource") == "status" for one in writers)
+    own_write = bool(writers) and not any(writer.get("subresource") == "status" for writer in writers)
     return f"its observedGeneration is {seen}, its generation {generation}" if seen + own_write < generation else ""
 
 

@@ -30,10 +30,10 @@ def gaps_of(outcome: Outcome, kinds: Collection[str]) -> Iterator[str]:
     if len(baseline.stages) < len(baseline.operations):
         title = baseline.operations[len(baseline.stages) - 1].title
         yield f"even without faults the run ends at “{title}”, so later operations were not tried"
-    left = sum(one.ended == "not run" and one.faults[0].kind in CRASHES for one in outcome.tried)
+    left = sum(run.ended == "not run" and run.faults[0].kind in CRASHES for run in outcome.tried)
     if left:
         yield f"the budget ended with {counted(left, 'crash point')} left; raise it, or leave it out"
-    if kinds and not any(one.ended not in ("not run", "not reached") for one in outcome.tried):
+    if kinds and not any(run.ended not in ("not run", "not reached") for run in outcome.tried):
         yield "none of the chosen faults could strike this controller"
 
 
@@ -58,7 +58,7 @@ def waits_of(
             f"After {listed(kinds, 4)} it took up to {healed_s[kinds[0]]:.0f} s to reach the right state, "
             "by a back-off or a timer."
         )
-    if any(one.waited_s and one.problem.severity != "info" and one.case.faults for one in outcome.proofs):
+    if any(proof.waited_s and proof.problem.severity != "info" and proof.case.faults for proof in outcome.proofs):
         found.append(
             f"A wrong end state was given {patience_s:g} s to heal. If its back-off or resync is longer, "
             "raise --patience."

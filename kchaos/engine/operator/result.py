@@ -214,13 +214,13 @@ class OperatorResult(msgspec.Struct, frozen=True, kw_only=True):
 def result_of(outcome: Outcome, fail_on: Severity | str, replays: Mapping[int, str]) -> OperatorResult:
     """Return the result. ``replays`` has the case file of each proof that has one, by its index."""
     hider, level = Hider(outcome), Severity(fail_on)
-    findings = [finding_of(one, outcome, hider, replays.get(index, "")) for index, one in enumerate(outcome.proofs)]
+    findings = [finding_of(proof, outcome, hider, replays.get(index, "")) for index, proof in enumerate(outcome.proofs)]
     # The other oracles name a cause, of which a wrong end state may be the consequence.
     findings.sort(key=lambda one: (bool(one.accepted), one.severity.rank, one.id == END_STATE.id))
     reasons = [*outcome.reasons, *(["interrupted before all faults were tried"] if outcome.interrupted else [])]
     if outcome.baseline is None and not reasons:
         reasons.append("no run without faults was finished")
-    failed = any(one.fails(level) for one in findings)
+    failed = any(finding.fails(level) for finding in findings)
     verdict = Verdict.FAIL if failed else Verdict.UNKNOWN if reasons else Verdict.PASS
     return OperatorResult(
         verdict=verdict.value,
@@ -235,13 +235,13 @@ def result_of(outcome: Outcome, fail_on: Severity | str, replays: Mapping[int, s
         faults=tuple(_fault_counts(outcome)),
         runs=tuple(
             RunResult(
-                fault=_kinds(one.faults),
-                operation=one.faults[0].operation,
-                text=hider.text(one.text),
-                ended=_ended(one),
+                fault=_kinds(run.faults),
+                operation=run.faults[0].operation,
+                text=hider.text(run.text),
+                ended=_ended(run),
             )
-            for one in outcome.tried
-            if one.faults and one.ended != NOT_RUN
+            for run in outcome.tried
+            if run.faults and run.ended != NOT_RUN
         ),
         role=outcome.role and msgspec.structs.replace(outcome.role, verdict=hider.quoted(outcome.role.verdict)),
         waits=tuple(map(hider.text, outcome.waits)),
@@ -283,14 +283,14 @@ def finding_of(proof: Proof, outcome: Outcome, hider: Hider, replay: str = "") -
         fault=_kinds(proof.case.faults),
         t=round(problem.t, 3),
         affected=(problem.object,) if problem.object else (),
-        faults=tuple(dict.fromkeys(one.kind for faults in shown_by for one in faults[:1])),
+        faults=tuple(dict.fromkeys(fault.kind for faults in shown_by for fault in faults[:1])),
         examples=len(shown_by),
         advice=hider.text(problem.advice),
         story=tuple(map(hider.text, story(scene, proof.control or outcome.baseline, proof.waited_s))),
         replay=replay,
         test=pytest_file_of(replay) if replay else "",
         accepted=accepted(outcome.setup, problem),
-        details=tuple(hider.quoted(one) for one in problem.details if one not in problem.summary),
+        details=tuple(hider.quoted(detail) for detail in problem.details if detail not in problem.summary),
         repeats=proof.repeats,
         controls=proof.controls,
         waited_s=round(proof.waited_s, 1),
@@ -304,7 +304,7 @@ def finding_of(proof: Proof, outcome: Outcome, hider: Hider, replay: str = "") -
 
 
 def _kinds(faults: tuple[Fault, ...]) -> str:
-    return " + ".join(one.kind for one in faults)
+    return " + ".join(fault.kind for fault in faults)
 
 
 def _ended(one: Tried) -> str:
@@ -314,12 +314,12 @@ def _ended(one: Tried) -> str:
 def _without_faults(outcome: Outcome, trace: Trace, hider: Hider) -> WithoutFaults:
     past = Past(trace, hider.quoted)
     crashes = {
-        (fault.kind, fault.operation, fault.at): _ended(one)
-        for one in outcome.tried
-        for fault in one.faults
-        if len(one.faults) == 1 and one.ended != NOT_RUN
+        (fault.kind, fault.operation, fault.at): _ended(run)
+        for run in outcome.tried
+        for fault in run.faults
+        if len(run.faults) == 1 and run.ended != NOT_RUN
     }
-    succeeded = [one for one in trace.calls if one.verb in WRITES and 200 <= one.code < 300]
+    succeeded = [call for call in trace.calls if call.verb in WRITES and 200 <= call.code < 300]
     writes = [
         WriteResult(
             operation=call.operation,
@@ -337,7 +337,7 @@ def _without_faults(outcome: Outcome, trace: Trace, hider: Hider) -> WithoutFaul
         requests=len(trace.calls),
         operations=tuple(_operations(past, hider)),
         writes=tuple(writes),
-        refused=sum(past.is_write(one) and one.code >= 400 for one in trace.calls),
+        refused=sum(past.is_write(call) and call.code >= 400 for call in trace.calls),
         housekeeping=dict(Counter(_routine(past, one) for one in succeeded if one.point is None)),
         left_out=outcome.left_out,
     )
@@ -373,14 +373,14 @@ def _operations(past: Past, hider: Hider) -> Iterator[OperationResult]:
                 f"{past.kind(table)}/{'/' * ('/' not in key)}{key}" for table, key in made_by_controller(trace, index)
             ),
         )
-    for one in trace.operations[len(trace.stages) :]:
-        yield OperationResult(title=hider.text(one.title), verb=one.verb, ended=NOT_RUN)
+    for operation in trace.operations[len(trace.stages) :]:
+        yield OperationResult(title=hider.text(operation.title), verb=operation.verb, ended=NOT_RUN)
 
 
 def _fault_counts(outcome: Outcome) -> Iterator[FaultCount]:
     for kind, words in KINDS.items():
-        runs = [one for one in outcome.tried if one.faults and one.faults[0].kind == kind and one.ended != NOT_RUN]
-        not_reached = sum(one.ended == "not reached" for one in runs)
+        runs = [run for run in outcome.tried if run.faults and run.faults[0].kind == kind and run.ended != NOT_RUN]
+        not_reached = sum(run.ended == "not reached" for run in runs)
         if possible := max(len(runs), outcome.possible.get(kind, 0)):
             yield FaultCount(
                 kind=kind,
@@ -389,5 +389,5 @@ def _fault_counts(outcome: Outcome) -> Iterator[FaultCount]:
                 possible=possible,
                 tried=len(runs) - not_reached,
                 not_reached=not_reached,
-                found=dict(Counter(one.id for one in runs if one.ended == "problem")),
+                found=dict(Counter(run.id for run in runs if run.ended == "problem")),
             )

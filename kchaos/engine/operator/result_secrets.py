@@ -25,10 +25,10 @@ class Hider:
 
     def __init__(self, outcome: Outcome) -> None:
         given = [*outcome.setup.installed, *(obj for one in outcome.setup.operations for obj in one.objects)]
-        traces = [outcome.baseline, *(trace for one in outcome.proofs for trace in (one.trace, one.control))]
+        traces = [outcome.baseline, *(trace for proof in outcome.proofs for trace in (proof.trace, proof.control))]
         commits = [commit for trace in traces if trace is not None for commit in trace.commits]
         stand_ins = StandIns()
-        stored = (obj for one in commits if one.resource == "secrets" for obj in (one.obj, one.prev) if obj)
+        stored = (obj for commit in commits if commit.resource == "secrets" for obj in (commit.obj, commit.prev) if obj)
         for secret in (*filter(is_secret, given), *stored):
             stand_ins.secret({part: secret[part] for part in ("data", "stringData") if part in secret})
         forms = sorted(
@@ -36,7 +36,7 @@ class Hider:
         )
         # A Secret often holds the name of its Service or namespace, which every report must be able to say.
         names = {str(get(obj, "metadata", part)) for obj in (*given, *(one.obj for one in commits)) for part in _NAMES}
-        self._all = [one for one in forms if one not in names]
+        self._all = [form for form in forms if form not in names]
         every_name = " ".join(names)
         self._certain = [one for one in self._all if len(one) >= MIN_QUOTED and one not in every_name]
 

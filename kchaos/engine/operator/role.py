@@ -86,7 +86,7 @@ class RoleResult(msgspec.Struct, frozen=True, kw_only=True):
 def smallest_rights(setup: Setup, calls: Sequence[Call]) -> Rights:
     """Return rights that allow the calls and no more. The roles of the manifests stay, since it may bind them."""
     rights, who = setup.rights, subject(setup.rights)
-    others = [one for one in rights.objects if not binds(rights, one)]
+    others = [obj for obj in rights.objects if not binds(rights, obj)]
     proposed = objects_of(who, role_name(who), needed(setup, calls))
     return msgspec.structs.replace(rights, objects=(*others, *proposed), enforced=True)
 
@@ -99,7 +99,7 @@ def role_result(
     if plain:
         lines = marked(lines, needed(setup, distinct(call for trace in plain for call in trace.calls)))
     objects = objects_of(who, role_name(who), lines)
-    compared = any(binds(setup.rights, one) for one in setup.rights.objects)
+    compared = any(binds(setup.rights, obj) for obj in setup.rights.objects)
     missing = _missing(policy, calls) if compared or setup.rights.enforced else []
     notes = [*setup.rights.notes, *_owner_note(plain, setup)]
     if hindered := setup.rights.enforced and bool(missing):
@@ -107,7 +107,7 @@ def role_result(
     return RoleResult(
         account=f"{who.namespace}/{who.name}",
         enforced=setup.rights.enforced,
-        rules=tuple(Needed(text=rule_text(one.rule, _ALL), namespace=one.namespace, why=one.why) for one in lines),
+        rules=tuple(Needed(text=rule_text(line.rule, _ALL), namespace=line.namespace, why=line.why) for line in lines),
         objects=tuple(objects),
         verified=not verdict,
         verdict=verdict,
@@ -124,21 +124,21 @@ def _where(namespace: str) -> str:
 
 
 def _missing(policy: Policy, calls: Sequence[Call]) -> list[Line]:
-    asked = (one.attrs for call in calls if call.asked is not None for one in questions(call))
+    asked = (question.attrs for call in calls if call.asked is not None for question in questions(call))
     refused = [one for one in asked if not policy.rbac.decide(one)[0]]
     return tidied(Line(one.namespace, rule_of(one)._replace(names=())) for one in refused)
 
 
 def _owner_note(plain: Sequence[Trace], setup: Setup) -> Iterator[str]:
     """Name the right that setting blockOwnerDeletion takes in some clusters, unless the manifests grant it."""
-    writes = [one for trace in plain for one in trace.commits]
-    tables = {one.obj["metadata"].get("uid"): one.resource for one in writes}
+    writes = [commit for trace in plain for commit in trace.commits]
+    tables = {write.obj["metadata"].get("uid"): write.resource for write in writes}
     owners = {
         (ref["apiVersion"].rpartition("/")[0], tables[ref["uid"]].partition(".")[0])
-        for one in writes
-        if one.actor == ACTOR
-        for ref in _owners(one.obj)
-        if ref.get("blockOwnerDeletion") and ref.get("uid") in tables and ref not in _owners(one.prev or {})
+        for write in writes
+        if write.actor == ACTOR
+        for ref in _owners(write.obj)
+        if ref.get("blockOwnerDeletion") and ref.get("uid") in tables and ref not in _owners(write.prev or {})
     }
     rules = [Rule(("update",), (group,), (f"{plural}/finalizers",)) for group, plural in sorted(owners)]
     held = existing(setup).rbac.rules_for(subject(setup.rights).identity, setup.namespace)[0]
@@ -161,13 +161,13 @@ def _beyond(rights: Rights, policy: Policy, lines: Sequence[Line]) -> list[Unuse
 def _unused(rights: Rights, who: Subject, part: Surplus, lines: Sequence[Line]) -> tuple[int, Unused]:
     source, space = part.source, given_namespace(part.source.binding)
     rank, harm = _harm(who, space, part.unused)
-    homes = [] if space else [one for one in lines if one.namespace and _overlap(one.rule, part.unused)]
-    never = uncovered([one.rule for one in homes], part.unused)
+    homes = [] if space else [line for line in lines if line.namespace and _overlap(line.rule, part.unused)]
+    never = uncovered([home.rule for home in homes], part.unused)
     texts = [rules_text(never, _ALL) + _where(space)] if never else []
     if any("*" in (*one.verbs, *one.groups, *one.resources) for one in never) and not part.whole:
         texts[0] += ", beyond the smallest role"
     if elsewhere := [one for one in part.unused if one not in never]:
-        spaces = listed(sorted({one.namespace for one in homes}), 3)
+        spaces = listed(sorted({home.namespace for home in homes}), 3)
         texts.append(f"{rules_text(elsewhere, _ALL)} outside namespace {spaces}")
     at = rights.places.get(rule_key(source.holder, source.number))
     if at is None:  # a role of Kubernetes
@@ -195,9 +195,9 @@ def _harm(who: Subject, space: str, rules: Sequence[Rule]) -> tuple[int, str]:
 
 def _remark(rules: Sequence[Rule], lines: Sequence[Line]) -> str:
     """Return why rights may be needed although no run has used them."""
-    if all(one.resources and one.resources[0].endswith("/finalizers") for one in rules):
+    if all(rule.resources and rule.resources[0].endswith("/finalizers") for rule in rules):
         return f"{_OWNER_PLUGIN}, need it for blockOwnerDeletion"
-    sends = any("events" in one.rule.resources for one in lines)
-    if sends and all(one.resources == ("events",) and one.verbs == ("patch",) for one in rules):
+    sends = any("events" in line.rule.resources for line in lines)
+    if sends and all(rule.resources == ("events",) and rule.verbs == ("patch",) for rule in rules):
         return "an Event that repeats is patched"
     return ""

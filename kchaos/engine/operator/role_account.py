@@ -52,14 +52,14 @@ def read_rights(
     """
     notes: list[str] = []
     manifests = _moved(objects, namespace, notes)
-    written = [one for one in manifests if one.obj["kind"] in RBAC_KINDS and given_name(one.obj)]
+    written = [manifest for manifest in manifests if manifest.obj["kind"] in RBAC_KINDS and given_name(manifest.obj)]
     if not written and not account:
         if enforced:
-            files = listed(list(dict.fromkeys(one.file for one in objects)), 3) or "the files of --role"
+            files = listed(list(dict.fromkeys(manifest.file for manifest in objects)), 3) or "the files of --role"
             hint = "give the controller's roles, such as config/rbac, its chart or its install manifest"
             raise InvalidScenario(f"no Role, ClusterRole or binding in {files}", hint=hint)
         return Rights(namespace=namespace)
-    policy = Policy((one.obj for one in manifests), manifests)
+    policy = Policy((manifest.obj for manifest in manifests), manifests)
     who = _named(policy, account) if account else _chosen(policy, command, namespace, notes)
     own = [one for one in policy.bound.get(who, {}).values() if not policy.is_default(one)]
     added = [] if own else _assumed_bindings(policy, [one.obj for one in written], who, notes)
@@ -94,11 +94,11 @@ def _is_binding(obj: Obj) -> bool:
 def _moved(manifests: Sequence[Manifest], namespace: str, notes: list[str]) -> list[Manifest]:
     """Return the manifests as they are installed: with ``namespace`` wherever they leave the namespace open."""
     unplaced = {
-        given_name(one.obj)
-        for one in manifests
-        if one.obj["kind"] == "ServiceAccount" and not one.text("metadata.namespace")
+        given_name(manifest.obj)
+        for manifest in manifests
+        if manifest.obj["kind"] == "ServiceAccount" and not manifest.text("metadata.namespace")
     }
-    accounts = {object_id(one.obj) for one in manifests if one.obj["kind"] == "ServiceAccount"}
+    accounts = {object_id(manifest.obj) for manifest in manifests if manifest.obj["kind"] == "ServiceAccount"}
     replaced: dict[str, None] = {}
 
     def placed(space: str, account: str = "") -> str:
@@ -109,8 +109,8 @@ def _moved(manifests: Sequence[Manifest], namespace: str, notes: list[str]) -> l
         return space
 
     found = []
-    for one in manifests:
-        obj = one.obj
+    for manifest in manifests:
+        obj = manifest.obj
         if space := given_namespace(obj):
             obj = put(obj, placed(space), "metadata", "namespace")
         if _is_binding(obj) and obj.get("subjects"):
@@ -122,7 +122,7 @@ def _moved(manifests: Sequence[Manifest], namespace: str, notes: list[str]) -> l
                 for entry in obj["subjects"]
             ]
             obj = {**obj, "subjects": subjects}
-        found.append(one._replace(obj=obj))
+        found.append(manifest._replace(obj=obj))
     if replaced:
         notes.append(f"The namespace {listed([*replaced], 3)} in its manifests is taken to stand for {namespace}.")
     return found
@@ -130,7 +130,7 @@ def _moved(manifests: Sequence[Manifest], namespace: str, notes: list[str]) -> l
 
 def _accounts(policy: Policy) -> list[Subject]:
     """Return the accounts that the manifests make, use or bind."""
-    bound = (who for one in policy.manifests if _is_binding(one.obj) for who in subjects_of(one.obj))
+    bound = (who for manifest in policy.manifests if _is_binding(manifest.obj) for who in subjects_of(manifest.obj))
     made = policy.table("serviceaccounts")
     others = (who for who, pods in policy.accounts.items() if pods or f"{who.namespace}/{who.name}" in made)
     return list(dict.fromkeys(who for who in (*bound, *others) if who.kind == ACCOUNT))
@@ -161,17 +161,17 @@ def _chosen(policy: Policy, command: Sequence[str], namespace: str, notes: list[
 
 def _likeness(policy: Policy, who: Subject, programs: set[str]) -> tuple[int, ...]:
     """Return how much an account looks like a controller's, the strongest sign first."""
-    hooks = {one.id for one in policy.manifests if one.hook}
+    hooks = {manifest.id for manifest in policy.manifests if manifest.hook}
     workloads = policy.accounts.get(who, [])
     lasting = [
         one for one in workloads if one.obj["kind"] not in ("Job", "CronJob", "Pod") and object_id(one.obj) not in hooks
     ]
     containers = [container for one in lasting for container in one.spec.get("containers") or ()]
-    names = {Path(re.sub(r"[:@][^/]*$", "", str(one.get("image", "")))).name for one in containers}
-    names |= {Path(one["command"][0]).stem for one in containers if one.get("command")}
+    names = {Path(re.sub(r"[:@][^/]*$", "", str(container.get("image", "")))).name for container in containers}
+    names |= {Path(container["command"][0]).stem for container in containers if container.get("command")}
     bindings = [one for one in policy.bound.get(who, {}).values() if not policy.is_default(one)]
-    rules = [rule for one in bindings for rule in rules_of(policy.role_of(one) or {})]
-    built_in = {one.resource.group for one in builtin_kinds()}
+    rules = [rule for binding in bindings for rule in rules_of(policy.role_of(binding) or {})]
+    built_in = {kind.resource.group for kind in builtin_kinds()}
     custom = [rule for rule in rules if not built_in.issuperset(rule.groups)]
     return (
         bool(bindings),
@@ -202,8 +202,8 @@ def _assumed_bindings(policy: Policy, written: Sequence[Obj], who: Subject, note
     if roles:
         notes.append(f"No binding names its account, so it is taken to have {listed([*map(title, roles)], 4)}.")
     return [
-        binding_of(who, f"kchaos:{given_name(one)}", one["kind"], given_name(one), given_namespace(one))
-        for one in roles
+        binding_of(who, f"kchaos:{given_name(role)}", role["kind"], given_name(role), given_namespace(role))
+        for role in roles
     ]
 
 

@@ -62,11 +62,11 @@ def needed(setup: Setup, calls: Sequence[Call]) -> list[Line]:
     before, scope = existing(setup), _Scope(setup, calls)
     groups: dict[bool, list[Asked]] = {False: [], True: []}
     for call in calls:
-        for one in questions(call) if call.asked is not None else ():
-            groups[scope.follows_samples(call)].append(one)
-            if one.attrs.verb == "watch":  # an informer lists when its watch cannot give it the present state
-                groups[scope.follows_samples(call)].append(Asked(replace(one.attrs, verb="list")))
-    lasting = {given_name(one) for one in before.objects}
+        for question in questions(call) if call.asked is not None else ():
+            groups[scope.follows_samples(call)].append(question)
+            if question.attrs.verb == "watch":  # an informer lists when its watch cannot give it the present state
+                groups[scope.follows_samples(call)].append(Asked(replace(question.attrs, verb="list")))
+    lasting = {given_name(obj) for obj in before.objects}
     return tidied(
         Line("" if wide else line.namespace, _unnamed(small, lasting), line.why)
         for wide, asked in groups.items()
@@ -96,11 +96,11 @@ class _Scope:
 
     def __init__(self, setup: Setup, calls: Sequence[Call]) -> None:
         asked = [call for call in calls if call.asked is not None]
-        samples = [obj for one in setup.operations for obj in one.objects]
+        samples = [obj for operation in setup.operations for obj in operation.objects]
         self._everywhere = _serves_all_namespaces(setup, samples, [call.asked for call in asked])
         self._own = {(call.asked.namespace, _about(call)) for call in asked if call.operation == 0}
-        of_samples = {given_namespace(one) or setup.namespace for one in samples}
-        of_samples |= {text for one in samples for text in texts_in(one.get("spec"))}
+        of_samples = {given_namespace(sample) or setup.namespace for sample in samples}
+        of_samples |= {text for sample in samples for text in texts_in(sample.get("spec"))}
         self._homes = {setup.rights.namespace, "kube-system", "kube-public"} - of_samples
         self._unnamed = {call.asked for call in asked if call.operation == 0 and not _about(call)}
 
@@ -117,14 +117,14 @@ class _Scope:
 
 def _serves_all_namespaces(setup: Setup, samples: Sequence[Obj], asked: Sequence[Attributes]) -> bool:
     """Return whether it looks for the samples' kinds, or else for any kind that has namespaces, in all of them."""
-    plurals = {(one.resource.group, one.resource.kind): one.resource.plural for one in builtin_kinds()}
-    namespaced = {(one.resource.group, one.resource.plural) for one in builtin_kinds() if one.resource.namespaced}
+    plurals = {(kind.resource.group, kind.resource.kind): kind.resource.plural for kind in builtin_kinds()}
+    namespaced = {(kind.resource.group, kind.resource.plural) for kind in builtin_kinds() if kind.resource.namespaced}
     for crd in (one for one in setup.installed if one["kind"] == "CustomResourceDefinition"):
         group, plural = get(crd, "spec", "group"), get(crd, "spec", "names", "plural")
         plurals[group, get(crd, "spec", "names", "kind")] = plural
         if get(crd, "spec", "scope") != "Cluster":
             namespaced.add((group, plural))
-    groups = [(one["apiVersion"].rpartition("/")[0], one["kind"]) for one in samples]
+    groups = [(sample["apiVersion"].rpartition("/")[0], sample["kind"]) for sample in samples]
     of_samples = {(group, plurals.get((group, kind))) for group, kind in groups}
     looks = [one for one in asked if one.verb in ("list", "watch")]
     wide = {(one.group, one.resource) for one in looks if not one.namespace}

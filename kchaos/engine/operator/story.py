@@ -57,10 +57,10 @@ def subject(name: str, summary: str) -> str:
 
 def _operations(scene: Scene) -> Iterator[_Sentence]:
     trace, first, last = scene.trace, scene.operations[0], scene.operations[-1]
-    if earlier := [one.title for one in trace.operations[1:first]]:
+    if earlier := [operation.title for operation in trace.operations[1:first]]:
         yield _Sentence(-1.0, f"Earlier operations: {listed(earlier, 3, '; ')}", 3)
-    for index, one in enumerate(trace.operations[first : last + 1], first):
-        text = f"The user's operation: {one.title}" if index else "The controller starts"
+    for index, operation in enumerate(trace.operations[first : last + 1], first):
+        text = f"The user's operation: {operation.title}" if index else "The controller starts"
         began_s = max((stage.ended_s for stage in trace.stages[:index]), default=0.0)
         yield _Sentence(began_s, text, 0 if index in (first, last) else 1)
 
@@ -77,7 +77,7 @@ def _marks(scene: Scene, twin: Twin | None) -> Iterator[_Sentence]:
 
 def _cut_short(struck: Call, twin: Twin, t: float) -> Iterator[_Sentence]:
     """Yield the write that a crash has kept the controller from."""
-    calls = iter(one for one in twin.trace.calls if one.operation == struck.operation and twin.is_write(one))
+    calls = iter(call for call in twin.trace.calls if call.operation == struck.operation and twin.is_write(call))
     if any(one.point == struck.point for one in calls) and (then := next((one for one in calls if one.revision), None)):
         yield _Sentence(t, f"So it does not get to its next write: {twin.did(then)}", 1)
 
@@ -86,10 +86,10 @@ def _writes(scene: Scene) -> Iterator[_Sentence]:
     """Yield what the controller wrote before and after the fault, and the write that did the damage or its lack."""
     write = scene.write or _stale_write(scene)
     until = scene.when(write) if write is not None else math.inf
-    struck = next((one.t for one in scene.marks if one.what == "fault"), math.inf)
+    struck = next((mark.t for mark in scene.marks if mark.what == "fault"), math.inf)
     changes = [one for one in scene.writes if one.revision and scene.when(one) < until]
-    before = [one for one in changes if scene.when(one) < struck]
-    after = [one for one in changes if scene.when(one) >= struck]
+    before = [change for change in changes if scene.when(change) < struck]
+    after = [change for change in changes if scene.when(change) >= struck]
     for operation, calls in groupby(before, lambda one: one.operation):
         text = f"The controller writes: {_several(scene, list(calls))}"
         began_s = next(one.t for one in before if one.operation == operation)
@@ -114,14 +114,14 @@ def _writes(scene: Scene) -> Iterator[_Sentence]:
 def _several(scene: Scene, calls: Sequence[Call]) -> str:
     """Describe a few writes. Of many, only their objects."""
     if len(calls) > 3:
-        names = dict.fromkeys(scene.name(one.resource, key_of_call(one)) for one in calls)
+        names = dict.fromkeys(scene.name(call.resource, key_of_call(call)) for call in calls)
         return f"{counted(len(calls), 'change')} of {listed(list(names), 3)}"
     return "; ".join(map(scene.did, calls))
 
 
 def _refusals(scene: Scene, since: float) -> Iterator[_Sentence]:
     """Yield the last of the writes that were refused for no fault. A controller that is stuck repeats that one."""
-    refused = [one for one in scene.writes if one.code >= 400 and not one.fault and one.t > since]
+    refused = [write for write in scene.writes if write.code >= 400 and not write.fault and write.t > since]
     if not refused:
         return
     last = refused[-1]
@@ -200,14 +200,14 @@ def _lag(scene: Scene, write: Call) -> _Lag | None:
 
     A create follows from not seeing what is there, and any other write from what the user seems to want.
     """
-    users = {one.resource for one in scene.trace.commits if one.actor == "user"}
+    users = {commit.resource for commit in scene.trace.commits if commit.actor == "user"}
     first = {write.resource} if write.verb == "create" else users
     tables = sorted(scene.related, key=lambda one: (not scene.is_spoilt(one), one not in first, one != write.resource))
-    spoilt = [one for one in tables if scene.is_spoilt(one)]
+    spoilt = [table for table in tables if scene.is_spoilt(table)]
     tries = [
         *((one, False) for one in spoilt),
         *((one, True) for one in spoilt),
-        *((one, False) for one in tables[len(spoilt) :]),
+        *((table, False) for table in tables[len(spoilt) :]),
     ]
     for table, exact in tries:
         keys = sorted(scene.related[table], key=lambda one: one != key_of_call(write))
@@ -264,7 +264,7 @@ def _knowledge(scene: Scene, since: float) -> Iterator[_Sentence]:
 
 def _skipped(scene: Scene) -> Iterator[_Sentence]:
     """Yield the first event that a fault has kept from the controller, and what it was told in its place."""
-    if not any(one.kind in _SKIPPING for one in scene.trace.faults):
+    if not any(fault.kind in _SKIPPING for fault in scene.trace.faults):
         return
     delivered = {(one.key, one.revision) for one in scene.trace.seen if one.how in ("MODIFIED", "DELETED")}
     for commit in scene.during():

@@ -34,11 +34,11 @@ class Past:
     def __init__(self, trace: Trace, hide: Hide = str) -> None:
         self.trace, self.hide = trace, hide
         self.commits: dict[str, dict[str, list[Write]]] = {}
-        self.by_revision = {one.rv: one for one in trace.commits}
+        self.by_revision = {commit.rv: commit for commit in trace.commits}
         self.seen: dict[str, list[Seen]] = {}
-        self.watched = {one.resource for one in trace.calls if one.verb == "watch"}
+        self.watched = {call.resource for call in trace.calls if call.verb == "watch"}
         self._locks = {(one.resource, one.key) for one in trace.commits if is_lock(one.resource, one.obj)}
-        self._struck = {id(trace.calls[one.data["call"]]): one.t for one in trace.marks if "call" in one.data}
+        self._struck = {id(trace.calls[mark.data["call"]]): mark.t for mark in trace.marks if "call" in mark.data}
         for commit in trace.commits:
             if (commit.resource, commit.key) not in self._locks:
                 self.commits.setdefault(commit.resource, {}).setdefault(commit.key, []).append(commit)
@@ -57,15 +57,15 @@ class Past:
 
     def revision_at(self, t: float) -> int:
         """Return the last revision that was committed by a time."""
-        return next((one.rv for one in reversed(self.trace.commits) if one.t <= t), 0)
+        return next((commit.rv for commit in reversed(self.trace.commits) if commit.t <= t), 0)
 
     def process_at(self, t: float) -> int | None:
         """Return the process that runs just before a time. Of two replicas it is the one that wrote last."""
-        marks = [one for one in self.trace.marks if one.t < t]
-        alive = {one.data["process"] for one in marks if one.what == "started"}
-        alive -= {one.data["process"] for one in marks if one.what in ("killed", "exited")}
+        marks = [mark for mark in self.trace.marks if mark.t < t]
+        alive = {mark.data["process"] for mark in marks if mark.what == "started"}
+        alive -= {mark.data["process"] for mark in marks if mark.what in ("killed", "exited")}
         calls = reversed(self.trace.calls if len(alive) > 1 else ())
-        writers = (one.process for one in calls if one.t <= t and one.process in alive and self.is_write(one))
+        writers = (call.process for call in calls if call.t <= t and call.process in alive and self.is_write(call))
         return next(writers, max(alive, default=None))
 
     def at(self, table: str, key: str, revision: int) -> Obj | None:
@@ -90,7 +90,7 @@ class Past:
         whole = max((one.revision for one in seen if one.how != "GET"), default=0)
         single = [(one.revision, one.key) for one in seen if one.how == "GET"]
         if table not in self.watched:  # it has no cache, so the answers to its writes are part of its view
-            own = (one for one in self.trace.calls if (one.resource, one.process) == (table, process))
+            own = (call for call in self.trace.calls if (call.resource, call.process) == (table, process))
             single += [(one.revision, key_of_call(one)) for one in own if 200 <= one.code < 300 and self.when(one) < t]
         newest = {key: revision for revision, key in sorted(single)}
         revisions = {key: max(whole, newest.get(key, 0)) for key in keys}
@@ -178,24 +178,24 @@ class Scene(Past):
         super().__init__(trace, hide)
         self.problem, self.key = problem, problem.object.partition("/")[2].strip("/")
         self.operations = range(
-            min([problem.operation, *(one.operation for one in trace.faults)]), problem.operation + 1
+            min([problem.operation, *(fault.operation for fault in trace.faults)]), problem.operation + 1
         )
-        ends = [one.ended_s for one in trace.stages]
+        ends = [stage.ended_s for stage in trace.stages]
         self.began_s = max(ends[: self.operations.start], default=0.0)
         self.ended_s = ends[problem.operation] if problem.operation < len(ends) else math.inf
         self.marks = [
-            one
-            for one in trace.marks
-            if one.data["operation"] in self.operations and (one.what, one.data.get("process")) != ("started", 1)
+            mark
+            for mark in trace.marks
+            if mark.data["operation"] in self.operations and (mark.what, mark.data.get("process")) != ("started", 1)
         ]
-        self.writes = [one for one in trace.calls if one.operation in self.operations and self.is_write(one)]
+        self.writes = [call for call in trace.calls if call.operation in self.operations and self.is_write(call)]
         self.write = None if problem.call is None else trace.calls[problem.call]
         """The request that did the damage, if one did."""
         self.related = {table: keys for table in self.commits if (keys := dict.fromkeys(self._related(table)))}
         """The keys that matter, by table."""
 
     def _related(self, table: str) -> Iterator[str]:
-        hit = any(one.resource == table for one in self.trace.faults)
+        hit = any(fault.resource == table for fault in self.trace.faults)
         for key, history in self.commits[table].items():
             own = any(one.actor in (ACTOR, "user") for one in history)
             if own or hit or (table, key) == (self.problem.resource, self.key):
@@ -203,11 +203,11 @@ class Scene(Past):
 
     def is_spoilt(self, table: str) -> bool:
         """Return whether a fault has hit the view of a table."""
-        return any(one.kind in _OF_VIEWS and one.resource in ("", table) for one in self.trace.faults)
+        return any(fault.kind in _OF_VIEWS and fault.resource in ("", table) for fault in self.trace.faults)
 
     def during(self) -> list[Write]:
         """Return the commits of the objects that matter."""
-        found = (one for one in self.trace.commits if self.began_s < one.t <= self.ended_s)
+        found = (commit for commit in self.trace.commits if self.began_s < commit.t <= self.ended_s)
         return [one for one in found if one.key in self.related.get(one.resource, ())]
 
 

@@ -170,7 +170,7 @@ class Strikes:
             await self._meddle(fault, call)
 
     def _replica(self, call: Call) -> Replica | None:
-        return next((one for one in self._replicas.alive if one.gate.process == call.process), None)
+        return next((replica for replica in self._replicas.alive if replica.gate.process == call.process), None)
 
     def _kill_doomed(self) -> None:
         doomed, self._doomed = self._doomed, None

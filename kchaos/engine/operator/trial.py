@@ -203,8 +203,8 @@ class _Trial:
     def _has_not_reacted(self) -> bool:
         """Return whether a controller that reports a status has written nothing since the cluster's last change."""
         commits = [one for one in self._trace.commits if (one.resource, one.key) not in self._recording.locks]
-        objects = (self._recording.store.get(*one) or {} for one in self._subjects)
-        if all(one.actor != ACTOR for one in commits):
+        objects = (self._recording.store.get(*subject) or {} for subject in self._subjects)
+        if all(commit.actor != ACTOR for commit in commits):
             return True  # it may poll
         return commits[-1].actor != ACTOR and any(obj.get("status") for obj in objects)
 
@@ -223,7 +223,7 @@ class _Trial:
         return self._verdict[2]
 
     def _why_not_ready(self) -> str:
-        objects = filter(None, (self._recording.store.get(*one) for one in self._subjects))
+        objects = filter(None, (self._recording.store.get(*subject) for subject in self._subjects))
         staying = (obj for obj in objects if not obj["metadata"].get("deletionTimestamp"))
         return next(filter(None, (why_not_ready(self._setup.ready, obj) for obj in staying)), "")
 
@@ -260,7 +260,7 @@ class _Trial:
         """Start the controller as a kubelet would. Return whether a start or a fault is under way."""
         replicas, now = self._replicas, self._recording.now
         replicas.reap()
-        if not (self._strikes.down or self._gave_up or any(not one.deposed for one in replicas.alive)):
+        if not (self._strikes.down or self._gave_up or any(not replica.deposed for replica in replicas.alive)):
             self._starting, self._busy_s = await replicas.start(self._strikes), now()
         if (starting := self._starting) is not None:
             if self._strikes.holding or (now() - self._busy_s > START_S / 10 and self._is_loading(starting)):

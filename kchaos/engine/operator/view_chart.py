@@ -96,15 +96,15 @@ def _lanes(scene: Scene) -> list[_Lane]:
     problem, related, during = scene.problem, scene.related, scene.during()
     calls = [
         *filter(None, [scene.write]),
-        *(scene.trace.calls[one.data["call"]] for one in scene.marks if "call" in one.data),
+        *(scene.trace.calls[mark.data["call"]] for mark in scene.marks if "call" in mark.data),
     ]
-    hit = {one.resource for one in scene.trace.faults}
-    named = [(problem.resource, scene.key), *((one.resource, key_of_call(one)) for one in calls)]
+    hit = {fault.resource for fault in scene.trace.faults}
+    named = [(problem.resource, scene.key), *((call.resource, key_of_call(call)) for call in calls)]
     by_weight = sorted(during, key=lambda one: (one.actor != "user", one.resource not in hit))
     named += [(one.resource, one.key) for one in by_weight]
     passing = {(one.resource, one.key) for one in during if one.type != "MODIFIED"}
     edits = (one for one in during if one.type == "MODIFIED" and not one.obj["metadata"].get("deletionTimestamp"))
-    passing -= {(one.resource, one.key) for one in edits if one.actor in (ACTOR, STRANGER)}
+    passing -= {(edit.resource, edit.key) for edit in edits if edit.actor in (ACTOR, STRANGER)}
     lanes: dict[str, _Lane] = {}
     for table, key in named:
         if (table, key) in passing and len(related[table]) > 1:  # of objects that only come and go, the number tells
@@ -117,7 +117,7 @@ def _lanes(scene: Scene) -> list[_Lane]:
 
 
 def _lane_of(lanes: list[_Lane], table: str, key: str) -> int | None:
-    fitting = [index for index, one in enumerate(lanes) if one.table == table and key in one.keys]
+    fitting = [index for index, lane in enumerate(lanes) if lane.table == table and key in lane.keys]
     return min(fitting, key=lambda index: lanes[index].counts, default=None)
 
 
@@ -164,7 +164,7 @@ def _changes(scene: Scene, lanes: list[_Lane]) -> Iterator[_Moment]:
 
 def _fewest(moments: list[_Moment], most: int) -> list[_Moment]:
     """Keep the events that matter most, and of equals those nearest to the damage or the fault, in their order."""
-    middle = max((index for index, one in enumerate(moments) if not one.spare), default=len(moments))
+    middle = max((index for index, moment in enumerate(moments) if not moment.spare), default=len(moments))
     best = sorted(range(len(moments)), key=lambda index: (moments[index].spare, abs(index - middle)))
     return [moments[index] for index in sorted(best[:most])]
 

@@ -71,7 +71,7 @@ class Views:
 
     def watched_by(self, process: int) -> set[str]:
         """Return the tables that a process has an open watch on."""
-        return {one.request.resource for one in self.watches if one.process == process and one.is_open}
+        return {watch.request.resource for watch in self.watches if watch.process == process and watch.is_open}
 
     @property
     def delaying(self) -> bool:
@@ -157,7 +157,7 @@ class Views:
             watch.close()
 
     def _of(self, resource: str) -> list[Watch]:
-        return [one for one in self.watches if one.is_open and resource in (ALL, one.request.resource)]
+        return [watch for watch in self.watches if watch.is_open and resource in (ALL, watch.request.resource)]
 
 
 def too_old() -> Obj:

@@ -107,7 +107,7 @@ class Backlog:
         """End the jobs of a task."""
         self._out.remove(task)
         known, name = task.jobs[0].shared.each_s, task.jobs[0].name
-        each_s = sum(one.took_s for one in answers) / len(answers)
+        each_s = sum(answer.took_s for answer in answers) / len(answers)
         known[name] = (known.get(name, each_s) + each_s) / 2
         for job, answer in zip(task.jobs, answers, strict=True):
             job.end(answer, worker)

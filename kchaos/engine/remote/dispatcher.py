@@ -129,7 +129,7 @@ class Dispatcher:
         remark_at = time.monotonic() + SILENT_S
         while not self._ended:
             self._update(await self._addresses())
-            refusals = [one for one in self._workers.values() if one.refused]
+            refusals = [worker for worker in self._workers.values() if worker.refused]
             if self.size:
                 empty_since = None
                 if not self.usable and time.monotonic() >= remark_at:
@@ -281,12 +281,12 @@ class Dispatcher:
             worker.tasks -= 1
         while self._untold:
             self._say(self._untold.pop(0))
-        self._backlog.answered(task, [Answer(*one) for one in answers], worker.address)
+        self._backlog.answered(task, [Answer(*answer) for answer in answers], worker.address)
 
 
 async def _together(*coroutines: Coroutine[Any, Any, None]) -> None:
     """Run coroutines until one raises. Unlike a TaskGroup, raise that error itself."""
-    tasks = [asyncio.create_task(one) for one in coroutines]
+    tasks = [asyncio.create_task(coroutine) for coroutine in coroutines]
     try:
         await asyncio.gather(*tasks)
     finally:

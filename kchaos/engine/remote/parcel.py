@@ -28,7 +28,7 @@ class Parcel:
         try:
             data = pickler.bytes_of((shared, {}))
             if pickler.functions:
-                sent = {one: functions.located(one) for one in pickler.functions}
+                sent = {function: functions.located(function) for function in pickler.functions}
                 data = pickler.bytes_of((shared, sent))
         except Exception as error:
             if not pickler.modules or isinstance(error, InvalidScenario):

@@ -57,9 +57,9 @@ def _code_digest() -> str:
     """Hash the source of kchaos. Cached, because later edits do not affect the loaded code."""
     own = Path(kchaos.__file__).parent
     # One folder at a time: in a checkout some are links, which a recursive search does not follow.
-    folders = [one for one in sorted(own.iterdir()) if (one / "__init__.py").exists() and one.name != "fixtures"]
-    modules = [one.read_text(encoding="utf-8") for one in sorted(own.glob("*.py"))]
-    return digest([modules, [released.digests(one) for one in folders]])[:12]
+    folders = [path for path in sorted(own.iterdir()) if (path / "__init__.py").exists() and path.name != "fixtures"]
+    modules = [path.read_text(encoding="utf-8") for path in sorted(own.glob("*.py"))]
+    return digest([modules, [released.digests(folder) for folder in folders]])[:12]
 
 
 def first_line(error: BaseException) -> str:

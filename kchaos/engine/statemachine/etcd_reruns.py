@@ -113,7 +113,7 @@ def up_to(scenario: Scenario, run: Run, t: float) -> Scenario:
     failed_s = max(0.0, t - began_s)
     if failed_s >= scenario.budget.chaos_at_least_s + MARGIN_S:
         return scenario
-    steps = tuple(one for one in scenario.steps if not isinstance(one.when, At) or one.when.s <= failed_s + 1.0)
+    steps = tuple(step for step in scenario.steps if not isinstance(step.when, At) or step.when.s <= failed_s + 1.0)
     until_s = float(math.ceil(min(failed_s, scenario.budget.chaos_at_least_s) + MARGIN_S))
     budget = msgspec.structs.replace(scenario.budget, chaos_s=until_s, chaos_at_least_s=until_s)
     return msgspec.structs.replace(scenario, steps=steps, budget=budget)

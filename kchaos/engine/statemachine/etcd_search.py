@@ -35,7 +35,7 @@ DEFAULTS = {"examples": 4, "steps": 12, "shrinks": SHRINKS}
 
 
 def _limit(machine: type[MachineBase], name: str) -> int:
-    set_by_user = sum(name in vars(one) for one in machine.__mro__) > 1
+    set_by_user = sum(name in vars(cls) for cls in machine.__mro__) > 1
     return int(getattr(machine, name)) if set_by_user else DEFAULTS[name]
 
 
@@ -84,7 +84,7 @@ class EtcdSearch:
 
     def _reruns(self, ident: str = "") -> Reruns:
         subject = self._subject
-        needed = subject._replace(claims=tuple(one for one in subject.claims if ident in ("", one.property.id)))
+        needed = subject._replace(claims=tuple(claim for claim in subject.claims if ident in ("", claim.property.id)))
         look = needed.look(self._machine.__new__(self._machine), whole=False)
         return Reruns(partial(self._store.start, subject.system, subject.booted, look=look), subject.counts, ident)
 
@@ -175,7 +175,7 @@ class EtcdSearch:
         elif error is None:
             self._judged += 1
             self._unknown += [trial.unknown] if trial.unknown else []
-            self._had_effect |= any(one["status"] == "bit" and one["name"] != CLIENTS for one in trial.outcome.steps)
+            self._had_effect |= any(step["status"] == "bit" and step["name"] != CLIENTS for step in trial.outcome.steps)
 
     # -- the answer ----------------------------------------------------------------------------------------------------
 
@@ -199,7 +199,7 @@ class EtcdSearch:
         case, problems = report.to_save(machine, subject, named, *found, own)
         places, more = write(for_etcd(case), self._folder)
         lines += [*(f"warning: {one}" for one in (*problems, *more)), *program_warnings(self._store.options)]
-        return [*lines, *(f"saved: {one}" for one in places), *(f"python -m pytest {one}" for one in places[1:])]
+        return [*lines, *(f"saved: {place}" for place in places), *(f"python -m pytest {one}" for one in places[1:])]
 
     def _tell_doubts(self) -> None:
         __tracebackhide__ = True
@@ -223,4 +223,4 @@ def _from_rule(error: BaseException) -> BaseException:
 
 
 def _story(trial: Trial, found: Found) -> list[str]:
-    return ["", "how it first happened, in real seconds:", *(f"  {one}" for one in trial.story(*found)), ""]
+    return ["", "how it first happened, in real seconds:", *(f"  {sentence}" for sentence in trial.story(*found)), ""]

@@ -57,7 +57,7 @@ class Histories(NamedTuple):
         """Write the files to a new folder in ``out``, and return the lines that tell where they are."""
         files = history_files(self.run, self.etcd_run, self.scenario, self.logs)
         where, problems = write_all(out / f"failure-{self.run.digest[:8]}", lambda _: files, keep=True)
-        return [*(f"warning: {one}" for one in problems), *([f"histories and logs: {where}"] if where else [])]
+        return [*(f"warning: {problem}" for problem in problems), *([f"histories and logs: {where}"] if where else [])]
 
 
 class Trial(EtcdSession):
@@ -138,7 +138,7 @@ class Trial(EtcdSession):
 
     def failures(self, counts: Counts) -> list[Found]:
         """Return the violations that count. Lost objects come first, then the earliest: it may have caused the rest."""
-        found = [one for one in self.outcome.violations if counts(*one)]
+        found = [violation for violation in self.outcome.violations if counts(*violation)]
         return sorted(found, key=lambda one: (one[1].severity.rank, one[0].id != KEPT, one[1].t))
 
     @property

@@ -83,4 +83,4 @@ def try_example(examples: Examples, number: int) -> Tried:
         raise
     except BaseException as error:  # also what pytest.fail raises in a rule
         return Tried(True, first_line(error))
-    return Tried(any(one.scenario.steps for one in outcomes))
+    return Tried(any(outcome.scenario.steps for outcome in outcomes))

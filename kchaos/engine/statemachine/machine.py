@@ -292,7 +292,7 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
         trial = self._trial
         if trial is None:
             self._judge(self._session.violations)
-        elif trial.forked or any(self._subject.counts(*one) for one in trial.violations):
+        elif trial.forked or any(self._subject.counts(*violation) for violation in trial.violations):
             self._judge_on_etcd(trial)
             reject()  # the whole run has excused it, but cannot go on
 
@@ -356,4 +356,4 @@ def _objects(obj: Obj | str, stand_ins: StandIns) -> list[Obj]:
     for note in loaded.notes:
         if note.level == "error":
             raise InvalidScenario(note.message, hint=note.hint)
-    return [one.obj for one in loaded.manifests]
+    return [manifest.obj for manifest in loaded.manifests]

@@ -167,7 +167,7 @@ def _with_current_files(
         for note in loaded.notes:
             if note.level == "error":
                 raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
-        inputs["objects"] = [one.obj for one in loaded.manifests]
+        inputs["objects"] = [manifest.obj for manifest in loaded.manifests]
     if configured:
         current = inputs_of([], [], settings, "")
         inputs.pop("webhooks", None)

@@ -277,7 +277,7 @@ def _command(machine: type[MachineBase], subject: Definition, prop: Property, *p
     """Return the command that reproduces a failure on the current manifests. A class's own property needs pytest."""
     user_defined = any(claim.property.id == prop.id for claim in subject.claims)
     tests = [place for place in places if place.suffix == ".py"]
-    tests += [one for place in places for one in place.parent.glob(f"test_*_{_identifier(place)}.py") if not tests]
+    tests += [path for place in places for path in place.parent.glob(f"test_*_{_identifier(place)}.py") if not tests]
     scenarios = [place for place in places if place.suffix == ".json"]
     if user_defined and tests:
         return f"python -m pytest {tests[0]}"

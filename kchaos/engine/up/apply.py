@@ -58,14 +58,14 @@ class Applier:
         system, cluster = application.system, self._live.cluster
         assert system is not None
         assert cluster is not None
-        self._places = {id(one.obj): f"{one.file}:{one.line}" for one in application.manifests}
-        objects = [one.obj for one in application.manifests]
+        self._places = {id(manifest.obj): f"{manifest.file}:{manifest.line}" for manifest in application.manifests}
+        objects = [manifest.obj for manifest in application.manifests]
         first, webhooks, rest = install_stages(install_order(objects))
         await self._apply_all([one for one in first if one["kind"] == "Namespace"])
         await self._apply_all(install_order(system.context) if around else (), only_new=True)
         await self._apply_all([one for one in first if one["kind"] != "Namespace"])
         if webhooks:  # they would refuse their own pods
-            backends = [object_id(one) for one in webhook_backends(webhooks, objects)]
+            backends = [object_id(backend) for backend in webhook_backends(webhooks, objects)]
             await self._until(lambda: all(map(ready_counts(self._store).get, backends)), BACKENDS_S / 5)
             await self._apply_all([*webhooks, *rest])
         accepted = self._accepted(application)
@@ -76,14 +76,14 @@ class Applier:
         """Like :meth:`install`, for an API server on which nothing runs."""
         from kchaos.engine.simulation.boot import install_order, install_stages
 
-        self._places = {id(one.obj): f"{one.file}:{one.line}" for one in application.manifests}
-        first, webhooks, rest = install_stages(install_order([one.obj for one in application.manifests]))
+        self._places = {id(manifest.obj): f"{manifest.file}:{manifest.line}" for manifest in application.manifests}
+        first, webhooks, rest = install_stages(install_order([manifest.obj for manifest in application.manifests]))
         await self._apply_all([*first, *rest, *webhooks])  # nothing answers these, so they would refuse the others
         return self._accepted(application)
 
     def _accepted(self, application: Application) -> int:
-        accepted = [one.file for one in application.manifests if id(one.obj) in self._applied]
-        refused = {one.file for one in application.manifests}.difference(accepted)
+        accepted = [manifest.file for manifest in application.manifests if id(manifest.obj) in self._applied]
+        refused = {manifest.file for manifest in application.manifests}.difference(accepted)
         if lost := sorted(refused.intersection(application.files) if accepted else refused):
             hint = "correct what the warnings above name, or leave the file out"
             raise InvalidScenario("none of its objects was accepted", location=Location(lost[0]), hint=hint)

@@ -30,7 +30,7 @@ class ClientSettings:
     def __init__(self) -> None:
         self._variables: dict[str, str | None] = {}
         self._locations = {module.__name__: getattr(module, _LOCATION) for module in _readers()}
-        self._defaults = {one: one._default for one in _configurations()}
+        self._defaults = {configuration: configuration._default for configuration in _configurations()}
 
     def add(self, environment: Mapping[str, str | None]) -> None:
         """Set variables of the environment. None removes one."""
@@ -74,7 +74,7 @@ def _set(name: str, value: str | None) -> None:
 
 def _readers() -> list[Any]:
     modules = (sys.modules.get(f"{client}.{part}") for client in _CLIENTS for part in ("config", "config.kube_config"))
-    return [one for one in modules if hasattr(one, _LOCATION)]
+    return [module for module in modules if hasattr(module, _LOCATION)]
 
 
 def _configurations() -> list[Any]:

@@ -72,7 +72,7 @@ class _Reader:
         items = parent.get(path.rpartition(".")[2])
         if not isinstance(items, list) or not items:
             raise self._wrong(path, "must be a list with at least one entry", f"write for example `- {example}`")
-        return ((f"{path}[{index}]", one) for index, one in enumerate(items))
+        return ((f"{path}[{index}]", item) for index, item in enumerate(items))
 
     def providers(self, value: Any) -> Providers:
         if not isinstance(value, dict) or value.get("kind") != KIND:

@@ -145,5 +145,5 @@ def check_types(step: Step, cluster: Cluster) -> None:
     stored = cluster.control.store.get(resource.plural, f"{space}/{name}".lstrip("/"))
     if stored is not None:
         changed = {**merge(stored, patch), "apiVersion": stored["apiVersion"], "kind": stored["kind"]}
-        for one in schema_errors(changed) or invalid_quantities(changed):
-            raise InvalidScenario(one.message, hint=one.hint)
+        for error in schema_errors(changed) or invalid_quantities(changed):
+            raise InvalidScenario(error.message, hint=error.hint)

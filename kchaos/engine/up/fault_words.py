@@ -95,8 +95,8 @@ def example(kind: Kind[Cluster], cluster: Cluster, target: str = "", shown: Sequ
     """Return a hint with a command for a fault. It has the required arguments, and those in ``shown``."""
     if not target or kind.name == "apply":  # whose target must be the object of the example
         target = _some_target(kind, cluster)
-    arguments = (one for one in kind.arguments if one.required or one.name in shown)
-    words = [f"{one.name}={TREES.get(one.name, one.default)}" for one in arguments]
+    arguments = (argument for argument in kind.arguments if argument.required or argument.name in shown)
+    words = [f"{argument.name}={TREES.get(argument.name, argument.default)}" for argument in arguments]
     return f"write for example `{shlex.join(['kchaos', 'inject', kind.name, target, *words])}`"
 
 

@@ -205,9 +205,9 @@ class Faults:
         if cluster is None:
             raise InvalidScenario("an API server alone takes no faults", hint="start it without --api-only")
         number, found = self._live.pump.call(partial(self._inject, cluster, order))
-        operations = [one for one in found.parts if isinstance(one, ObjectOperation)]
+        operations = [part for part in found.parts if isinstance(part, ObjectOperation)]
         until_s = time.monotonic() + ANSWER_S
-        while not all(one.answered for one in operations) and time.monotonic() < until_s:
+        while not all(operation.answered for operation in operations) and time.monotonic() < until_s:
             await asyncio.sleep(0.005)
         for one in operations:
             if one.refusal:
@@ -263,7 +263,7 @@ class Faults:
 
     def _lasts(self, found: _Injected) -> bool:
         kind = self.catalog.get(found.nemesis.steps[found.index].do)
-        over = (isinstance(one, Once) or (isinstance(one, SelfEnding) and one.over()) for one in found.parts)
+        over = (isinstance(part, Once) or (isinstance(part, SelfEnding) and part.over()) for part in found.parts)
         return not is_one_shot(kind) and not all(over)
 
     def _undo(self, number: int) -> Obj | None:
@@ -289,8 +289,8 @@ class Faults:
             "summary": _summary(kind, step.args),
             "targets": [] if why else line.get("targets", [step.args.get("target")]),
             "why": why,
-            "unanswered": any(isinstance(one, ObjectOperation) and not one.answered for one in found.parts),
-            "ends": next((one.ends() for one in found.parts if active and isinstance(one, SelfEnding)), ""),
+            "unanswered": any(isinstance(part, ObjectOperation) and not part.answered for part in found.parts),
+            "ends": next((part.ends() for part in found.parts if active and isinstance(part, SelfEnding)), ""),
             "active": active,
             "age_s": round(now_s - found.since_s, 3),
             "left_s": round(found.until_s - now_s, 3) if active and found.until_s is not None else None,
@@ -309,7 +309,7 @@ def _left(kind: Kind[Cluster], args: dict[str, Any], spent_s: float, part: Activ
 
 def _is_complete(found: _Injected) -> bool:
     """Return whether the evidence is final. Faults that send requests have none at first."""
-    return all(isinstance(one, Once | SelfEnding) for one in found.parts)
+    return all(isinstance(part, Once | SelfEnding) for part in found.parts)
 
 
 def _summary(kind: Kind[Cluster], args: dict[str, Any]) -> str:

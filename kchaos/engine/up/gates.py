@@ -35,10 +35,10 @@ async def set_gates(
 ) -> None:
     """Switch on what was asked for, or what the files or the restored cluster need. Raises InvalidScenario."""
     store, kinds = live.control.store, gated_kinds()
-    types = [(one.api_version, one.resource.kind) for one in kinds]
+    types = [(kind.api_version, kind.resource.kind) for kind in kinds]
     manifests = application.manifests if application is not None else ()
     users = [f"{one.file}:{one.line}" for one in manifests if (one.obj["apiVersion"], one.obj["kind"]) in types]
-    users += ["the restored cluster" for one in kinds if store.table(one.table)]
+    users += ["the restored cluster" for kind in kinds if store.table(kind.table)]
     if users and asked.get(GATE) is False:
         raise InvalidScenario(f"{users[0]} needs the feature gate {GATE}", hint=f"leave out {GATE}=false")
     if users and GATE not in asked:

@@ -101,7 +101,7 @@ def claimed(wanted: Path | None) -> Iterator[Kubeconfig]:
     Raises InvalidScenario for a file that belongs to somebody else.
     """
     path = (wanted or default_folder() / FILE).absolute()
-    made = [one for one in path.parents if not one.exists()] if wanted else [path.parent]
+    made = [parent for parent in path.parents if not parent.exists()] if wanted else [path.parent]
     try:
         try:
             path, handle = _given(path) if wanted else _first_free(path.parent)
@@ -162,7 +162,7 @@ def _is_ours(path: Path) -> bool:
         if not stat.S_ISREG(found.st_mode):
             return False
         names = list(entries(read(path), "cluster")) if found.st_size else [NAME]
-        return bool(names) and all(one == NAME or one.startswith(OF_MEMBER) for one in names)
+        return bool(names) and all(name == NAME or name.startswith(OF_MEMBER) for name in names)
     except (FileNotFoundError, NotADirectoryError):
         return True
     except OSError:

@@ -72,8 +72,8 @@ class _Scraper:
 
     def api_server(self, path: str) -> Iterable[Family] | None:
         master = self._live.backend.master
-        servers = (one for one in self.plane.all_targets() if one.job == "apiserver" and one.path == path)
-        return next(one for one in servers if one.instance.startswith(f"{master}:")).scrape(everything)
+        servers = (target for target in self.plane.all_targets() if target.job == "apiserver" and target.path == path)
+        return next(server for server in servers if server.instance.startswith(f"{master}:")).scrape(everything)
 
     def kubelet(self, node: str, path: str) -> Iterable[Family] | None:
         return self._all.nodes.scrape(node, path, everything) if self._all is not None else None

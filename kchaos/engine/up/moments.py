@@ -59,7 +59,7 @@ def content_of(life: Life, kept: Mapping[str, Any]) -> Content:
     image, application, scene = Image(world.loop.time(), live.control.store.image(), {}, (), {}), None, None
     if cluster is not None:
         nodes, numbers = cluster.topology.nodes, dict(cluster.machines.numbers)
-        image = image._replace(pod_states={one.name: {} for one in nodes}, nodes=nodes, numbers=numbers)
+        image = image._replace(pod_states={node.name: {} for node in nodes}, nodes=nodes, numbers=numbers)
         if cluster.topology.scaling is not None:
             image = image._replace(store=_in_service(image.store, cluster.machines.in_transit))
         webhooks = live.control.security.webhooks.said
@@ -78,7 +78,7 @@ def _in_service(store: StoreImage, joining: Container[str]) -> StoreImage:
     nodes = dict(store.tables.get("nodes", {}))
     for key, node in nodes.items():
         spec = {field: value for field, value in node["spec"].items() if field != "unschedulable" or key not in joining}
-        if taints := [one for one in spec.pop("taints", None) or () if one["key"] != TAINT]:
+        if taints := [taint for taint in spec.pop("taints", None) or () if taint["key"] != TAINT]:
             spec["taints"] = taints
         nodes[key] = {**node, "spec": spec}
     return store._replace(tables={**store.tables, "nodes": nodes})
@@ -86,7 +86,7 @@ def _in_service(store: StoreImage, joining: Container[str]) -> StoreImage:
 
 def new_moment(number: int, name: str, replayed: bool, content: Content) -> Moment:
     """Return a moment that is saved now."""
-    faults = tuple(one.words for one in content.faults.active) if content.faults is not None else ()
+    faults = tuple(fault.words for fault in content.faults.active) if content.faults is not None else ()
     return Moment(number, name, time.time(), content.image.at_s, faults, replayed, content)
 
 

@@ -54,7 +54,7 @@ def boot_replay(file: Path, port: int, speed: float, stack: ExitStack, revision:
         session.finish()
         cluster.run_for(2 * AFTER_S)
     faults = [one for one in cluster.recorder.so_far().marks("fault") if one.data["action"] == "injected"]
-    fired_s = {one.data["step"]: one.t for one in faults}
+    fired_s = {fault.data["step"]: fault.t for fault in faults}
     session.nemesis.disarm()
     serve(cluster.control, port=port)
     clock = Clock(math.ceil(cluster.world.epoch_s + cluster.world.loop.time()), math.floor(time.time()), speed)

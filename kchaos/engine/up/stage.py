@@ -107,21 +107,21 @@ class Stage:
         """Change the speed. A paused cluster stays paused."""
         if not 1 <= speed <= MAX_SPEED:
             raise InvalidScenario(f"a speed of {speed:g} is not supported", hint=f"write 1 to {MAX_SPEED:g}")
-        for one in self.together:
-            one.speed = speed
-            one._pace()
+        for stage in self.together:
+            stage.speed = speed
+            stage._pace()
 
     def pause(self) -> None:
         """Let the cluster's time stand still. A step ends where it is."""
-        for one in self.together:
-            one.paused, one._left_s = True, 0.0
-            one.live.pause()
+        for stage in self.together:
+            stage.paused, stage._left_s = True, 0.0
+            stage.live.pause()
 
     def resume(self) -> None:
         """Let the cluster's time run again; during a step, when that is done."""
-        for one in self.together:
-            one.paused = False
-            one._pace()
+        for stage in self.together:
+            stage.paused = False
+            stage._pace()
 
     async def step(self, seconds: float) -> None:
         """Let time pass as fast as the machine can. A paused cluster is paused again afterwards."""
@@ -131,15 +131,15 @@ class Stage:
 
     async def _step(self, seconds: float) -> None:
         self._left_s = seconds
-        for one in self.together:
-            one._stepping = True
+        for stage in self.together:
+            stage._stepping = True
         while self._left_s > 0:
             part_s = self._left_s if len(self.together) == 1 else min(self._left_s, TOGETHER_S)
             self._left_s -= part_s
-            await asyncio.gather(*(one.live.step(part_s) for one in self.together))
-        for one in self.together:
-            one._stepping = False
-            one._pace()
+            await asyncio.gather(*(stage.live.step(part_s) for stage in self.together))
+        for stage in self.together:
+            stage._stepping = False
+            stage._pace()
 
     def _pace(self) -> None:
         clock = self.live.clock
@@ -159,11 +159,11 @@ class Stage:
                 return await work()
             finally:
                 self._task = None
-                for one in self.together:
-                    one.busy = ""
+                for stage in self.together:
+                    stage.busy = ""
 
-        for one in self.together:
-            one.busy = words
+        for stage in self.together:
+            stage.busy = words
         self._task = task = self._place.loop.create_task(run())
         return await asyncio.shield(task)
 

@@ -38,7 +38,7 @@ UNSAVED_REVISIONS = 1_000_000_000
 """After a kill, resourceVersions go on this much later, so that none that a client has seen is used again."""
 _PREFIX_PARTS = 5  # k8s:enc:aesgcm:v1:NAME:
 _ANEW = "delete the folder to start with a new cluster"
-_DEFAULTS = {one.name: one.default for one in fields(Container) if one.default is not MISSING}
+_DEFAULTS = {field.name: field.default for field in fields(Container) if field.default is not MISSING}
 
 
 class SavedPod(msgspec.Struct, frozen=True):
@@ -201,7 +201,7 @@ def encoded(saved: Saved, clock: Clock) -> bytes:
 
 def saved_pods(states: dict[str, PodState]) -> list[SavedPod]:
     """Return the pods of a node whose containers can be taken over. The others start again, as after a reboot."""
-    return [SavedPod(one.key, one.ip, one.started_s, _fields(one)) for one in states.values() if one.steady]
+    return [SavedPod(state.key, state.ip, state.started_s, _fields(state)) for state in states.values() if state.steady]
 
 
 def _fields(state: PodState) -> list[Obj]:

@@ -14,8 +14,8 @@ from kchaos.models.topology import Topology
 
 def applications_of(spread: Spread, has_inputs: bool) -> dict[str, Application]:
     """Return each cluster with what the files assume to exist, but without their objects: the hub brings those."""
-    if not has_inputs and not any(one.objects or one.topology.scaling for one in spread.nodes.values()):
-        return {one.name: Application(one.topology) for one in spread.layout.members}
+    if not has_inputs and not any(node.objects or node.topology.scaling for node in spread.nodes.values()):
+        return {member.name: Application(member.topology) for member in spread.layout.members}
     systems = ready_for_moves(systems_of(spread.layout, stored_inputs(spread)))
     return {name: Application.of(system) for name, system in systems.items()}
 
@@ -25,6 +25,6 @@ def files_of(spread: Spread, named: Sequence[str]) -> Application:
     manifests = [*spread.loaded.manifests, *spread.loaded.custom, *spread.written]
     if manifests or spread.source == "placement":
         written = {object_id(one.obj) for one in spread.written}
-        made = (one for one in spread.policies if object_id(one) not in written)
+        made = (policy for policy in spread.policies if object_id(policy) not in written)
         manifests += [Manifest(one, "placement", 0, None) for one in made]
     return Application(Topology(nodes=()), manifests=manifests, files=named)

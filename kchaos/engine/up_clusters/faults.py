@@ -56,7 +56,7 @@ class AllFaults(Faults):
 
     def active(self) -> list[Obj]:
         """Return the active faults, as the endpoint lists them."""
-        found = [self._loss_described(number, one) for number, one in self._losses.items()]
+        found = [self._loss_described(number, loss) for number, loss in self._losses.items()]
         for name, member in self._hub.members.items():
             found += _in(name, member.stage.faults.active())
         return sorted(found, key=lambda one: one["number"])
@@ -69,7 +69,7 @@ class AllFaults(Faults):
             return [await self._lose(order)] if order.fault in OF_CLUSTERS else await self._in_one(order)
         if method == "GET":
             return self.active()
-        chosen = [one for one in reversed(self.active()) if not number or one["number"] == int(number)]
+        chosen = [fault for fault in reversed(self.active()) if not number or fault["number"] == int(number)]
         if number and not chosen:
             raise InvalidScenario(f"no fault {number} is active", hint="`kchaos inject --list` shows the numbers")
         undone = []
@@ -165,4 +165,4 @@ class AllFaults(Faults):
 
 
 def _in(cluster: str, faults: list[Obj]) -> list[Obj]:
-    return [{**one, "cluster": cluster} for one in faults]
+    return [{**fault, "cluster": cluster} for fault in faults]

@@ -45,7 +45,7 @@ class Fleet:
         ready: Callable[[Fleet], None],
         stack: ExitStack,
     ) -> None:
-        names = [one.name for one in spread.layout.members]
+        names = [member.name for member in spread.layout.members]
         if options.port and options.port + len(names) > LAST_PORT:
             text = f"the {len(names)} clusters take the ports after {options.port}, and there are not so many"
             raise InvalidScenario(text, hint=f"write --port {LAST_PORT - len(names)} or lower")
@@ -92,8 +92,8 @@ class Fleet:
     def _send_clients(self) -> None:
         """Let the load of kchaos.yaml follow DNS from cluster to cluster."""
         hub, clients = self.hub, Clients(self.hub.layout, lambda *_, **__: None)
-        systems = {name: one.stage.life.booted.system for name, one in self.members.items()}
-        if not any(one is not None and one.load.entries for one in systems.values()):
+        systems = {name: member.stage.life.booted.system for name, member in self.members.items()}
+        if not any(system is not None and system.load.entries for system in systems.values()):
             return
         for name, system in systems.items():
             cluster = self.members[name].live.cluster

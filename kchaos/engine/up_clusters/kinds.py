@@ -47,8 +47,8 @@ def _definition(table: str, kind: str, version: str, short: list[str], columns: 
     plural, _, group = table.partition(".")
     anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     paths = {
-        name: one if one.startswith(".") else f'.status.conditions[?(@.type=="{one}")].status'
-        for name, one in columns.items()
+        name: column if column.startswith(".") else f'.status.conditions[?(@.type=="{column}")].status'
+        for name, column in columns.items()
     }
     served = {
         "name": version,

@@ -53,8 +53,8 @@ class PolicyWatch:
     def judge(self) -> None:
         """Write an Event for each problem of the policies that were written."""
         hub, written, self._written = self._hub, self._written, {}
-        policies = {object_id(one): one for one in hub.policies()}
-        templates = [one for name, one in hub.objects.items() if name not in policies]
+        policies = {object_id(policy): policy for policy in hub.policies()}
+        templates = [obj for name, obj in hub.objects.items() if name not in policies]
         for name in filter(policies.__contains__, written):
             for note in problems_of(policies[name], hub.layout, templates, list(policies.values())):
                 if note.level != "info":

@@ -38,7 +38,7 @@ def shares_of(hub: Spreading, name: str) -> dict[str, Share]:
     if binding is None or name not in hub.tables:
         return {}
     shares, paths = {}, _COUNTED.get(binding.template["kind"])
-    for cluster in (one for one in hub.members if one in binding.replicas or one in binding.leaving):
+    for cluster in (member for member in hub.members if member in binding.replicas or member in binding.leaving):
         copy = (
             reached[cluster].control.store.get(hub.tables[name], key_of(binding.template))
             if cluster in reached
@@ -62,4 +62,4 @@ def shares_in_words(hub: Spreading, name: str) -> str:
     shares, binding = shares_of(hub, name), hub.bindings.get(name)
     if not shares:
         return "<none fits>" if binding and binding.why else "<none>" if binding and binding.policy else "<no policy>"
-    return ", ".join(f"{cluster} {one.words}".rstrip() for cluster, one in shares.items())
+    return ", ".join(f"{cluster} {share.words}".rstrip() for cluster, share in shares.items())

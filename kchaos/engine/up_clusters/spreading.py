@@ -111,7 +111,7 @@ class Spreading:
 
     def policies(self) -> list[Obj]:
         """Return the policies of now."""
-        return [one for name, one in self.objects.items() if self.tables[name] in kinds.POLICIES]
+        return [obj for name, obj in self.objects.items() if self.tables[name] in kinds.POLICIES]
 
     def assumptions(self) -> list[str]:
         """Return sentences that say when replicas leave a lost cluster."""
@@ -206,10 +206,10 @@ class Spreading:
         wanted: dict[tuple[str, str], Obj] = {}
         writes: dict[tuple[str, str], Obj | None] = {}
         now = stamp(self._rt.wall())
-        for one in self.layout.members:
-            url, seen = self.members[one.name].stage.url, self.federation.clusters[one.name]
-            shown = kinds.cluster_object(one, url, self.layout.hub.sync_mode, seen.ready, seen.taints)
-            wanted[kinds.CLUSTERS, one.name] = shown
+        for member in self.layout.members:
+            url, seen = self.members[member.name].stage.url, self.federation.clusters[member.name]
+            shown = kinds.cluster_object(member, url, self.layout.hub.sync_mode, seen.ready, seen.taints)
+            wanted[kinds.CLUSTERS, member.name] = shown
         for name, binding in self.bindings.items():
             if (stored := self.stored(name)) is None:
                 continue
