@@ -1,4 +1,4 @@
-"""The kinds that a run knows, built in or defined, and what the API server would say to an object of one."""
+"""The built-in and custom kinds of a run, and the validation of objects against them."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _OF_THE_SERVER = ("resourceVersion", "uid", "managedFields", "creationTimestamp"
 
 
 class Kinds:
-    """With ``mutated``, a webhook may complete an object, so its schema is not held against it."""
+    """The known kinds. With ``mutated``, a webhook may complete an object, so its schema is not enforced."""
 
     def __init__(self, definitions: Sequence[Manifest] = (), mutated: bool = False) -> None:
         self._mutated = mutated
@@ -36,8 +36,8 @@ class Kinds:
         for crd in map(_accepted, definitions):
             served = sorted((one for one in crd["spec"]["versions"] if one["served"]), key=lambda v: not v["storage"])
             kinds = [kind_of(crd, version) for version in served]
-            self._custom |= {(one.api_version, one.resource.kind): CustomStrategy(one) for one in kinds}
-            self.defined += [one.resource for one in kinds[:1]]
+            self._custom |= {(kind.api_version, kind.resource.kind): CustomStrategy(kind) for kind in kinds}
+            self.defined += [kind.resource for kind in kinds[:1]]
 
     def custom(self, obj: Obj) -> CustomStrategy | None:
         """Return the rules of a custom resource's version."""

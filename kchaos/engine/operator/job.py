@@ -1,4 +1,4 @@
-"""The order for one run, and how long it waits."""
+"""The specification of one run, and its timeouts."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ Linger = Callable[[Trace], Awaitable[bool]]
 
 
 class Pace(NamedTuple):
-    """What has been learnt of a controller's timing."""
+    """The measured timing of a controller."""
 
     pauses_s: tuple[float, ...] = ()
     """For each operation, the longest silence that it has ended with a change."""
@@ -41,12 +41,12 @@ class Pace(NamedTuple):
     def of(cls, traces: Sequence[Trace]) -> Pace:
         """Return the pace of runs without faults."""
         pauses = [
-            min(one.stages[at].longest_pause_s for one in traces if at < len(one.stages))
-            for at in range(max(len(one.stages) for one in traces))
+            min(trace.stages[at].longest_pause_s for trace in traces if at < len(trace.stages))
+            for at in range(max(len(trace.stages) for trace in traces))
         ]
         watches = [
-            {call.resource for call in one.calls if (call.verb, call.operation, call.code) == ("watch", 0, 200)}
-            for one in traces
+            {call.resource for call in trace.calls if (call.verb, call.operation, call.code) == ("watch", 0, 200)}
+            for trace in traces
         ]
         return cls((0.0, *pauses[1:]), frozenset(set.intersection(*watches)))
 
@@ -66,7 +66,7 @@ class Pace(NamedTuple):
 
 
 class Job(NamedTuple):
-    """One run. Without a ``reference`` it learns, and waits longer."""
+    """What one run does. Without a ``reference`` it records one, and waits longer."""
 
     operations: tuple[Operation, ...]
     faults: tuple[Fault, ...] = ()

@@ -1,4 +1,4 @@
-"""Carries out the faults of one run: at a request, before an operation, or when all is quiet."""
+"""Injects the faults of one run: at a request, before an operation, or when the cluster is quiet."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class _Lasting:
 
 
 class Strikes:
-    """The ``Striker`` of a run."""
+    """Injects a run's faults. It implements ``Striker``."""
 
     def __init__(
         self, faults: tuple[Fault, ...], recording: Recording, views: Views, replicas: Replicas, strangers: Strangers
@@ -170,7 +170,7 @@ class Strikes:
             await self._meddle(fault, call)
 
     def _replica(self, call: Call) -> Replica | None:
-        return next((one for one in self._replicas.alive if one.gate.process == call.process), None)
+        return next((replica for replica in self._replicas.alive if replica.gate.process == call.process), None)
 
     def _kill_doomed(self) -> None:
         doomed, self._doomed = self._doomed, None

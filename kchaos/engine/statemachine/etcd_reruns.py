@@ -40,7 +40,7 @@ class Tally(NamedTuple):
 
 
 class Reruns:
-    """Runs scenarios until something stops it. That is kept in ``stopped``, so that no finding is lost to it."""
+    """Reruns scenarios. An error or interrupt is kept in ``stopped`` and not raised, so no finding is lost."""
 
     def __init__(self, start: Callable[[Scenario], Trial], counts: Counts, ident: str = "") -> None:
         """With ``ident``, only violations of that property count."""
@@ -113,7 +113,7 @@ def up_to(scenario: Scenario, run: Run, t: float) -> Scenario:
     failed_s = max(0.0, t - began_s)
     if failed_s >= scenario.budget.chaos_at_least_s + MARGIN_S:
         return scenario
-    steps = tuple(one for one in scenario.steps if not isinstance(one.when, At) or one.when.s <= failed_s + 1.0)
+    steps = tuple(step for step in scenario.steps if not isinstance(step.when, At) or step.when.s <= failed_s + 1.0)
     until_s = float(math.ceil(min(failed_s, scenario.budget.chaos_at_least_s) + MARGIN_S))
     budget = msgspec.structs.replace(scenario.budget, chaos_s=until_s, chaos_at_least_s=until_s)
     return msgspec.structs.replace(scenario, steps=steps, budget=budget)

@@ -1,4 +1,4 @@
-"""Karmada's kinds at the entrance, and the objects by which the hub shows what it knows.
+"""Karmada's kinds at the entrance, and the objects in which the hub publishes its state.
 
 Source: karmada-io/karmada pkg/apis/{cluster,policy,work}. The entrance checks policies itself, so no schema is needed.
 """
@@ -47,8 +47,8 @@ def _definition(table: str, kind: str, version: str, short: list[str], columns: 
     plural, _, group = table.partition(".")
     anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     paths = {
-        name: one if one.startswith(".") else f'.status.conditions[?(@.type=="{one}")].status'
-        for name, one in columns.items()
+        name: column if column.startswith(".") else f'.status.conditions[?(@.type=="{column}")].status'
+        for name, column in columns.items()
     }
     served = {
         "name": version,
