@@ -1,4 +1,4 @@
-"""The CI recipes in docs/applications/ci: well-formed, and their kchaos commands write the files that the recipes then use."""
+"""The CI recipes in docs/applications/ci: well-formed, and their commands write the files that they use."""
 
 from __future__ import annotations
 
@@ -87,10 +87,10 @@ ON_ETCD = {"github-actions-etcd.yaml": github, "gitlab-ci-etcd.yaml": gitlab, "J
 
 
 def test_every_recipe_is_tested() -> None:
-    """A new recipe needs a reader here, and a line in the README."""
-    assert sorted(path.name for path in CI.iterdir()) == sorted([*RECIPES, *ON_ETCD, "README.md"])
-    told = (CI / "README.md").read_text(encoding="utf-8")
-    assert all(f"({name})" in told for name in RECIPES | ON_ETCD)
+    """A new recipe needs a reader here, and a link in ci.md."""
+    assert sorted(path.name for path in CI.iterdir()) == sorted([*RECIPES, *ON_ETCD])
+    told = CI.with_suffix(".md").read_text(encoding="utf-8")
+    assert all(f"(ci/{name})" in told for name in RECIPES | ON_ETCD)
 
 
 def test_actions_have_versions() -> None:

@@ -1,4 +1,4 @@
-"""The worked cases of docs/applications/autoscalers.md, and the rules for pods that are not ready."""
+"""The worked cases of models/podscaling/README.md, and the rules for pods that are not ready."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from kchaos.models.metrics import PodSample, Scrape
 from tests.support import ROOT
 
 NOW_S = 10_000.0
-PAGE = (ROOT / "docs/applications/autoscalers.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "models/podscaling/README.md").read_text(encoding="utf-8")
 ROWS = [[cell.strip() for cell in line.split("|")[1:7]] for line in re.findall(r"(?m)^\| \d+ \|.*", PAGE)]
 
 
