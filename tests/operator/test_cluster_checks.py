@@ -284,6 +284,6 @@ def test_a_simulation_does_not_check_properties_of_custom_resources() -> None:
     assert (monitors.finish(1.0), monitors.exercised()) == ([], ())
 
 
-def test_what_is_left_out_exists_and_is_named_in_the_manual() -> None:
-    manual = (Path(__file__).parents[2] / "docs/controllers/checks.md").read_text(encoding="utf-8")
-    assert [one for one in " ".join(LEFT_OUT).split() if one not in CATALOG or one not in manual] == []
+def test_what_is_left_out_exists_and_is_documented() -> None:
+    page = (Path(__file__).parents[2] / "properties/operator/README.md").read_text(encoding="utf-8")
+    assert [one for one in " ".join(LEFT_OUT).split() if one not in CATALOG or one not in page] == []
