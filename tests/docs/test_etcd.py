@@ -9,6 +9,15 @@ from tests.docs.pages import commands
 from tests.docs.shell import shell
 
 
+def on_store(store):
+    return [command for command in commands("docs/etcd/control-plane.md") if f"--store {store}" in command]
+
+
+def test_each_command_of_the_control_plane_has_a_store():
+    assert on_store("raft") and on_store("etcd")
+    assert on_store("raft") + on_store("etcd") == commands("docs/etcd/control-plane.md")
+
+
 @pytest.mark.slow
 @pytest.mark.needs("etcd", "toxiproxy", "docker", "images")
 def test_etcd_commands(project):
@@ -21,13 +30,13 @@ def test_etcd_commands(project):
 @pytest.mark.slow
 @pytest.mark.needs("etcd", "toxiproxy", "docker", "images")
 def test_commands_on_etcd(project):
-    for command in commands("docs/etcd/control-plane.md"):
+    for command in on_store("etcd"):
         assert "etcd 3." in shell(re.sub(r"--budget \w+", "--budget 1s", command), project, (0, 3))
 
 
 @pytest.mark.slow
 def test_commands_on_raft(project):
-    for command in commands("docs/etcd/control-plane.md"):
+    for command in on_store("raft"):
         assert "simulated" in shell(f"{command} --budget 2", project, (3,))  # a cut campaign is unknown
 
 

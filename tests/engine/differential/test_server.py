@@ -73,8 +73,8 @@ def test_a_skipped_check_is_found_and_shrunk(monkeypatch):
     assert type(steps[-1][1]) is api.TxnRequest and len(steps) <= 2
 
 
-def test_the_manual_lists_each_difference():
-    page = (ROOT / "docs/etcd/simulated.md").read_text(encoding="utf-8")
+def test_the_readme_lists_each_difference():
+    page = (ROOT / "models/etcd/README.md").read_text(encoding="utf-8")
     for one in DIFFERENCES:
         assert f"| [{one.name}]({one.source}) | {', '.join(one.since)} | {one.text} |" in page
 

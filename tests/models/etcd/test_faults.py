@@ -35,9 +35,9 @@ def test_a_fault_bites_and_heals(name, target):
 def test_the_page_has_each_fault_with_its_arguments_and_each_mark():
     page = (ROOT / "docs/etcd/simulated.md").read_text(encoding="utf-8")
     names = [one.name for kind in faults.KINDS for one in (kind, *kind.arguments)]
-    assert [
-        name for name in (*names, *faults.SYMBOLS, *(one.what for one in marks.MARKS)) if f"`{name}`" not in page
-    ] == []
+    assert [name for name in (*names, *faults.SYMBOLS) if f"`{name}`" not in page] == []
+    readme = (ROOT / "models/etcd/README.md").read_text(encoding="utf-8")
+    assert [one.what for one in marks.MARKS if f"`{one.what}`" not in readme] == []
 
 
 def storm(seed):
