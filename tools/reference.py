@@ -12,9 +12,11 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, get_args, get_type_hints
 
+import click
 import msgspec
 import yaml
 
+from kchaos.cli import cli
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.inputs.settings import schema
 from kchaos.engine.operator.result import OperatorResult
@@ -45,17 +47,82 @@ COMMANDS = Path(__file__).parent.parent / "tests" / "clients" / "commands.yaml"
 
 def pages() -> dict[str, str]:
     """Return the text of each page by its file name."""
-    blocks = {
-        "faults": _faults(),
-        "properties": _properties(),
-        "kchaos-yaml": _settings(),
-        "result": _result(),
-        "run": _run(),
-        "etcd-run": _etcd_run(),
-        "operator": _operator(),
-        "clients": _clients(),
+    contents = {
+        "commands": (list(_commands()), "every command and its options"),
+        "faults": (list(_faults()), "every fault, with its target, arguments and evidence"),
+        "properties": (list(_properties()), "what each rule, such as KC202, claims, and its source"),
+        "kchaos-yaml": (list(_settings()), "every setting and its default"),
+        "result": (list(_result()), "the fields of the result of `kchaos run`"),
+        "run": (list(_run()), "the files that `kchaos replay` reads and writes"),
+        "etcd-run": (list(_etcd_run()), "what `kchaos etcd` saves"),
+        "operator": (list(_operator()), "what is done to a controller, and the fields of its result"),
+        "clients": (list(_clients()), "the kubectl and helm commands that are known to work with `kchaos up`"),
     }
-    return {f"{name}.md": _page(parts) for name, parts in blocks.items()}
+    index = [
+        "# Reference",
+        "These pages are generated from the code. In a terminal, `kchaos COMMAND --help`, `kchaos faults`, "
+        "`kchaos properties`, `kchaos explain KC202` and `kchaos schema` answer the same questions.",
+        *(f"- [{parts[0].removeprefix('# ')}]({name}.md): {topic}" for name, (parts, topic) in contents.items()),
+    ]
+    return {"README.md": _page(index)} | {f"{name}.md": _page(parts) for name, (parts, _) in contents.items()}
+
+
+def command_tree(command: click.Command = cli, name: str = "kchaos") -> dict[str, click.Command]:
+    """Return a command and all below it by their full names, such as `kchaos etcd wal`."""
+    found = {name: command}
+    for word, inner in sorted(command.commands.items()) if isinstance(command, click.Group) else ():
+        found |= command_tree(inner, f"{name} {word}")
+    return found
+
+
+def _commands() -> Iterator[str]:
+    """Read the declarations, not click's formatted help, which differs between its versions."""
+    commands = {name: one for name, one in command_tree().items() if name != "kchaos" and not one.hidden}
+    yield "# Command reference"
+    yield "Every command takes `-h` or `--help`. `kchaos --version` prints the version."
+    yield from (f"- [{name}](#{name.replace(' ', '-')})" for name in commands)
+    for name, command in commands.items():
+        options = [one for one in command.params if isinstance(one, click.Option) and not one.hidden]
+        usage = [name, *["[OPTIONS]"] * bool(options)]
+        usage += [_placeholder(one) for one in command.params if isinstance(one, click.Argument)]
+        if isinstance(command, click.Group):
+            usage.append("[COMMAND]" if command.invoke_without_command else "COMMAND")
+        yield f"## {name}"
+        yield f"`{' '.join(usage)}`"
+        for text in (command.help, command.epilog):
+            for paragraph in inspect.cleandoc(text or "").split("\n\n"):
+                lines = paragraph.removeprefix("\b\n")  # click's mark for lines that are not wrapped
+                yield _escaped(paragraph) if lines == paragraph else f"```text\n{textwrap.dedent(lines)}\n```"
+        for one in options:
+            names = ", ".join((*one.opts, *one.secondary_opts))
+            value = "" if one.is_flag or one.count else f" {_placeholder(one)}"
+            notes = [one.help, _range(one.type), "Required." if one.required else ""]
+            if one.show_default:
+                notes.append(f"Default: {one.default if one.show_default is True else one.show_default}.")
+            text = _escaped(" ".join(filter(None, notes)))
+            yield f"- `{names}{value}`" + (f": {text}" if text else "")
+
+
+def _placeholder(parameter: click.Parameter) -> str:
+    if parameter.metavar:
+        return parameter.metavar
+    if isinstance(parameter.type, click.Choice):
+        return "|".join(map(str, parameter.type.choices))
+    word = parameter.name if isinstance(parameter, click.Argument) else parameter.type.name.removesuffix(" range")
+    return str(word).upper()
+
+
+def _range(kind: object) -> str:
+    if not isinstance(kind, click.IntRange | click.FloatRange):
+        return ""
+    low = "" if kind.min is None else f"{'above' if kind.min_open else 'at least'} {kind.min}"
+    high = "" if kind.max is None else f"{'below' if kind.max_open else 'at most'} {kind.max}"
+    return ", ".join(filter(None, (low, high))).capitalize() + "." if low or high else ""
+
+
+def _escaped(text: str) -> str:
+    """Keep Markdown from reading globs and placeholders outside of code as emphasis and HTML."""
+    return re.sub(r"`[^`]*`|[*<]", lambda found: {"*": r"\*", "<": "&lt;"}.get(found[0], found[0]), text)
 
 
 def _faults() -> Iterator[str]:
@@ -160,8 +227,8 @@ def _operator() -> Iterator[str]:
 def _clients() -> Iterator[str]:
     yield "# Tested commands"
     yield (
-        "`make test` runs each table in order on a new [`kchaos up`](../cluster/README.md), with kubectl 1.30 and 1.34 and helm 4. "
-        "The files and charts are in `tests/clients/`."
+        "`make test` runs each table in order on a new [`kchaos up`](../cluster/README.md), "
+        "with kubectl 1.30 and 1.34 and helm 4. The files and charts are in `tests/clients/`."
     )
     for program, groups in yaml.safe_load(COMMANDS.read_bytes()).items():
         for title, rows in groups.items():
@@ -214,9 +281,13 @@ def _field_docs(record: type) -> dict[str, str]:
 
 
 def _page(blocks: Iterable[str]) -> str:
-    """Join headings, paragraphs, list items and table rows as Markdown of 120 columns."""
+    """Join headings, paragraphs, code blocks, list items and table rows as Markdown of 120 columns."""
     lines, in_list = ["<!-- Generated by `make reference`. -->"], False
     for block in filter(None, blocks):
+        if block.startswith("```"):
+            lines += ["", block]
+            in_list = False
+            continue
         text = re.sub(r":\w+:`~?", "`", " ".join(block.split())).replace("``", "`")
         item = text.startswith(("- ", "|"))
         if not (item and in_list):
