@@ -8,13 +8,12 @@ from tests.support import ROOT
 
 INSTALLING = ("README.md", "docs/install.md", "docs/applications/README.md", "CONTRIBUTING.md")
 RUNNING = (
+    "docs/applications/autoscalers.md",
     "docs/applications/concepts.md",
     "docs/etcd/README.md",
     "docs/etcd/control-plane.md",
-    "docs/etcd/control-plane.md",
-    "docs/trust/conformance.md",
     "docs/etcd/upgrades.md",
-    "docs/applications/autoscalers.md",
+    "docs/trust/conformance.md",
 )
 
 
