@@ -1,4 +1,4 @@
-"""Karmada's documented examples, and their table in docs/applications/karmada.md."""
+"""Karmada's documented examples, and their table in models/karmada/README.md."""
 
 from pathlib import Path
 
@@ -11,7 +11,7 @@ from kchaos.models.karmada.schedule import Target, schedule
 from tests.models.karmada.objects import nginx, policy
 
 CASES = yaml.safe_load(Path(__file__).with_name("documented.yaml").read_text(encoding="utf-8"))
-PAGE = Path(__file__).parents[3] / "docs/applications/karmada.md"
+PAGE = Path(__file__).parents[3] / "models/karmada/README.md"
 
 
 def placements(case):
