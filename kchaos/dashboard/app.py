@@ -1,4 +1,4 @@
-"""The web application: who gets in, and how pages and buttons are answered."""
+"""The dashboard's web application: sign-in, routing, and the handling of pages and forms."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ import secrets
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 from urllib.parse import parse_qsl
 
 from starlette.applications import Starlette
@@ -21,10 +20,8 @@ from kchaos.dashboard.page import Action, Document, Page, Refused, Shown, Visit,
 from kchaos.dashboard.pages import ALL
 from kchaos.dashboard.rendering import REFUSALS, Rendered, Renderer, script, sentence, style
 from kchaos.dashboard.sessions import Notice, Session, Sessions, SignedOut
+from kchaos.dashboard.state import Dashboard
 from kchaos.dashboard.updates import Updates
-
-if TYPE_CHECKING:
-    from kchaos.dashboard.server import Dashboard
 
 MAX_FORM_BYTES = 256 * 1024
 _LOOPBACK = re.compile(r"(?:127\.0\.0\.1|localhost|\[::1\])(?::([0-9]{1,5}))?")
@@ -58,7 +55,7 @@ class App:
             Route("/sign-in", self._sign_in, methods=["POST"]),
             Route("/sign-out", self._sign_out, methods=["POST"]),
             Route("/", self._home),
-            *(Route(one.path, partial(self._page, one)) for one in pages),
+            *(Route(page.path, partial(self._page, page)) for page in pages),
             *(Route(one.path, partial(self._act, one), methods=["POST"]) for one in ALL if isinstance(one, Action)),
             *(Route(one.path, partial(self._own_document, one)) for one in ALL if isinstance(one, Document)),
             Route("/{anything:path}", self._unknown),

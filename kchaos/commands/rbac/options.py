@@ -8,6 +8,7 @@ import click
 
 from kchaos.commands.shared.application_options import CHART, TOPOLOGY
 from kchaos.commands.shared.options import PATH, Decorator, together
+from kchaos.commands.shared.reporting_options import reporting_options
 
 _inputs = together(
     click.option("--kubeconfig", type=PATH, metavar="FILE", help="Read this cluster. kchaos only sends GET to it."),
@@ -63,6 +64,7 @@ def who_can(verb: str, resource: str, words: tuple[str, ...], **options: Any) ->
 @click.option("-v", "--verbose", is_flag=True, help="Print every way in full.")
 @_namespace
 @_inputs
+@reporting_options("rbac escalations")
 def escalations(paths: tuple[str, ...], **options: Any) -> int:
     """Find the ways by which a subject gains rights that it lacks, and the rules to remove.
 

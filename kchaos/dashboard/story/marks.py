@@ -1,4 +1,4 @@
-"""The facts in one mark. Most are told in the words of the reports."""
+"""Turns a mark of the history into story facts, mostly in the wording of the reports."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def linked(text: str, find: Callable[[str], Ref | None]) -> Phrase:
             parts += [ref, ""]
         else:
             parts[-1] = f"{parts[-1]}{word}"
-    return tuple(one for one in parts if one)
+    return tuple(part for part in parts if part)
 
 
 def said(text: str, store: Store, table: str = FAULTS, tone: str = "") -> Fact:

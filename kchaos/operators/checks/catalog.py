@@ -56,7 +56,7 @@ def meddles(write: Write) -> bool:
 
 
 class Weigher:
-    """Follows a run's writes, to tell what the controller is to blame for."""
+    """Follows a run's writes, to decide which violations the controller has caused."""
 
     def __init__(self, store: Store, stated: Mapping[str, Obj]) -> None:
         self._store = store
@@ -152,4 +152,4 @@ def _placing(pods: Iterable[Obj]) -> Iterator[object]:
         yield pod["spec"].get("nodeSelector")
         required = get(pod, "spec", "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution")
         for term in get(required, "nodeSelectorTerms", default=()):
-            yield [[one["key"], one.get("values")] for one in term.get("matchExpressions") or ()]
+            yield [[expression["key"], expression.get("values")] for expression in term.get("matchExpressions") or ()]

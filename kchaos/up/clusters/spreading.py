@@ -1,4 +1,4 @@
-"""Runs the hub between the entrance and the clusters: objects go out, and their status comes back."""
+"""Runs the hub: propagates objects from the entrance to the clusters, and collects their status."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class _Dark:
 
 
 class Spreading:
-    """The hub of served clusters. Its time is the entrance's."""
+    """The hub for served clusters. It runs on the entrance's clock."""
 
     def __init__(self, layout: Layout, entrance: Live, members: Mapping[str, Part]) -> None:
         self.layout, self.members = layout, members
@@ -111,7 +111,7 @@ class Spreading:
 
     def policies(self) -> list[Obj]:
         """Return the policies of now."""
-        return [one for name, one in self.objects.items() if self.tables[name] in kinds.POLICIES]
+        return [obj for name, obj in self.objects.items() if self.tables[name] in kinds.POLICIES]
 
     def assumptions(self) -> list[str]:
         """Return sentences that say when replicas leave a lost cluster."""
@@ -206,10 +206,10 @@ class Spreading:
         wanted: dict[tuple[str, str], Obj] = {}
         writes: dict[tuple[str, str], Obj | None] = {}
         now = stamp(self._rt.wall())
-        for one in self.layout.members:
-            url, seen = self.members[one.name].stage.url, self.federation.clusters[one.name]
-            shown = kinds.cluster_object(one, url, self.layout.hub.sync_mode, seen.ready, seen.taints)
-            wanted[kinds.CLUSTERS, one.name] = shown
+        for member in self.layout.members:
+            url, seen = self.members[member.name].stage.url, self.federation.clusters[member.name]
+            shown = kinds.cluster_object(member, url, self.layout.hub.sync_mode, seen.ready, seen.taints)
+            wanted[kinds.CLUSTERS, member.name] = shown
         for name, binding in self.bindings.items():
             if (stored := self.stored(name)) is None:
                 continue

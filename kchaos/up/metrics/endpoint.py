@@ -1,4 +1,4 @@
-"""Serves the metrics of a stage to Prometheus: its targets, their discovery, and a prometheus.yml that finds them."""
+"""Serves a cluster's metrics to Prometheus: the targets, their discovery, and a prometheus.yml for them."""
 
 from __future__ import annotations
 
@@ -72,15 +72,15 @@ class _Scraper:
 
     def api_server(self, path: str) -> Iterable[Family] | None:
         master = self._live.backend.master
-        servers = (one for one in self.plane.all_targets() if one.job == "apiserver" and one.path == path)
-        return next(one for one in servers if one.instance.startswith(f"{master}:")).scrape(everything)
+        servers = (target for target in self.plane.all_targets() if target.job == "apiserver" and target.path == path)
+        return next(server for server in servers if server.instance.startswith(f"{master}:")).scrape(everything)
 
     def kubelet(self, node: str, path: str) -> Iterable[Family] | None:
         return self._all.nodes.scrape(node, path, everything) if self._all is not None else None
 
 
 class _Served:
-    """Answers below ``PATH``. It asks no API server who may read, so that their failures can be watched."""
+    """Serves ``PATH``. It authorises without the API servers, so it works while they are down."""
 
     scraper: _Scraper
 

@@ -4,19 +4,16 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import hypothesis
 from hypothesis.control import current_build_context
 from hypothesis.internal.conjecture.providers import AVAILABLE_PROVIDERS, HypothesisProvider
 
-from kchaos.engine.modes.statemachine.definition import Definition
+from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
 from kchaos.engine.modes.statemachine.searching import profile, search_with
 from kchaos.engine.simulation.session import FinishedRun
 from kchaos.harness.pools.dask.seat import first_line
-
-if TYPE_CHECKING:
-    from kchaos.engine.modes.statemachine.machine import ClusterMachine
 
 BACKEND = "kchaos-machine"
 _ALMOST_SURE = 1 - 2**-32
@@ -36,10 +33,10 @@ def warn_unless_portable() -> None:
         warnings.warn(f"{text}: update kchaos, or install the version in its constraints.txt", stacklevel=3)
 
 
-def run_example(make: Callable[[], ClusterMachine], settings: hypothesis.settings, seed: int, number: int) -> None:
+def run_example(make: Callable[[], MachineBase], settings: hypothesis.settings, seed: int, number: int) -> None:
     """Run one example. If it fails, Hypothesis shrinks it as the settings say, and raises its error."""
 
-    def make_new() -> ClusterMachine:
+    def make_new() -> MachineBase:
         if number:  # Hypothesis always begins with the simplest example, and once is enough
             hypothesis.assume(current_build_context().data.draw_boolean(_ALMOST_SURE))
         return make()
@@ -52,14 +49,14 @@ def run_example(make: Callable[[], ClusterMachine], settings: hypothesis.setting
 class Examples(NamedTuple):
     """What a worker needs to run any example of a search."""
 
-    machine: type[ClusterMachine]
+    machine: type[MachineBase]
     subject: Definition
     steps: int
     seed: int
 
 
 class Tried(NamedTuple):
-    """What a worker says of an example. Its caller runs one with an error again, and shrinks it."""
+    """The result of an example on a worker. If it has an error, the caller reruns and shrinks it."""
 
     injected: bool
     error: str = ""
@@ -69,7 +66,7 @@ def try_example(examples: Examples, number: int) -> Tried:
     """Run an example without shrinking it (a job of a pool)."""
     outcomes: list[FinishedRun] = []
 
-    def make() -> ClusterMachine:
+    def make() -> MachineBase:
         instance = examples.machine._with(examples.subject)
         instance._on_finished = outcomes.append
         return instance
@@ -86,4 +83,4 @@ def try_example(examples: Examples, number: int) -> Tried:
         raise
     except BaseException as error:  # also what pytest.fail raises in a rule
         return Tried(True, first_line(error))
-    return Tried(any(one.scenario.steps for one in outcomes))
+    return Tried(any(outcome.scenario.steps for outcome in outcomes))

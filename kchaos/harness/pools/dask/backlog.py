@@ -1,4 +1,4 @@
-"""The jobs that wait for a worker: how many of them make one task, and what happens when a task is lost."""
+"""The queue of jobs for the workers: batches them into tasks, and handles lost tasks."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class Task:
 
 
 class Backlog:
-    """The jobs in the order of their submission, and the tasks that are out."""
+    """The waiting jobs in order of submission, and the running tasks."""
 
     def __init__(self) -> None:
         self._jobs: deque[Job] = deque()
@@ -107,7 +107,7 @@ class Backlog:
         """End the jobs of a task."""
         self._out.remove(task)
         known, name = task.jobs[0].shared.each_s, task.jobs[0].name
-        each_s = sum(one.took_s for one in answers) / len(answers)
+        each_s = sum(answer.took_s for answer in answers) / len(answers)
         known[name] = (known.get(name, each_s) + each_s) / 2
         for job, answer in zip(task.jobs, answers, strict=True):
             job.end(answer, worker)
