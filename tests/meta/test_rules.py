@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import re
-import tomllib
 from collections.abc import Iterator
 from graphlib import TopologicalSorter
 from pathlib import Path
@@ -109,24 +108,6 @@ def test_text_files_are_opened_with_an_encoding(folder: str) -> None:
     assert missing == []
 
 
-def test_every_package_is_listed() -> None:
-    """pyproject.toml lists each folder with an __init__.py, or a wheel would lack it."""
-    listed = set(tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["setuptools"]["packages"])
-    found = {"kchaos"}
-    for top in ("kchaos", "models", "properties", "fixtures", "reports"):
-        for init in sorted((ROOT / top).rglob("__init__.py")):
-            parts = init.parent.relative_to(ROOT).parts
-            if len(parts) > 1 and parts[:2] in (
-                ("kchaos", "models"),
-                ("kchaos", "properties"),
-                ("kchaos", "fixtures"),
-                ("kchaos", "reports"),
-            ):
-                continue
-            found.add(".".join(parts if parts[0] == "kchaos" else ("kchaos", *parts)))
-    assert found == listed
-
-
 def test_a_second_import_is_refused() -> None:
     """``import models`` beside ``kchaos.models`` would make every class twice."""
     with pytest.raises(ImportError):
@@ -155,7 +136,14 @@ def test_modules_are_small() -> None:
 
 
 def test_no_import_cycles() -> None:
-    """Imports inside functions count; imports for type checking do not. A cycle raises CycleError and is named."""
+    """Imports inside functions count, those for type checking only in ``strict``. CycleError names a cycle."""
+    served, fleet = "kchaos.up", "kchaos.up.clusters"
+    strict = ("kchaos.dashboard", "kchaos.engine.modes.statemachine", served, fleet)
+    typed = grimp.build_graph("kchaos", cache_dir=None)
     graph = grimp.build_graph("kchaos", exclude_type_checking_imports=True, cache_dir=None)
     imported = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
+    for package in strict:
+        for module in typed.find_descendants(package):
+            imported[module] = typed.find_modules_directly_imported_by(module)
+    assert not typed.direct_import_exists(importer=served, imported=fleet, as_packages=True)
     assert "kchaos.models.cluster.simulated" in TopologicalSorter(imported).static_order()

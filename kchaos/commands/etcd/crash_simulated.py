@@ -8,6 +8,7 @@ from pathlib import Path
 
 from kchaos.commands.etcd.crash import Keep, finish, workspace
 from kchaos.commands.shared.extras import require_extra
+from kchaos.commands.shared.reporting import Reporting
 from kchaos.etcd.cluster import binaries
 from kchaos.etcd.wal.versions import named_rules
 from kchaos.etcd_campaigns.power_cuts.real.result import Finding
@@ -25,7 +26,7 @@ def crash(
     cases: int,
     binary: str,
     seed: int,
-    out: Path | None,
+    reporting: Reporting,
     as_json: bool,
     quiet: bool,
 ) -> int:
@@ -61,7 +62,7 @@ def crash(
 
         return search.result(interrupted=bool(signals)), keep
 
-    code = finish(run, verdict_line, report, out, as_json, quiet)
+    code = finish(run, verdict_line, report, reporting, as_json, quiet)
     if signals:
         raise signals[0]
     return code

@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from kchaos.commands.shared.options import store_options
+from kchaos.commands.shared.reporting_options import reporting_options
 
 
 @click.command()
@@ -16,6 +17,7 @@ from kchaos.commands.shared.options import store_options
 @click.option(
     "--workers", metavar="tcp://HOST:PORT", help="Run the steps on this Dask cluster; does not affect the result."
 )
+@reporting_options("security")
 @click.option(
     "--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/security/state-machine.md)."
 )
@@ -29,4 +31,4 @@ def security(steps: int | None, seed: int, workers: str | None, as_json: bool, *
     """
     from kchaos.commands.security.command import security as do
 
-    return do(steps, seed, as_json, store, workers)
+    return do(steps, seed, as_json, store.pop("reporting"), store, workers)

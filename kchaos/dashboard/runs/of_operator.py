@@ -1,4 +1,4 @@
-"""The news of `kchaos operator`. The values of Secrets are hidden as in its reports."""
+"""Publishes the progress of `kchaos operator`. The values of Secrets are hidden as in its reports."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _TONES = {"held": "pass", "problem": "fail", "healed late": "warning"}
 
 
 class OperatorNews:
-    """``listener`` passes all on to ``inner``."""
+    """Publishes a campaign's progress. ``listener`` also forwards each call to ``inner``."""
 
     def __init__(self, publisher: Publisher, inner: Listener) -> None:
         self._publisher, self._inner = publisher, inner
@@ -84,7 +84,7 @@ class OperatorNews:
 
     def _named(self, faults: tuple[Fault, ...]) -> str:
         title = self._hider.text(self._outcome.setup.operations[faults[0].operation].title)
-        return f"{' + '.join(one.kind for one in faults)} during “{title}”"
+        return f"{' + '.join(fault.kind for fault in faults)} during “{title}”"
 
     def _now(self) -> str:
         return "; ".join(dict.fromkeys(map(self._named, list(self._running)[-3:])))

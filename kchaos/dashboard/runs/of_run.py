@@ -1,4 +1,4 @@
-"""The news of `kchaos run` on one application."""
+"""Publishes the progress of `kchaos run` on one application."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def found_of(one: Finding, moment: Moment, details: Sequence[str] = ()) -> Found
 
 
 class Rate:
-    """Counts what is done, and how fast."""
+    """Counts finished work and measures its rate."""
 
     def __init__(self) -> None:
         self.done = 0
@@ -159,7 +159,7 @@ def show_result(publisher: Publisher, result: Result, in_python: Collection[str]
     """Show the open findings of a result, and return them by fingerprint."""
     findings = open_findings(result)
     shown = {one.fingerprint: found_of(one, _moment(one, result, one.id in in_python)) for one in findings}
-    publisher.show(list(shown.values()), [Path(one.replay) for one in findings if one.replay])
+    publisher.show(list(shown.values()), [Path(finding.replay) for finding in findings if finding.replay])
     return shown
 
 

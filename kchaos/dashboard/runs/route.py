@@ -1,4 +1,4 @@
-"""The endpoint to which runs send their news. Like that for faults, it works while the API servers are down."""
+"""The endpoint that receives the progress of runs. It works while the API servers are down."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 
 from kchaos.dashboard.runs import PATH
 from kchaos.dashboard.runs.board import Board
+from kchaos.dashboard.state import Dashboard
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.errors import ApiError
 from kchaos.models.security.escalation import MASTERS
 
 if TYPE_CHECKING:
-    from kchaos.dashboard.server import Dashboard
     from kchaos.up.cluster.supervisor import Supervisor
     from kchaos.up.http.caller import Caller
 

@@ -1,4 +1,4 @@
-"""Listens to a served cluster from its start, and keeps the journal of its story."""
+"""Watches a served cluster from its start, and writes what happens to the story's journal."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _MAX_REMEMBERED = 1000
 
 
 class Kept(NamedTuple):
-    """What a saved moment has of the story."""
+    """The story's state in a saved moment."""
 
     journal: Journal
     failing: Mapping[Target, Failing]
@@ -51,7 +51,7 @@ class Kept(NamedTuple):
 
 
 class Story:
-    """The narrator of a stage's cluster of now; None while that is an API server alone."""
+    """Holds the narrator of the current cluster, or None if only an API server is served."""
 
     def __init__(self, stage: Supervisor) -> None:
         self.narrator: Narrator | None = None
@@ -63,7 +63,7 @@ class Story:
 
 
 class Narrator:
-    """Call it outside the cluster's loop. What the recorder holds already, as after a replay, is told too."""
+    """Records a cluster's story, including earlier history, as after a replay. Call it outside the cluster's loop."""
 
     def __init__(self, cluster: Cluster, real_s: Callable[[], float], kept: Kept | None = None) -> None:
         self._cluster, self._real_s = cluster, real_s
@@ -194,7 +194,7 @@ class Narrator:
         if entry.actor in self._people:
             deeds = [one for one in (*ordered, *facts) if one.sort.actor]
             self._by_hand(entry, deeds or [writes.plainly(entry)] * _is_news(entry))
-            ordered, facts = [], [one for one in facts if not one.sort.actor]
+            ordered, facts = [], [fact for fact in facts if not fact.sort.actor]
         for fact in ordered:
             if entry.actor != USER.actor and entry.t - self._told_s >= QUIET_S:
                 self._cause(entry.t, fact, (entry.actor, entry.t))
@@ -336,6 +336,6 @@ def _is_news(entry: Write) -> bool:
     if terminating(new) != terminating(old):
         return True
     fields = ("labels", "annotations", "finalizers")
-    return any(old["metadata"].get(one) != new["metadata"].get(one) for one in fields) or any(
+    return any(old["metadata"].get(field) != new["metadata"].get(field) for field in fields) or any(
         old.get(one) != new.get(one) for one in (old.keys() | new.keys()) - {"metadata", "status"}
     )

@@ -20,7 +20,7 @@ _VALUES = ("data", "stringData")
 
 
 class SecretFiles:
-    """Each file is read once, since a chart may make up other values each time."""
+    """Reads each file only once, since a chart may generate different values each time."""
 
     def __init__(self, setup: Setup, case: Path) -> None:
         self._setup, self._case = setup, case
@@ -51,7 +51,7 @@ class SecretFiles:
             raise missing("they came from no file", "put the Secret into a file, and run `kchaos operator` again")
         path = Path(place[1])
         if "(rendered)" in place[2]:  # a subchart needs the values of the chart around it
-            path = next((one for one in reversed(path.parents) if (one / "Chart.yaml").is_file()), path)
+            path = next((parent for parent in reversed(path.parents) if (parent / "Chart.yaml").is_file()), path)
         if not path.is_file() and not path.is_dir():
             raise missing(f"{path} is gone")
         found = [

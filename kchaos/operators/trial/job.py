@@ -16,7 +16,7 @@ Linger = Callable[[Trace], Awaitable[bool]]
 
 
 class Job(NamedTuple):
-    """One run. Without a ``reference`` it learns, and waits longer."""
+    """What one run does. Without a ``reference`` it records one, and waits longer."""
 
     operations: tuple[Operation, ...]
     faults: tuple[Fault, ...] = ()

@@ -1,4 +1,4 @@
-"""What `kchaos up` serves, with the control of its time. It outlives a change of cluster."""
+"""Supervises the cluster of `kchaos up`: controls its time, and replaces it with a saved moment or a replay."""
 
 from __future__ import annotations
 
@@ -21,7 +21,6 @@ from kchaos.up.state.folder import UNSAVED_REVISIONS
 from kchaos.up.state.moments import Moment, boot_moment, content_of, new_moment, resume
 
 if TYPE_CHECKING:
-    from kchaos.up.clusters.fleet import Fleet
     from kchaos.up.faults.endpoint import Faults
 
 T = TypeVar("T")
@@ -37,7 +36,7 @@ _ON_ETCD = "a cluster on a real etcd cannot go to another moment, because etcd's
 
 
 class Supervisor:
-    """All of it is called on ``live.loop``. What cannot be done raises InvalidScenario, and changes nothing."""
+    """Holds the current cluster. Call it on ``live.loop``. A refusal raises InvalidScenario, and changes nothing."""
 
     def __init__(
         self, place: Place, life: Life, kubeconfig: Path, gates: Mapping[str, bool], warn: Callable[[str], None]
@@ -57,8 +56,8 @@ class Supervisor:
         """The option to blame for what cannot be had here."""
         self.together: Sequence[Supervisor] = (self,)
         """Those that have the same time: a change of speed, a pause and a step hold for all of them."""
-        self.fleet: Fleet | None = None
-        """With --clusters: all clusters and their entrance, one of which this is."""
+        self.fleet: object | None = None
+        """With --clusters: the ``Fleet`` that this belongs to. It is a layer above; only the dashboard reads it."""
         self.origin = life.booted.moment
         """Where the cluster of now has come from, in words, unless it has run since the start."""
         self.replayed = bool(life.booted.moment)
@@ -108,21 +107,21 @@ class Supervisor:
         """Change the speed. A paused cluster stays paused."""
         if not 1 <= speed <= MAX_SPEED:
             raise InvalidScenario(f"a speed of {speed:g} is not supported", hint=f"write 1 to {MAX_SPEED:g}")
-        for one in self.together:
-            one.speed = speed
-            one._pace()
+        for stage in self.together:
+            stage.speed = speed
+            stage._pace()
 
     def pause(self) -> None:
         """Let the cluster's time stand still. A step ends where it is."""
-        for one in self.together:
-            one.paused, one._left_s = True, 0.0
-            one.live.pause()
+        for stage in self.together:
+            stage.paused, stage._left_s = True, 0.0
+            stage.live.pause()
 
     def resume(self) -> None:
         """Let the cluster's time run again; during a step, when that is done."""
-        for one in self.together:
-            one.paused = False
-            one._pace()
+        for stage in self.together:
+            stage.paused = False
+            stage._pace()
 
     async def step(self, seconds: float) -> None:
         """Let time pass as fast as the machine can. A paused cluster is paused again afterwards."""
@@ -132,15 +131,15 @@ class Supervisor:
 
     async def _step(self, seconds: float) -> None:
         self._left_s = seconds
-        for one in self.together:
-            one._stepping = True
+        for stage in self.together:
+            stage._stepping = True
         while self._left_s > 0:
             part_s = self._left_s if len(self.together) == 1 else min(self._left_s, TOGETHER_S)
             self._left_s -= part_s
-            await asyncio.gather(*(one.live.step(part_s) for one in self.together))
-        for one in self.together:
-            one._stepping = False
-            one._pace()
+            await asyncio.gather(*(stage.live.step(part_s) for stage in self.together))
+        for stage in self.together:
+            stage._stepping = False
+            stage._pace()
 
     def _pace(self) -> None:
         clock = self.live.clock
@@ -160,11 +159,11 @@ class Supervisor:
                 return await work()
             finally:
                 self._task = None
-                for one in self.together:
-                    one.busy = ""
+                for stage in self.together:
+                    stage.busy = ""
 
-        for one in self.together:
-            one.busy = words
+        for stage in self.together:
+            stage.busy = words
         self._task = task = self._place.loop.create_task(run())
         return await asyncio.shield(task)
 

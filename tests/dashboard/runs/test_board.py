@@ -54,7 +54,9 @@ def test_bad_news_are_refused(body):
     assert not board.runs
 
 
-@pytest.mark.parametrize("packed", [b"no gzip", gzip.compress(bytes(11)), gzip.compress(b"short")[:-9]])
+@pytest.mark.parametrize(
+    "packed", [b"no gzip", gzip.compress(bytes(11)), gzip.compress(b"short")[:-9]], ids=["plain", "large", "cut"]
+)
 def test_a_file_is_unpacked_only_if_it_is_whole_and_small(packed, monkeypatch):
     monkeypatch.setattr(limits, "MAX_FILE_BYTES", 10)
     board = Board()

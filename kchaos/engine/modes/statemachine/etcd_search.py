@@ -12,7 +12,6 @@ import warnings
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import hypothesis
 import msgspec
@@ -21,7 +20,7 @@ from hypothesis.errors import Flaky, HypothesisException, StopTest
 from kchaos.engine.modes.on_etcd.causes import Found
 from kchaos.engine.modes.on_etcd.rounds import CLIENTS
 from kchaos.engine.modes.statemachine import report
-from kchaos.engine.modes.statemachine.definition import Definition, NotCheckable
+from kchaos.engine.modes.statemachine.definition import Definition, MachineBase, NotCheckable
 from kchaos.engine.modes.statemachine.etcd_reruns import SHRINKS, Reruns, for_etcd, on_system, program_warnings, up_to
 from kchaos.engine.modes.statemachine.etcd_store import EtcdStore, Trial
 from kchaos.engine.modes.statemachine.failure import Broken, Undecided
@@ -39,22 +38,19 @@ from kchaos.engine.results.saved_failure import write
 from kchaos.errors import InvalidScenario, Location
 from kchaos.scenario import load
 
-if TYPE_CHECKING:
-    from kchaos.engine.modes.statemachine.machine import ClusterMachine
-
 DEFAULTS = {"examples": 4, "steps": 12, "shrinks": SHRINKS}
 """They replace those of ClusterMachine, because an example takes real seconds."""
 
 
-def _limit(machine: type[ClusterMachine], name: str) -> int:
-    set_by_user = sum(name in vars(one) for one in machine.__mro__) > 1
+def _limit(machine: type[MachineBase], name: str) -> int:
+    set_by_user = sum(name in vars(cls) for cls in machine.__mro__) > 1
     return int(getattr(machine, name)) if set_by_user else DEFAULTS[name]
 
 
 class EtcdSearch:
     """One search of a class on etcd. ``folder`` is the class's corpus folder."""
 
-    def __init__(self, machine: type[ClusterMachine], subject: Definition, wish: Overrides, folder: Path) -> None:
+    def __init__(self, machine: type[MachineBase], subject: Definition, wish: Overrides, folder: Path) -> None:
         assert isinstance(subject.store, EtcdStore)
         check_reruns(machine.reruns)
         self._machine, self._subject, self._store, self._wish = machine, subject, subject.store, wish
@@ -96,7 +92,7 @@ class EtcdSearch:
 
     def _reruns(self, ident: str = "") -> Reruns:
         subject = self._subject
-        needed = subject._replace(claims=tuple(one for one in subject.claims if ident in ("", one.property.id)))
+        needed = subject._replace(claims=tuple(claim for claim in subject.claims if ident in ("", claim.property.id)))
         look = needed.look(self._machine.__new__(self._machine), whole=False)
         return Reruns(partial(self._store.start, subject.system, subject.booted, look=look), subject.counts, ident)
 
@@ -136,7 +132,7 @@ class EtcdSearch:
             left = new if self._first is None else self._tries
             return self._error is None and left > 0 and (self._in_time() or not self._examples)
 
-        def make() -> ClusterMachine:
+        def make() -> MachineBase:
             if not goes_on():
                 raise BudgetSpent
             return self._instance()
@@ -152,7 +148,7 @@ class EtcdSearch:
             except BaseException as error:  # also pytest.fail(); it is raised or reported once a finding is safe
                 self._error = self._error or error
 
-    def _instance(self) -> ClusterMachine:
+    def _instance(self) -> MachineBase:
         if self._first is None:
             self._examples += 1
         else:
@@ -187,7 +183,7 @@ class EtcdSearch:
         elif error is None:
             self._judged += 1
             self._unknown += [trial.unknown] if trial.unknown else []
-            self._had_effect |= any(one["status"] == "bit" and one["name"] != CLIENTS for one in trial.outcome.steps)
+            self._had_effect |= any(step["status"] == "bit" and step["name"] != CLIENTS for step in trial.outcome.steps)
 
     # -- the answer ----------------------------------------------------------------------------------------------------
 
@@ -211,7 +207,7 @@ class EtcdSearch:
         case, problems = report.to_save(machine, subject, named, *found, own)
         places, more = write(for_etcd(case), self._folder)
         lines += [*(f"warning: {one}" for one in (*problems, *more)), *program_warnings(self._store.options)]
-        return [*lines, *(f"saved: {one}" for one in places), *(f"python -m pytest {one}" for one in places[1:])]
+        return [*lines, *(f"saved: {place}" for place in places), *(f"python -m pytest {one}" for one in places[1:])]
 
     def _tell_doubts(self) -> None:
         __tracebackhide__ = True
@@ -235,4 +231,4 @@ def _from_rule(error: BaseException) -> BaseException:
 
 
 def _story(trial: Trial, found: Found) -> list[str]:
-    return ["", "how it first happened, in real seconds:", *(f"  {one}" for one in trial.story(*found)), ""]
+    return ["", "how it first happened, in real seconds:", *(f"  {sentence}" for sentence in trial.story(*found)), ""]

@@ -1,4 +1,4 @@
-"""Packs a shared object for workers that have none of the user's files: the user's code travels inside it."""
+"""Serialises a shared object together with the user's code, for workers that lack the user's files."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class Parcel:
         try:
             data = pickler.bytes_of((shared, {}))
             if pickler.functions:
-                sent = {one: functions.located(one) for one in pickler.functions}
+                sent = {function: functions.located(function) for function in pickler.functions}
                 data = pickler.bytes_of((shared, sent))
         except Exception as error:
             if not pickler.modules or isinstance(error, InvalidScenario):
@@ -50,7 +50,7 @@ def _installed_in(path: tuple[str, ...]) -> list[Path]:
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle brings no types
-    """Pickles the functions and classes of the user's own modules by value, and notes what it comes across."""
+    """Pickles the functions and classes of the user's own modules by value, and records what it has seen."""
 
     def __init__(self) -> None:
         self._out = io.BytesIO()

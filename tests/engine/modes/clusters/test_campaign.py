@@ -16,6 +16,7 @@ from kchaos.cli import run_cli
 from kchaos.commands.run.options import run as command
 from kchaos.commands.run.progress import ProgressListener
 from kchaos.commands.run.watch import _watched
+from kchaos.commands.shared.option_values import RunOptions
 from kchaos.errors import InvalidScenario
 from tests.docs.pages import assert_printed, blocks
 from tests.support import ROOT, SITUATIONS
@@ -314,7 +315,7 @@ def test_watch_follows_the_clusters_file():
     options = command.make_context(
         "run", [str(SAMPLES / "shop.yaml"), "--config", "none.yaml", *map(str, THREE)]
     ).params
-    with_file, without = (_watched(options["paths"], {**options, "clusters": one}) for one in (str(THREE[1]), "3"))
+    with_file, without = (_watched(RunOptions(**{**options, "clusters": one})) for one in (str(THREE[1]), "3"))
     for one in (with_file, without):
         one.begin([])
     assert with_file.count == without.count + 1
