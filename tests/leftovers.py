@@ -12,7 +12,7 @@ from pathlib import Path
 
 import psutil
 
-from kchaos.etcd.client import leases
+from kchaos.etcd.cluster import resource_leases as leases
 from kchaos.etcd.containers.daemon import OWNER, RUN
 
 SESSION = "KCHAOS_TESTS"

@@ -34,7 +34,7 @@ from kchaos.models.faults.jobs import RUN
 from kchaos.models.faults.load import LOAD
 from kchaos.nemesis.fault import Kind
 from kchaos.up.clients.remote import TREES
-from kchaos.up.faults.needs import check_needs, is_one_shot
+from kchaos.up.faults.preconditions import check_needs, is_one_shot
 from kchaos.up.faults.text import duration_of, evidence_of, named, value_of
 
 _TYPED = ("object", "actor", "resource", "webhook")

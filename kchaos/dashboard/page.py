@@ -11,7 +11,7 @@ from kchaos.dashboard.state import Dashboard
 from kchaos.dashboard.viewer import Viewer
 
 if TYPE_CHECKING:
-    from kchaos.up.cluster.live import Live
+    from kchaos.up.cluster.live import RealTimeCluster
     from kchaos.up.cluster.supervisor import Supervisor
 
 T = TypeVar("T")
@@ -56,7 +56,7 @@ class Visit:
         return self.dashboard.stage
 
     @property
-    def live(self) -> Live:
+    def live(self) -> RealTimeCluster:
         """The cluster of now."""
         return self.stage.live
 

@@ -17,7 +17,7 @@ from kchaos.models.security.escalation import MASTERS
 
 if TYPE_CHECKING:
     from kchaos.models.openapi.kind import Kind
-    from kchaos.up.cluster.live import Live
+    from kchaos.up.cluster.live import RealTimeCluster
 
 AGENT = "kchaos-dashboard"
 ANSWER_S = 10.0
@@ -30,7 +30,7 @@ class Viewer:
     A ``table`` is a plural such as ``pods``, and a ``key`` is ``namespace/name`` or a name alone.
     """
 
-    def __init__(self, live: Live, identity: Identity, credential: Credential) -> None:
+    def __init__(self, live: RealTimeCluster, identity: Identity, credential: Credential) -> None:
         self._live = live
         self.identity = identity
         self._credential = credential

@@ -41,7 +41,7 @@ from kchaos.testing.marks import Strings, strings_of, wrong_numbers, wrong_types
 from kchaos.up.clients.settings import ClientSettings
 from kchaos.up.cluster.application import NODES, Application
 from kchaos.up.cluster.background import Address, BackgroundCluster
-from kchaos.up.webhooks.hosts import Reach, read_reach
+from kchaos.up.webhooks.hosts import AllowedHosts, read_reach
 
 if TYPE_CHECKING:
     from kchaos.testing.files import Files, ObjectSource
@@ -94,7 +94,7 @@ class KubeApi:
         self.kubeconfig = address.kubeconfig
         """The path of an administrator's kubeconfig. KUBECONFIG names it during the test."""
         self._address, self._folders = address, (folder, root)
-        self._application, self._speed, self._webhooks = _plain(NODES, NODES, 1), MAX_SPEED, Reach()
+        self._application, self._speed, self._webhooks = _plain(NODES, NODES, 1), MAX_SPEED, AllowedHosts()
         self._controllers: builtins.list[RunningController] = []
         self._serving: tuple[BackgroundCluster, View] | None = None
         self._used = False

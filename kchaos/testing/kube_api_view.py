@@ -13,8 +13,8 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, as_mapping, get
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.served.timestamps import to_real
-from kchaos.up.cluster.live import Live
-from kchaos.up.faults.kind_words import kind_named
+from kchaos.up.cluster.live import RealTimeCluster
+from kchaos.up.faults.kind_aliases import kind_named
 
 REQUESTS, EVENTS, NAMES, STATUS_CHARACTERS = 15, 8, 5, 600
 
@@ -26,7 +26,7 @@ class NoSuchKind(InvalidScenario):
 class View:
     """Call its methods on the cluster's thread. They return copies with real times, and raise InvalidScenario."""
 
-    def __init__(self, live: Live) -> None:
+    def __init__(self, live: RealTimeCluster) -> None:
         self._live = live
         self._store = live.control.store
         self._requests: deque[str] = deque(maxlen=REQUESTS)

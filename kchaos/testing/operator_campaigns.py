@@ -18,7 +18,7 @@ from kchaos.operators.campaign.options import Options as Wishes
 from kchaos.operators.campaign.outcome import CampaignOutcome, Proof
 from kchaos.operators.inputs.case_file import load_case, read_case, save_case
 from kchaos.operators.result.document import CASE, OperatorResult, file_stem, result_of
-from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.secrets import SecretRedactor
 from kchaos.operators.setup import Case, Setup
 from kchaos.operators.trial.in_process import InProcess
 from kchaos.operators.trial.process import Launcher
@@ -83,11 +83,11 @@ class _Test:
             saved = {
                 index: file
                 for index, proof in enumerate(outcome.proofs)
-                if file_stem(proof).rpartition("-")[2] in stems and (file := self._save(proof, Hider(outcome)))
+                if file_stem(proof).rpartition("-")[2] in stems and (file := self._save(proof, SecretRedactor(outcome)))
             }
             return self._answer(self._result(outcome, saved))
 
-    def _save(self, proof: Proof, hider: Hider) -> str:
+    def _save(self, proof: Proof, hider: SecretRedactor) -> str:
         path = self._folder / f"{file_stem(proof)}{CASE}"
         try:
             self._folder.mkdir(parents=True, exist_ok=True)

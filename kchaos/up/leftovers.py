@@ -13,7 +13,7 @@ from kchaos.up.metrics import config as metrics_config
 
 def remove_leftovers(warn: Callable[[str], None]) -> None:
     """Create nothing, and touch nothing of a run that is alive. Containers wait for a run that uses Docker."""
-    from kchaos.etcd.client import leases
+    from kchaos.etcd.cluster import resource_leases as leases
 
     try:
         kubeconfig.remove_stale()

@@ -11,7 +11,7 @@ from kchaos.engine.modes.on_etcd.options import EtcdOptions
 from kchaos.models.api.request import Identity
 from kchaos.up.cluster.application import Application
 from kchaos.up.cluster.supervisor import Supervisor
-from kchaos.up.webhooks.hosts import Reach
+from kchaos.up.webhooks.hosts import AllowedHosts
 
 Attachment = Callable[[Supervisor], AbstractAsyncContextManager[Mapping[str, str]]]
 """Entered before the nodes start and the files are applied, and left at the end. It yields its part of ``extras``."""
@@ -36,7 +36,7 @@ class UpOptions(NamedTuple):
     kubeconfig: Path | None = None
     tokens: Mapping[str, Identity] = {}
     gates: Mapping[str, bool] = {}
-    webhooks: Reach | None = Reach()
+    webhooks: AllowedHosts | None = AllowedHosts()
     """None if no webhook is to be called."""
     pki: Path | None = None
     anonymous: bool | None = None

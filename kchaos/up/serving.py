@@ -21,8 +21,8 @@ from kchaos.up.clients import kubeconfig
 from kchaos.up.cluster.application import Application
 from kchaos.up.cluster.boot import Booted, boot_api_only, boot_in_memory, until_ready
 from kchaos.up.cluster.feature_gates import set_gates
-from kchaos.up.cluster.life import Life, Place
-from kchaos.up.cluster.live import Live, Trust
+from kchaos.up.cluster.instance import ClusterInstance, Place
+from kchaos.up.cluster.live import RealTimeCluster, Trust
 from kchaos.up.cluster.supervisor import START, Supervisor
 from kchaos.up.encryption.keys import Keys
 from kchaos.up.http.backend import Backend
@@ -103,7 +103,7 @@ class Run:
         kubeadm = booted.cluster is not None or bool(options.pki or self._folder)  # a bare API server has none of it
         # Where there are files, the classes that they need are among the objects to apply.
         default_class = self._saved is None and (self._application is None or self._application.system is None)
-        life = Life(place, booted, of_life, kubeadm, default_class)
+        life = ClusterInstance(place, booted, of_life, kubeadm, default_class)
         self.stage = Supervisor(place, life, self._kubeconfig.path, options.gates, listener.warn)
         stack.callback(self.stage.close)
         self._saving: Saver | None = None
@@ -114,7 +114,7 @@ class Run:
     def _new_loop(self) -> asyncio.AbstractEventLoop:
         return self._stack.enter_context(closing(new_loop()))
 
-    def _prepare(self, live: Live) -> None:
+    def _prepare(self, live: RealTimeCluster) -> None:
         if self._audit is not None:
             from kchaos.up.cluster.audit import audit_components
 
@@ -212,7 +212,7 @@ class Run:
             backend, self._socket, self._pki, self._route, audit=self._audit, anonymous=anonymous, pages=pages
         )
 
-    async def _start(self, life: Life) -> int:
+    async def _start(self, life: ClusterInstance) -> int:
         """Start the first cluster, and return how many objects were applied."""
         life.live.start()
         if life.served is not None and not life.booted.moment and not await until_ready(life.live, life.served):

@@ -9,7 +9,7 @@ from kchaos.harness.system.output import terminal_safe
 from kchaos.harness.words import counted, listed
 from kchaos.operators.campaign.outcome import CampaignOutcome, Proof
 from kchaos.operators.result.document import OperatorFinding, OperatorResult, finding_of, result_of
-from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.secrets import SecretRedactor
 from kchaos.operators.result.story_views import plural
 from kchaos.reports.operator import words
 from kchaos.reports.rbac.operator_role import role_lines
@@ -65,7 +65,7 @@ def describe_replay(proof: Proof, shown: bool) -> list[str]:
     """Return the lines for a case that was run again. ``shown``: whether its finding came."""
     case, (times, runs) = proof.case, proof.repeats
     outcome = CampaignOutcome(case.setup, proofs=[proof])
-    hider = Hider(outcome)
+    hider = SecretRedactor(outcome)
     if not shown:
         how = f" in {counted(runs, 'run')}" if runs else ""
         others = [f"error   {one.id} {one.name}: {hider.text(one.summary)}" for one in proof.instead]

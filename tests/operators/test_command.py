@@ -15,8 +15,8 @@ import pytest
 
 from kchaos.errors import InvalidScenario
 from kchaos.fixtures import operators
-from kchaos.operators.campaign.lab import Lab
 from kchaos.operators.campaign.options import Options
+from kchaos.operators.campaign.scheduler import RunScheduler
 from kchaos.operators.inputs.read import read_setup
 from kchaos.operators.trial import run as trial
 from kchaos.operators.trial.process import Command
@@ -34,7 +34,7 @@ def _setup(*command):
 
 def _opened(setup, launcher=None):
     async def run():
-        lab = Lab(setup, None, launcher)
+        lab = RunScheduler(setup, None, launcher)
         try:
             await lab.open()
         finally:

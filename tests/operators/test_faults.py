@@ -10,8 +10,8 @@ from kchaos.fixtures import operators
 from kchaos.history.operator.steps import CRASHES, KINDS, Fault
 from kchaos.history.operator.trace import ACTOR, STRANGER, WRITES
 from kchaos.operators.campaign.fault_candidates import candidates, in_order, last_operation
-from kchaos.operators.campaign.lab import Known, together
-from kchaos.operators.campaign.runners import Here
+from kchaos.operators.campaign.runners import InProcessRunner
+from kchaos.operators.campaign.scheduler import Known, together
 from kchaos.operators.inputs.read import read_setup
 from kchaos.operators.trial import job as waits
 from kchaos.operators.trial.job import Job
@@ -29,7 +29,7 @@ def _runner(program, *arguments):
     """Return the operations on a sample, and what runs a controller of this folder."""
     command = [sys.executable, "-P", str(Path(__file__).with_name(program)), *arguments]
     setup = read_setup(command, crds=[MANIFESTS / "crd.yaml"], samples=[MANIFESTS / "sample.yaml"], warn=print)
-    return setup.operations, Here(setup, Command(setup.command, setup.folder))
+    return setup.operations, InProcessRunner(setup, Command(setup.command, setup.folder))
 
 
 @pytest.fixture(autouse=True)

@@ -14,9 +14,9 @@ from kchaos.history.operator.steps import START
 from kchaos.history.operator.trace import Trace
 from kchaos.history.record import Mark
 from kchaos.operators.campaign import run as campaign
-from kchaos.operators.campaign.lab import Lab
 from kchaos.operators.campaign.options import Listener, Options
 from kchaos.operators.campaign.outcome import Proof
+from kchaos.operators.campaign.scheduler import RunScheduler
 from kchaos.operators.setup import Case
 from kchaos.operators.trial import process
 from kchaos.operators.trial.process import Command, Start
@@ -125,7 +125,7 @@ def test_a_port_that_looks_like_a_random_one_is_no_finding():
     setup = _setup(sys.executable, "-c", program)
 
     async def learnt():
-        lab = Lab(setup, 2, None)
+        lab = RunScheduler(setup, 2, None)
         try:
             await lab.open()
             return await lab.learn(setup.operations[:2], 2, 5.0), lab.notes

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 from kchaos.history.operator.steps import START, Fault, Operation, Point
 from kchaos.history.operator.trace import Problem, Stage, Trace
 from kchaos.history.record import Mark
-from kchaos.operators.campaign.lab import Lab, together
+from kchaos.operators.campaign.scheduler import RunScheduler, together
 from kchaos.operators.campaign.sweep import ATTEMPTS, WAITERS, Sweep
 from kchaos.operators.setup import Setup
 from kchaos.operators.trial.timeouts import Pace
@@ -54,7 +54,7 @@ def swept(count, after_waiting, control="right", strikes=True, jobs=3, late_befo
         return _trace(after_waiting(job.faults[0].at.nth), job.faults, pause_s=60.0)
 
     async def sweep_all():
-        lab = Lab(Setup(name="a", command=("a",)), jobs, None)
+        lab = RunScheduler(Setup(name="a", command=("a",)), jobs, None)
         lab.runner = SimpleNamespace(run=run)
         seen.sweep = sweep = Sweep(
             lab, known, known.traces[0], 65, seen.sightings.append, lambda _: None, lambda _: False

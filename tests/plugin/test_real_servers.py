@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kchaos.etcd.client.leases import home
+from kchaos.etcd.cluster.resource_leases import home
 from tests.plugin.conftest import Project
 
 pytest_plugins = ["pytester"]

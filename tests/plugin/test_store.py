@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from kchaos.etcd.client.leases import home
+from kchaos.etcd.cluster.resource_leases import home
 from kchaos.scenario import load
 from tests.plugin.conftest import Project
 

@@ -15,8 +15,8 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Impersonation, Request
 from kchaos.models.faults.etcd import PREFIX, etcd_catalog
 from kchaos.up.clients.remote import PATH
-from kchaos.up.cluster.live import Live
-from kchaos.up.faults.needs import check_needs, is_one_shot
+from kchaos.up.cluster.live import RealTimeCluster
+from kchaos.up.faults.preconditions import check_needs, is_one_shot
 from tests.models.served.harness import deployment
 from tests.up.conftest import Start
 from tests.up.test_faults import ROOT, Endpoint, _pass
@@ -26,7 +26,7 @@ class User:
     """Types commands, and writes ConfigMaps from outside."""
 
     def __init__(self, start: Start, masters: int = 1) -> None:
-        self.live: Live
+        self.live: RealTimeCluster
         self.live, booted = start(masters=masters)
         self._faults = Endpoint(self.live, booted)
         self.live.control.create(deployment("web", 1))

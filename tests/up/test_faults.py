@@ -13,9 +13,9 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.models.security.authentication import Bearer
 from kchaos.up.clients.remote import PATH
 from kchaos.up.cluster.boot import Booted
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 from kchaos.up.faults.endpoint import Faults
-from kchaos.up.faults.needs import is_one_shot
+from kchaos.up.faults.preconditions import is_one_shot
 from tests.models.served.harness import deployment, pod
 from tests.up.conftest import Start
 
@@ -46,7 +46,7 @@ UNFIT = {"probe-flap", "run-job", "webhook-timeout", "webhook-refused", "corrupt
 class Endpoint:
     """Waits for each answer."""
 
-    def __init__(self, live: Live, booted: Booted) -> None:
+    def __init__(self, live: RealTimeCluster, booted: Booted) -> None:
         self._loop, self._faults = live.loop, Faults(live, booted)
 
     def answer(self, method: str, path: str, credential: Any, body: bytes) -> Any:
@@ -58,7 +58,7 @@ def _post(faults: Endpoint, fault: str, for_s: float | None = None, **args: Any)
     return faults.answer("POST", PATH, ROOT, body)["faults"][0]
 
 
-def _pass(live: Live, seconds: float) -> None:
+def _pass(live: RealTimeCluster, seconds: float) -> None:
     """Let time pass in the cluster, but not on its wall clock."""
     live.control.world.run(live.control.world.loop.time() + seconds)
     live.control.world.epoch_s -= seconds

@@ -15,7 +15,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.client.workqueue import WorkQueue
 from kchaos.models.controlplane.plane import APISERVER, MANAGER, RESTART_S
 from kchaos.up.cluster import backend
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 from tests.up.conftest import Start
 
 
@@ -24,15 +24,15 @@ def _request(verb: str, name: str = "", body: Any = None) -> Request:
     return Request(verb, "configmaps", "default", name, body=body, options=options)
 
 
-def _ask(live: Live, verb: str, name: str = "", body: Any = None) -> Obj:
+def _ask(live: RealTimeCluster, verb: str, name: str = "", body: Any = None) -> Obj:
     return live.loop.run_until_complete(live.backend.request(_request(verb, name, body)))
 
 
-def _create(live: Live, name: str) -> Obj:
+def _create(live: RealTimeCluster, name: str) -> Obj:
     return _ask(live, "create", body={"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}})
 
 
-def _pass(live: Live, seconds: float) -> None:
+def _pass(live: RealTimeCluster, seconds: float) -> None:
     """Let time pass in the cluster alone."""
     live.control.world.run(live.control.world.loop.time() + seconds)
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from kchaos.etcd.client import leases
+from kchaos.etcd.cluster import resource_leases as leases
 from kchaos.up.clients import kubeconfig
 from kchaos.up.leftovers import remove_leftovers
 from tests.models.served.harness import pod

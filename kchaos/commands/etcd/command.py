@@ -34,7 +34,7 @@ from kchaos.history.record import load as load_run
 from kchaos.scenario import RAFT, Budget, Scenario
 
 if TYPE_CHECKING:
-    from kchaos.dashboard.runs.of_etcd import EtcdNews
+    from kchaos.dashboard.runs.of_etcd import EtcdPublisher
     from kchaos.etcd.cluster.cluster import Cluster
     from kchaos.etcd_campaigns.real.driver import Progress
 
@@ -122,13 +122,13 @@ def etcd(options: dict[str, Any]) -> int:
         with published(options, SYSTEM, scenario.inputs["command"]) as publisher:
             news = None
             if publisher is not None:
-                from kchaos.dashboard.runs.of_etcd import EtcdNews
+                from kchaos.dashboard.runs.of_etcd import EtcdPublisher
 
-                news = EtcdNews(publisher, chaos_s)
+                news = EtcdPublisher(publisher, chaos_s)
             return _run(cluster, scenario, out, options, news)
 
 
-def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any], news: EtcdNews | None) -> int:
+def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any], news: EtcdPublisher | None) -> int:
     """Start the cluster, run a scenario, then save, check and report the run. Return the exit code."""
     from kchaos.etcd_campaigns.real.driver import Failed, Interrupted, Load, drive
 
@@ -299,7 +299,7 @@ def _judged(run: Run, saved: str, kinds: tuple[str, ...]) -> tuple[EtcdResult, s
 
 @gc_paused()
 def _finish(
-    run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ...], news: EtcdNews | None
+    run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ...], news: EtcdPublisher | None
 ) -> tuple[EtcdResult, int]:
     """Check a saved run, write its result and reports next to it, and print. Return the result and the exit code."""
     if news is not None:

@@ -26,7 +26,7 @@ from kchaos.operators.campaign.options import Listener, Options
 from kchaos.operators.campaign.outcome import CampaignOutcome
 from kchaos.operators.campaign.run import run_campaign
 from kchaos.operators.inputs.read import read_setup
-from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.secrets import SecretRedactor
 from kchaos.reports.operator.terminal import first_verdict
 from kchaos.reports.summaries import of_result
 from kchaos.up.webhooks.hosts import read_reach
@@ -51,14 +51,18 @@ def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
     setup = replace(setup, nodes=options["nodes"], webhooks=tuple(options["webhook"]), network=options["network"])
     reporting.usual_folder = folder_of(setup, None)
     reporting.prepare()
-    line = Hider(CampaignOutcome(setup)).text(shlex.join(["kchaos", *sys.argv[1:]])) if options["dashboard"] else ""
+    line = (
+        SecretRedactor(CampaignOutcome(setup)).text(shlex.join(["kchaos", *sys.argv[1:]]))
+        if options["dashboard"]
+        else ""
+    )
     with claim_out(setup, out, formats), published(options, setup.name, line) as publisher:
         news = None
         with _listening(console, options["quiet"]) as listener:
             if publisher is not None:
-                from kchaos.dashboard.runs.of_operator import OperatorNews
+                from kchaos.dashboard.runs.of_operator import OperatorPublisher
 
-                news = OperatorNews(publisher, listener)
+                news = OperatorPublisher(publisher, listener)
             outcome = run_campaign(setup, chosen, news.listener if news is not None else listener)
         with handling_signals([]):  # a second Ctrl-C must not cost the files
             result, written = write_all(outcome, reporting.fail_on, out, formats, reporting.baseline)

@@ -24,7 +24,7 @@ from kchaos.operators.inputs.case_file import save_case
 from kchaos.operators.result.document import CASE, FORMAT, OperatorFinding, OperatorResult, file_stem, result_of
 from kchaos.operators.result.manifests import made_objects
 from kchaos.operators.result.moment import objects_at
-from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.secrets import SecretRedactor
 from kchaos.operators.setup import Setup
 from kchaos.reports.operator.formats import renderers
 from kchaos.reports.operator.pytest_file import pytest_file
@@ -157,7 +157,7 @@ def _files(
     outcome: CampaignOutcome, fail_on: Severity | str, folder: Path
 ) -> tuple[OperatorResult, dict[str, Callable[[Path], object]]]:
     """Return the result with paths in a folder, and all files but the reports. A test comes after its case."""
-    hider, files = Hider(outcome), dict[str, Callable[[Path], object]]()
+    hider, files = SecretRedactor(outcome), dict[str, Callable[[Path], object]]()
     cases = {index: folder / f"{file_stem(one)}{CASE}" for index, one in enumerate(outcome.proofs)}
     for index, path in cases.items():
         case = outcome.proofs[index].case

@@ -42,9 +42,9 @@ def run_on_etcd(
     errors, began = Console(stderr=True), time.monotonic()
     news = None
     if publisher is not None:
-        from kchaos.dashboard.runs.of_etcd import EtcdNews
+        from kchaos.dashboard.runs.of_etcd import EtcdPublisher
 
-        news = EtcdNews(publisher, request.budget.seconds or DEFAULT_S)
+        news = EtcdPublisher(publisher, request.budget.seconds or DEFAULT_S)
     with claimed(out):
         with ExitStack() as stack:
             status = stack.enter_context(errors.status("")) if errors.is_terminal and not options.quiet else None

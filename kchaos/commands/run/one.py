@@ -38,7 +38,7 @@ from kchaos.models.manifests.notes import FIXABLE, RULES
 from kchaos.reports.formats import parse
 
 if TYPE_CHECKING:
-    from kchaos.dashboard.runs.of_run import CampaignNews
+    from kchaos.dashboard.runs.of_run import CampaignPublisher
     from kchaos.dashboard.runs.publisher import Publisher
     from kchaos.engine.modes.alerts.campaign import Rehearsal
     from kchaos.engine.modes.alerts.rule_files import Rule
@@ -55,7 +55,7 @@ class Job(NamedTuple):
     """Where new failures are kept."""
     problems: list[str]
     """Files of the corpus that could not be read."""
-    news: CampaignNews | None = None
+    news: CampaignPublisher | None = None
     """For the dashboard."""
     rules: Sequence[Rule] = ()
 
@@ -149,9 +149,9 @@ def with_news(job: Job, publisher: Publisher | None) -> Job:
     """Return the job, whose search and files go to a publisher if there is one."""
     if publisher is None:
         return job
-    from kchaos.dashboard.runs.of_run import CampaignNews
+    from kchaos.dashboard.runs.of_run import CampaignPublisher
 
-    return job._replace(news=CampaignNews(publisher, job.question))
+    return job._replace(news=CampaignPublisher(publisher, job.question))
 
 
 def search(job: Job, errors: Console, name: str = "") -> Searched:

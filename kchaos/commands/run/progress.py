@@ -22,7 +22,7 @@ from kchaos.models.manifests.controls import replace_controls
 from kchaos.reports.headline import object_label, open_findings
 
 if TYPE_CHECKING:
-    from kchaos.dashboard.runs.of_run import CampaignNews
+    from kchaos.dashboard.runs.of_run import CampaignPublisher
 
 LINE = 160
 """Most characters of a finding's line in a log. A terminal has its own width."""
@@ -40,7 +40,7 @@ class ProgressListener(Listener):
         quiet: bool,
         keep: Callable[[PartialResult], None],
         name: str = "",
-        news: CampaignNews | None = None,
+        news: CampaignPublisher | None = None,
         errors_only: bool = False,
     ) -> None:
         self._errors_only = errors_only

@@ -61,9 +61,9 @@ def writes(question: RunRequest, options: RunOptions, publisher: Publisher | Non
     bar = Console(stderr=True)
     planned, news = operations(system, booted, names), None
     if publisher is not None:
-        from kchaos.dashboard.runs.of_many import SweepNews
+        from kchaos.dashboard.runs.of_many import SweepPublisher
 
-        news = SweepNews(publisher, len(planned), SWEEPS[kind].noun)
+        news = SweepPublisher(publisher, len(planned), SWEEPS[kind].noun)
     for operation in planned:
         found: list[CaseResult] = []
         for one in sweep_writes(

@@ -19,7 +19,7 @@ from kchaos.operators.campaign import run as campaign
 from kchaos.operators.campaign.outcome import CampaignOutcome, Proof
 from kchaos.operators.inputs.case_file import load_case, read_case
 from kchaos.operators.result.document import finding_of
-from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.secrets import SecretRedactor
 from kchaos.operators.setup import Case
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.operator.declared import ORACLES
@@ -60,7 +60,7 @@ def _runs(case: Case) -> str:
 
 def _document(proof: Proof, code: ExitCode) -> dict[str, object]:
     outcome = CampaignOutcome(proof.case.setup, proofs=[proof])
-    hider, shown = Hider(outcome), proof.repeats[0] > 0
+    hider, shown = SecretRedactor(outcome), proof.repeats[0] > 0
     return {
         "format": FORMAT,
         "verdict": "pass" if code is ExitCode.PASS else "fail",

@@ -45,7 +45,7 @@ class Run:
         return content
 
 
-class Board:
+class RunStore:
     """Stores the runs, oldest first. Its methods raise InvalidScenario."""
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:

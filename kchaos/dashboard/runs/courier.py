@@ -16,7 +16,7 @@ from urllib.parse import quote
 from kchaos.dashboard.runs import PATH
 from kchaos.dashboard.runs.news import HEARTBEAT_S, KILLED, MAX_FILE_BYTES, MAX_PACKED_BYTES
 from kchaos.errors import InvalidScenario, KchaosError
-from kchaos.up.clients.remote import Remote, connect
+from kchaos.up.clients.remote import UpClient, connect
 
 PATIENCE_S = 60.0
 """A cluster that opens a large replay answers nobody meanwhile."""
@@ -71,7 +71,7 @@ class _Inbox:
 
 
 class _Deliverer:
-    def __init__(self, remote: Remote) -> None:
+    def __init__(self, remote: UpClient) -> None:
         self._remote = remote
         self._complaints = 0
 

@@ -37,7 +37,7 @@ _NO_CLUSTER = (
 )
 
 
-class EtcdNews:
+class EtcdPublisher:
     """Listens to the recorder of a run with ``chaos_s`` seconds of faults."""
 
     def __init__(self, publisher: Publisher, chaos_s: float) -> None:

@@ -68,7 +68,7 @@ class RepositoryNews:
         self._publisher.interrupted = interrupted
 
 
-class SweepNews:
+class SweepPublisher:
     """Follows `kchaos run --sweep writes|stale`, which has no report."""
 
     def __init__(self, publisher: Publisher, operations: int, noun: str) -> None:

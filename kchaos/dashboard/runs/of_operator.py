@@ -15,7 +15,7 @@ from kchaos.history.operator.trace import Problem
 from kchaos.operators.campaign.options import Listener
 from kchaos.operators.campaign.outcome import CampaignOutcome, Tried
 from kchaos.operators.result.document import OperatorFinding, OperatorResult
-from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.secrets import SecretRedactor
 from kchaos.reports.operator import words
 from kchaos.reports.operator.page import html
 from kchaos.up.state.objects_file import DIFFERS, moment_beside
@@ -23,7 +23,7 @@ from kchaos.up.state.objects_file import DIFFERS, moment_beside
 _TONES = {"held": "pass", "problem": "fail", "healed late": "warning"}
 
 
-class OperatorNews:
+class OperatorPublisher:
     """Publishes a campaign's progress. ``listener`` also forwards each call to ``inner``."""
 
     def __init__(self, publisher: Publisher, inner: Listener) -> None:
@@ -36,14 +36,14 @@ class OperatorNews:
 
     def _learnt(self, outcome: CampaignOutcome) -> None:
         self._inner.learnt(outcome)
-        self._outcome, self._hider, self._rate = outcome, Hider(outcome), Rate()
+        self._outcome, self._hider, self._rate = outcome, SecretRedactor(outcome), Rate()
         for proof in outcome.proofs:
             if proof.problem.severity != "info":
                 self._show(proof.problem, "")
 
     def _found(self, problem: Problem, struck: str) -> None:
         self._inner.found(problem, struck)
-        self._hider = Hider(self._outcome)
+        self._hider = SecretRedactor(self._outcome)
         self._show(problem, struck)
 
     def _show(self, problem: Problem, struck: str) -> None:

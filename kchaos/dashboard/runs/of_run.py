@@ -77,7 +77,7 @@ class Rate:
         return f"{unit} a second", f"{self.done / self.took_s:,.1f}"
 
 
-class CampaignNews:
+class CampaignPublisher:
     """Follows the search on one application."""
 
     def __init__(self, publisher: Publisher, question: RunRequest) -> None:

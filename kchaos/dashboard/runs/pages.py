@@ -13,7 +13,7 @@ import msgspec
 
 from kchaos.dashboard.page import Action, Document, Done, Page, Refused, Values, Visit, as_admin
 from kchaos.dashboard.runs import PATH
-from kchaos.dashboard.runs.board import MAX_RUNS, SILENT_S, Board, Run
+from kchaos.dashboard.runs.board import MAX_RUNS, SILENT_S, Run, RunStore
 from kchaos.dashboard.runs.news import REPORT, part_id
 from kchaos.errors import InvalidScenario
 from kchaos.models.security.attributes import Attributes
@@ -48,7 +48,7 @@ def _may_see(visit: Visit) -> bool:
     return visit.live.control.security.decide(Attributes(visit.viewer.identity, "get", path=PATH))[0]
 
 
-def _standing(board: Board, run: Run) -> Standing:
+def _standing(board: RunStore, run: Run) -> Standing:
     state, verdict = board.state(run), run.news.verdict
     if state == "finished" and verdict is not None:
         label, tone = "pass" if verdict.tone == "warning" else verdict.tone, verdict.tone
@@ -65,13 +65,13 @@ def _counted(run: Run) -> str:
 
 
 def _list(visit: Visit) -> Values:
-    board = visit.kept(Board)
+    board = visit.kept(RunStore)
     runs = [_standing(board, run) for run in reversed(board.runs.values()) if run.news.part_of not in board.runs]
     return {"title": "Runs", "runs": runs, "counted": _counted, "kubeconfig": shlex.quote(str(visit.stage.kubeconfig))}
 
 
 def _run(visit: Visit) -> Run:
-    ident, board = visit.params["run"], visit.kept(Board)
+    ident, board = visit.params["run"], visit.kept(RunStore)
     run = board.runs.get(part_id(ident, visit.params["folder"]) if "folder" in visit.params else ident)
     if run is None:
         raise Refused(f"There is no such run. The dashboard keeps at most {MAX_RUNS}, until `kchaos up` ends.", 404)
@@ -79,7 +79,7 @@ def _run(visit: Visit) -> Run:
 
 
 def _one(visit: Visit) -> Values:
-    board, run = visit.kept(Board), _run(visit)
+    board, run = visit.kept(RunStore), _run(visit)
     standing = _standing(board, run)
     return {
         "title": f"Run of {run.news.title}",

@@ -7,7 +7,7 @@ import re
 from typing import TYPE_CHECKING
 
 from kchaos.dashboard.runs import PATH
-from kchaos.dashboard.runs.board import Board
+from kchaos.dashboard.runs.board import RunStore
 from kchaos.dashboard.state import Dashboard
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.errors import ApiError
@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 _TARGET = re.compile(rf"{PATH}/([0-9a-f-]{{1,40}})(?:/(\w[\w.-]{{0,99}}))?")
 
 
-def board_of(dashboard: Dashboard) -> Board:
+def board_of(dashboard: Dashboard) -> RunStore:
     """Return a dashboard's runs."""
-    board: Board = dashboard.kept.setdefault(Board, Board())
+    board: RunStore = dashboard.kept.setdefault(RunStore, RunStore())
     return board
 
 

@@ -23,7 +23,7 @@ from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.served.runtime_state import LEAD_S
 
 if TYPE_CHECKING:
-    from kchaos.up.cluster.live import Live
+    from kchaos.up.cluster.live import RealTimeCluster
     from kchaos.up.cluster.supervisor import Supervisor
 
 TOGETHER_S = 1.0
@@ -58,7 +58,7 @@ class Story:
         stage.each_life(self._follow)
         stage.keep(_KEPT, lambda: self.narrator and self.narrator.kept())
 
-    def _follow(self, live: Live) -> None:
+    def _follow(self, live: RealTimeCluster) -> None:
         self.narrator = Narrator(live.cluster, time.monotonic, live.kept.get(_KEPT)) if live.cluster else None
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from kchaos.errors import HarnessError, InvalidScenario
-from kchaos.etcd.client.leases import CleanupDeferred
 from kchaos.etcd.cluster.cluster import Clients, Cluster
 from kchaos.etcd.cluster.launch import Setup
+from kchaos.etcd.cluster.resource_leases import CleanupDeferred
 
 BACKENDS = ("process", "containers")
 

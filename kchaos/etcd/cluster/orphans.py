@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from kchaos.etcd.client.leases import free
+from kchaos.etcd.cluster.resource_leases import free
 
 LEASE = "io.kchaos.lease"
 PLACE = "io.kchaos.place"

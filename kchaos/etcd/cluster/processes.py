@@ -25,7 +25,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kchaos.errors import HarnessError
-from kchaos.etcd.client.leases import Hook, Lease, remove, sweep
 from kchaos.etcd.cluster import binaries, restore_tool
 from kchaos.etcd.cluster.base import STOPS_WITHIN_S, Base, from_outside, paused_from_outside
 from kchaos.etcd.cluster.cluster import Clients
@@ -34,6 +33,7 @@ from kchaos.etcd.cluster.launch import Launch, Setup
 from kchaos.etcd.cluster.links import ToxicLinks
 from kchaos.etcd.cluster.logs import TAKEN, ended_on_full_disk, exited, reason
 from kchaos.etcd.cluster.ports import HOST, Ports
+from kchaos.etcd.cluster.resource_leases import Hook, Lease, remove, sweep
 from kchaos.etcd.cluster.startup import STARTED, not_serving, reads
 from kchaos.etcd.cluster.toxiproxy import Toxiproxy
 from kchaos.etcd.cluster.traffic import Traffic

@@ -18,9 +18,9 @@ import psutil
 
 from kchaos.errors import HarnessError
 from kchaos.etcd.client.gateway import NotNow
-from kchaos.etcd.client.leases import Lease, remove, sweep
 from kchaos.etcd.cluster import binaries, file_tree, logs
 from kchaos.etcd.cluster.ports import HOST, Ports
+from kchaos.etcd.cluster.resource_leases import Lease, remove, sweep
 
 STARTS_WITHIN_S = STOPS_WITHIN_S = 30.0
 POLL_S = 0.03

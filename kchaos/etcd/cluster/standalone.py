@@ -10,10 +10,10 @@ import time
 from pathlib import Path
 
 from kchaos.errors import HarnessError
-from kchaos.etcd.client.leases import Lease, sweep
 from kchaos.etcd.cluster import binaries
 from kchaos.etcd.cluster.logs import reason
 from kchaos.etcd.cluster.ports import HOST, Ports
+from kchaos.etcd.cluster.resource_leases import Lease, sweep
 from kchaos.etcd.cluster.toxiproxy import Toxiproxy
 
 READY_WITHIN_S = 10.0

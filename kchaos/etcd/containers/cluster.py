@@ -24,7 +24,6 @@ from pathlib import Path
 from typing import Any
 
 from kchaos.errors import HarnessError
-from kchaos.etcd.client.leases import Lease, sweep
 from kchaos.etcd.cluster import restore_tool
 from kchaos.etcd.cluster.base import STOPS_WITHIN_S, Base, from_outside, paused_from_outside
 from kchaos.etcd.cluster.cluster import Clients
@@ -32,6 +31,7 @@ from kchaos.etcd.cluster.launch import Launch, Setup
 from kchaos.etcd.cluster.logs import exited, last_start, reason
 from kchaos.etcd.cluster.ports import HOST, Ports
 from kchaos.etcd.cluster.probe import post
+from kchaos.etcd.cluster.resource_leases import Lease, sweep
 from kchaos.etcd.cluster.startup import STARTED, not_serving, reads
 from kchaos.etcd.cluster.toxiproxy import Toxiproxy
 from kchaos.etcd.cluster.traffic import Traffic

@@ -15,7 +15,7 @@ from kchaos.errors import HarnessError
 from kchaos.etcd.client import etcd_pb2 as pb
 from kchaos.etcd.client import maintenance
 from kchaos.etcd.client.client import OPTIONS
-from kchaos.etcd.client.leases import remove
+from kchaos.etcd.cluster.resource_leases import remove
 from kchaos.etcd.cluster.single import Member, Workspace
 from kchaos.etcd_campaigns.differential import wire
 from kchaos.etcd_campaigns.differential.side import Side

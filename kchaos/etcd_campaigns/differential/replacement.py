@@ -10,7 +10,7 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from kchaos.etcd.client.leases import remove
+from kchaos.etcd.cluster.resource_leases import remove
 from kchaos.etcd.cluster.single import Member
 from kchaos.etcd_campaigns.differential.harness import Kind
 from kchaos.etcd_campaigns.differential.members import unused_url

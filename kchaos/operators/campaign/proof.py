@@ -12,8 +12,8 @@ from kchaos.check.property import Severity
 from kchaos.history.operator.steps import CRASHES, KINDS, Operation
 from kchaos.history.operator.trace import Problem, Trace
 from kchaos.operators.campaign.fault_candidates import Faults
-from kchaos.operators.campaign.lab import Known, Lab, together
 from kchaos.operators.campaign.outcome import Proof
+from kchaos.operators.campaign.scheduler import Known, RunScheduler, together
 from kchaos.operators.campaign.sweep import Root, Sighting, root_of
 from kchaos.operators.setup import Case, Setup
 from kchaos.operators.trial.job import Job
@@ -64,7 +64,7 @@ def shown(known: Known, trace: Trace, root: Root) -> Problem | None:
 class Prover:
     """Improves a proof step by step, so that it is valid whenever the campaign is interrupted."""
 
-    def __init__(self, lab: Lab, known: Known, proof: Proof, patience_s: float) -> None:
+    def __init__(self, lab: RunScheduler, known: Known, proof: Proof, patience_s: float) -> None:
         self._lab, self._known, self._proof, self._patience_s = lab, known, proof, patience_s
         self._root = root_of(proof.problem)
 

@@ -15,11 +15,11 @@ from kchaos.errors import KchaosError
 from kchaos.harness.system.signals import cancel_on_signal
 from kchaos.history.operator.trace import WRITES, Call, Trace
 from kchaos.operators.campaign.fault_candidates import Faults, candidates, in_order
-from kchaos.operators.campaign.lab import Known, Lab, Slot, together
 from kchaos.operators.campaign.options import OTHERS, Listener, Options
 from kchaos.operators.campaign.outcome import CampaignOutcome, Proof, Tried
 from kchaos.operators.campaign.proof import REFERENCES, Prover, case_of, length_of, shown
 from kchaos.operators.campaign.remarks import gaps_of, notes_of, waits_of
+from kchaos.operators.campaign.scheduler import Known, RunScheduler, Slot, together
 from kchaos.operators.campaign.sweep import Root, Sighting, Sweep, root_of, struck_text
 from kchaos.operators.checks import role
 from kchaos.operators.checks.cluster import unchecked
@@ -82,7 +82,7 @@ def _until_signal(work: Coroutine[Any, Any, T]) -> T:
 
 
 async def _replay(case: Case, times: int, launcher: Launcher | None) -> Proof:
-    lab, root = Lab(case.setup, case.jobs, launcher), (case.id, case.root)
+    lab, root = RunScheduler(case.setup, case.jobs, launcher), (case.id, case.root)
     try:
         await lab.open()
         known = await lab.learn(case.setup.operations, REFERENCES, case.patience_s)
@@ -124,7 +124,7 @@ class _Campaign:
         self, outcome: CampaignOutcome, options: Options, listener: Listener, launcher: Launcher | None
     ) -> None:
         self._outcome, self._options, self._listener = outcome, options, listener
-        self._lab = Lab(outcome.setup, options.jobs, launcher)
+        self._lab = RunScheduler(outcome.setup, options.jobs, launcher)
         self._began_s = time.monotonic()
         self._sightings: dict[Root, list[Sighting]] = defaultdict(list)
         self._proofs: dict[Root, Proof] = {}

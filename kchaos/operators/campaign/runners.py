@@ -40,7 +40,7 @@ class Runner(Protocol):
         """Leave nothing behind. No run may be under way."""
 
 
-class Here:
+class InProcessRunner:
     """Runs on the caller's loop."""
 
     def __init__(self, setup: Setup, launcher: Launcher) -> None:

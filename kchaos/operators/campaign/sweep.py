@@ -11,8 +11,8 @@ from typing import NamedTuple
 from kchaos.history.operator.steps import CRASHES, FAMILY_OF
 from kchaos.history.operator.trace import Problem, Trace
 from kchaos.operators.campaign.fault_candidates import Faults, last_operation
-from kchaos.operators.campaign.lab import Known, Lab, Slot
 from kchaos.operators.campaign.outcome import Tried
+from kchaos.operators.campaign.scheduler import Known, RunScheduler, Slot
 from kchaos.operators.trial.job import Job
 
 ATTEMPTS = 3
@@ -69,7 +69,7 @@ class Sweep:
 
     def __init__(
         self,
-        lab: Lab,
+        lab: RunScheduler,
         known: Known,
         baseline: Trace,
         patience_s: float,

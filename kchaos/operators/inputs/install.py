@@ -13,7 +13,7 @@ from kchaos.models.manifests.load import Manifest
 from kchaos.models.security.webhooks import webhook_address
 from kchaos.operators.inputs.files import Warn
 from kchaos.operators.inputs.kinds import DEFINITION
-from kchaos.up.webhooks.hosts import Reach
+from kchaos.up.webhooks.hosts import AllowedHosts
 
 
 def names(manifests: Sequence[Manifest]) -> str:
@@ -78,6 +78,6 @@ def _converted(one: Manifest, routes: Collection[str], warn: Warn) -> Manifest:
 def _answers(hook: Obj, routes: Collection[str]) -> bool:
     address = webhook_address(hook)
     try:
-        return address in routes or ("://" in address and Reach().allows(urlsplit(address).hostname or ""))
+        return address in routes or ("://" in address and AllowedHosts().allows(urlsplit(address).hostname or ""))
     except ValueError:  # no URL
         return False

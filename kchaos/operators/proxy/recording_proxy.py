@@ -23,7 +23,7 @@ from kchaos.up.http.backend import Backend
 INITIAL_END = {"k8s.io/initial-events-end": "true"}
 
 
-class Striker(Protocol):
+class FaultHooks(Protocol):
     """The hooks that inject faults into requests. Either method may raise the ApiError to answer with."""
 
     def before(self, call: Call) -> None:
@@ -37,7 +37,7 @@ class RecordingProxy:
     """The ``Backend`` of one process. A request with another credential than ``token`` passes unrecorded."""
 
     def __init__(
-        self, inner: Backend, recording: Recording, views: Views, striker: Striker, identity: Identity, token: str
+        self, inner: Backend, recording: Recording, views: Views, striker: FaultHooks, identity: Identity, token: str
     ) -> None:
         self.catalog, self.containers, self.scraper = inner.catalog, inner.containers, inner.scraper
         self.columns = inner.columns

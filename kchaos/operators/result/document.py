@@ -21,10 +21,10 @@ from kchaos.models.security.attributes import VIRTUAL
 from kchaos.operators.campaign.outcome import CampaignOutcome, Proof, Tried
 from kchaos.operators.checks.cluster import accepted
 from kchaos.operators.checks.role import RoleResult
-from kchaos.operators.result.agreement import NOT_MODELLED, Compared, agreement
-from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.conformance import NOT_MODELLED, Compared, agreement
+from kchaos.operators.result.secrets import SecretRedactor
 from kchaos.operators.result.story import story
-from kchaos.operators.result.story_views import Past, ProblemWindow
+from kchaos.operators.result.story_views import ProblemWindow, TraceIndex
 from kchaos.operators.result.view_chart import ViewChart, view_chart
 from kchaos.properties.operator.declared import END_STATE
 
@@ -213,7 +213,7 @@ class OperatorResult(msgspec.Struct, frozen=True, kw_only=True):
 
 def result_of(outcome: CampaignOutcome, fail_on: Severity | str, replays: Mapping[int, str]) -> OperatorResult:
     """Return the result. ``replays`` has the case file of each proof that has one, by its index."""
-    hider, level = Hider(outcome), Severity(fail_on)
+    hider, level = SecretRedactor(outcome), Severity(fail_on)
     findings = [finding_of(proof, outcome, hider, replays.get(index, "")) for index, proof in enumerate(outcome.proofs)]
     # The other oracles name a cause, of which a wrong end state may be the consequence.
     findings.sort(key=lambda one: (bool(one.accepted), one.severity.rank, one.id == END_STATE.id))
@@ -265,7 +265,7 @@ def pytest_file_of(case: str) -> str:
     return str(path.with_name(f"test_{path.name.removesuffix(CASE).replace('-', '_').lower()}.py"))
 
 
-def finding_of(proof: Proof, outcome: CampaignOutcome, hider: Hider, replay: str = "") -> OperatorFinding:
+def finding_of(proof: Proof, outcome: CampaignOutcome, hider: SecretRedactor, replay: str = "") -> OperatorFinding:
     """Return the finding of a proof."""
     problem, scene = proof.problem, ProblemWindow(proof.trace, proof.problem, hider.quoted)
     chart = view_chart(scene)
@@ -311,8 +311,8 @@ def _ended(one: Tried) -> str:
     return one.id or one.ended if one.ended == "problem" else one.ended
 
 
-def _without_faults(outcome: CampaignOutcome, trace: Trace, hider: Hider) -> WithoutFaults:
-    past = Past(trace, hider.quoted)
+def _without_faults(outcome: CampaignOutcome, trace: Trace, hider: SecretRedactor) -> WithoutFaults:
+    past = TraceIndex(trace, hider.quoted)
     crashes = {
         (fault.kind, fault.operation, fault.at): _ended(run)
         for run in outcome.tried
@@ -343,7 +343,7 @@ def _without_faults(outcome: CampaignOutcome, trace: Trace, hider: Hider) -> Wit
     )
 
 
-def _routine(past: Past, call: Call) -> str:
+def _routine(past: TraceIndex, call: Call) -> str:
     if past.is_write(call):
         return "repeats"
     return "events" if call.resource == "events" else "reviews" if call.resource in VIRTUAL else "leases"
@@ -360,7 +360,7 @@ def made_by_controller(trace: Trace, operation: int) -> Iterator[tuple[str, str]
     )
 
 
-def _operations(past: Past, hider: Hider) -> Iterator[OperationResult]:
+def _operations(past: TraceIndex, hider: SecretRedactor) -> Iterator[OperationResult]:
     trace = past.trace
     for index, (one, stage) in enumerate(zip(trace.operations, trace.stages, strict=False)):
         yield OperationResult(

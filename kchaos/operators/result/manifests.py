@@ -10,7 +10,7 @@ from kchaos.models.api.tree import get, put
 from kchaos.models.manifests.stand_ins import StandIns, is_secret
 from kchaos.operators.campaign.outcome import CampaignOutcome
 from kchaos.operators.result.document import made_by_controller
-from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.secrets import SecretRedactor
 
 _NEEDED = frozenset({"ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim", "PriorityClass", "StorageClass"})
 """Kinds that a pod cannot do without. Those of the user's files come along if something names them."""
@@ -46,7 +46,7 @@ def made_objects(outcome: CampaignOutcome) -> tuple[str, list[Obj]]:
             made.append(
                 one if kind.endswith("Class") else {**one, "metadata": {**one["metadata"], "namespace": namespace}}
             )
-    stand_ins, hider = StandIns(), Hider(outcome)
+    stand_ins, hider = StandIns(), SecretRedactor(outcome)
     hidden = [hider.tree(stand_ins.secret(one) if is_secret(one) else one, FREE) for one in made]
     return hider.text(trace.operations[index].title), hidden
 

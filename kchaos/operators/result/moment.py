@@ -13,7 +13,7 @@ from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.operators.campaign.outcome import CampaignOutcome, Proof
 from kchaos.operators.checks.settings import application_of
 from kchaos.operators.result.manifests import FREE
-from kchaos.operators.result.secrets import Hider
+from kchaos.operators.result.secrets import SecretRedactor
 from kchaos.up.state.folder import Saved, SavedPod, saved_pods
 from kchaos.up.state.objects_file import Objects
 
@@ -53,7 +53,7 @@ def _note_containers(around: Around, cluster: Cluster, pod: Obj) -> None:
         around.containers[meta["resourceVersion"]] = saved_pods({found.uid: found})
 
 
-def objects_at(proof: Proof, outcome: CampaignOutcome, hider: Hider) -> Objects | None:
+def objects_at(proof: Proof, outcome: CampaignOutcome, hider: SecretRedactor) -> Objects | None:
     """Return the cluster as it was when a problem showed, without the values of Secrets."""
     trace, problem, baseline = proof.trace, proof.problem, outcome.baseline
     if trace.around is None or baseline is None or baseline.around is None:

@@ -20,7 +20,7 @@ PIECE = 32
 _NAMES = ("name", "namespace")
 
 
-class Hider:
+class SecretRedactor:
     """Redacts the values of all Secrets that a campaign was given or has seen in its reported runs."""
 
     def __init__(self, outcome: CampaignOutcome) -> None:

@@ -28,7 +28,7 @@ class View(NamedTuple):
     objects: dict[str, Obj]
 
 
-class Past:
+class TraceIndex:
     """A trace, indexed by table. ``hide`` is given each value and message that it quotes."""
 
     def __init__(self, trace: Trace, hide: Hide = str) -> None:
@@ -156,7 +156,7 @@ class Past:
         return ", ".join(found[:2]) + (f" and {len(found) - 2} more" if len(found) > 2 else "")
 
 
-class Twin(Past):
+class Twin(TraceIndex):
     """A run for comparison. Its generated names are masked, since they differ from the other run's."""
 
     def name(self, table: str, key: str) -> str:
@@ -171,7 +171,7 @@ class Twin(Past):
         return path if is_text else super()._field(table, path, value)
 
 
-class ProblemWindow(Past):
+class ProblemWindow(TraceIndex):
     """The operations of a run from its first fault to a problem."""
 
     def __init__(self, trace: Trace, problem: Problem, hide: Hide = str) -> None:

@@ -18,7 +18,7 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.operators.proxy.recording import Recording
 from kchaos.scenario import Step
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 
 NODE_LOST_S = 400.0
 """On the cluster's clock: until the node is noticed, and five minutes until its pods are evicted."""
@@ -49,7 +49,7 @@ def foreign_change(resource: str, obj: Obj) -> tuple[str, Obj] | None:
 class ExternalActors:
     """The external actors of one run."""
 
-    def __init__(self, live: Live, recording: Recording) -> None:
+    def __init__(self, live: RealTimeCluster, recording: Recording) -> None:
         self._live, self._recording, self._store = live, recording, recording.store
 
     def touch(self, objects: Iterable[tuple[str, str]]) -> None:

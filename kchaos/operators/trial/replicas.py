@@ -15,13 +15,13 @@ from typing import NamedTuple
 from kchaos.history.operator.trace import ACTOR, STRANGER
 from kchaos.models.api.request import Identity, service_account
 from kchaos.operators.proxy.recording import Recording
-from kchaos.operators.proxy.recording_proxy import RecordingProxy, Striker
+from kchaos.operators.proxy.recording_proxy import FaultHooks, RecordingProxy
 from kchaos.operators.proxy.stale_views import Views
 from kchaos.operators.setup import Setup
 from kchaos.operators.trial.network import in_another_network
 from kchaos.operators.trial.process import Launcher, Running, Start
 from kchaos.pki.served import Pki
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 from kchaos.up.http.serve import Server, start
 from kchaos.up.listener import listen, names_of
 
@@ -57,7 +57,7 @@ class Replicas:
     """Starts and stops the controller's replicas. ``folder`` is the run's own."""
 
     def __init__(
-        self, setup: Setup, place: Place, folder: Path, live: Live, recording: Recording, views: Views
+        self, setup: Setup, place: Place, folder: Path, live: RealTimeCluster, recording: Recording, views: Views
     ) -> None:
         self._setup, self._place, self._folder = setup, place, folder
         self._live, self._recording, self._views = live, recording, views
@@ -73,7 +73,7 @@ class Replicas:
         if (certificates := Path(tempfile.gettempdir(), WEBHOOK_CERTIFICATES)).is_dir():
             (folder / "tmp" / WEBHOOK_CERTIFICATES).symlink_to(certificates)
 
-    async def start(self, striker: Striker) -> Replica:
+    async def start(self, striker: FaultHooks) -> Replica:
         """Start one more. Raises InvalidScenario."""
         await self._close_servers()
         self.starts += 1

@@ -31,7 +31,7 @@ TREES = {
 _WRITTEN = "give the file that `kchaos up` has written"
 
 
-class Remote:
+class UpClient:
     """The cluster of one kubeconfig. Raises InvalidScenario if that lacks the entries of `kchaos up`."""
 
     def __init__(self, file: Path, config: dict[str, Any]) -> None:
@@ -88,7 +88,7 @@ def tls_context(cluster: dict[str, Any], user: dict[str, Any]) -> ssl.SSLContext
     return kubeconfig_client.tls_context(authority, kubeconfig_client.Credentials(certificate, key))
 
 
-def connect(given: Path | None) -> Remote:
+def connect(given: Path | None) -> UpClient:
     """Return the cluster of the given file, else of $KUBECONFIG, else the one that runs. Raises InvalidScenario."""
     if given is not None:
         return _remote(given, _read(given))
@@ -105,10 +105,10 @@ def connect(given: Path | None) -> Remote:
     return _remote(found[0], _read(found[0]))
 
 
-def _remote(file: Path, config: dict[str, Any]) -> Remote:
+def _remote(file: Path, config: dict[str, Any]) -> UpClient:
     if (entrance := _entrance(config)) is None:
-        return Remote(file, config)
-    remote = Remote(entrance, _read(entrance))
+        return UpClient(file, config)
+    remote = UpClient(entrance, _read(entrance))
     current = str(entries(config, "context").get(str(config.get("current-context")), {}).get("cluster"))
     remote.context = current.removeprefix(OF_MEMBER) if current.startswith(OF_MEMBER) else ""
     return remote

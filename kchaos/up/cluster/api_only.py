@@ -20,7 +20,7 @@ from kchaos.harness.system.signals import ignore_signals
 from kchaos.models.api.request import Identity
 from kchaos.pki.token_key import TokenKey
 from kchaos.up.cluster.boot import boot_api_only
-from kchaos.up.cluster.live import Live, Trust
+from kchaos.up.cluster.live import RealTimeCluster, Trust
 from kchaos.up.http.serve import new_loop, start
 
 END_S = 10.0
@@ -48,7 +48,7 @@ def api_only(tokens: Mapping[str, Identity]) -> Iterator[str]:
                 child.kill()
 
 
-async def _serve(live: Live, sock: socket.socket) -> None:
+async def _serve(live: RealTimeCluster, sock: socket.socket) -> None:
     live.backend.catalog.hide_gated()
     live.start()
     server = await start(live.backend, sock, None)
@@ -65,7 +65,7 @@ def _main() -> None:
     trust = Trust(tokens, secrets.token_bytes(32), token_key=TokenKey())
     with ExitStack() as stack, closing(new_loop()) as loop, socket.create_server(("127.0.0.1", 0)) as sock:
         booted = boot_api_only(sock.getsockname()[1], None, 1.0, stack)
-        loop.run_until_complete(_serve(Live(booted.control, None, booted.clock, loop, trust), sock))
+        loop.run_until_complete(_serve(RealTimeCluster(booted.control, None, booted.clock, loop, trust), sock))
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ from kchaos.models.manifests.redact import LAST_APPLIED
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.rest.catalog import DEFINITIONS
 from kchaos.up.cluster.application import Application
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 
 if TYPE_CHECKING:
     from kchaos.engine.simulation.boot import System
@@ -32,7 +32,7 @@ MAX_ANNOTATION = 200_000
 class Applier:
     """Applies objects to a cluster. Those without a namespace go into ``namespace``."""
 
-    def __init__(self, live: Live, namespace: str, warn: Callable[[str], None]) -> None:
+    def __init__(self, live: RealTimeCluster, namespace: str, warn: Callable[[str], None]) -> None:
         self._live = live
         self._store = live.control.store
         self._namespace = namespace

@@ -22,7 +22,7 @@ from kchaos.models.audit.events import Events, Log
 from kchaos.models.audit.inside import origin_of
 from kchaos.models.audit.policy import API_VERSION, EVERY_REQUEST, Policy
 from kchaos.models.served.timestamps import to_real
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 
 EXAMPLE = f"write for example `{{apiVersion: {API_VERSION}, kind: Policy, rules: [{{level: Metadata}}]}}`"
 
@@ -98,7 +98,7 @@ def _now() -> str:
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
-def audit_components(live: Live, log: Log) -> None:
+def audit_components(live: RealTimeCluster, log: Log) -> None:
     """Log the requests that do not come by HTTP, too."""
 
     def write(table: str, event: Obj) -> None:

@@ -20,7 +20,7 @@ from kchaos.pki.served import make_pki
 from kchaos.up.cluster.application import Application
 from kchaos.up.cluster.local import start_local
 from kchaos.up.http.serve import new_loop, start
-from kchaos.up.webhooks.hosts import Reach
+from kchaos.up.webhooks.hosts import AllowedHosts
 
 if TYPE_CHECKING:
     from kchaos.up.faults.endpoint import Faults
@@ -62,7 +62,7 @@ class Address:
 class BackgroundCluster:
     """Serves from now until :meth:`close`. Other threads touch its parts only by :meth:`run` and :meth:`call`."""
 
-    def __init__(self, address: Address, application: Application, speed: float, webhooks: Reach | None) -> None:
+    def __init__(self, address: Address, application: Application, speed: float, webhooks: AllowedHosts | None) -> None:
         self._stack = AsyncExitStack()
         self._loop = new_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="kchaos-api", daemon=True)
@@ -73,7 +73,9 @@ class BackgroundCluster:
             self.close()
             raise
 
-    async def _start(self, address: Address, application: Application, speed: float, webhooks: Reach | None) -> None:
+    async def _start(
+        self, address: Address, application: Application, speed: float, webhooks: AllowedHosts | None
+    ) -> None:
         self.local = await start_local(application, address.pki, speed, webhooks, address.port)
         self._stack.push_async_callback(self.local.close)
         self.local.live.control.security.authenticator.static[address.token] = USER

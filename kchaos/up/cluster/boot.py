@@ -23,7 +23,7 @@ from kchaos.models.served.system_objects import SystemObjects
 from kchaos.sim.loop import SimLoop
 from kchaos.sim.world import World
 from kchaos.up.cluster.application import Application
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 
 if TYPE_CHECKING:
     from kchaos.engine.simulation.boot import System
@@ -47,7 +47,7 @@ class Booted(NamedTuple):
     system: System | None = None
     loop: asyncio.AbstractEventLoop | None = None
     """The real loop, if the store needs a certain one."""
-    attach: Callable[[Live], None] = lambda _: None
+    attach: Callable[[RealTimeCluster], None] = lambda _: None
     """Joins the store to the running cluster."""
     members: tuple[str, ...] = ()
     """Those of a real etcd."""
@@ -126,7 +126,7 @@ def new_cluster(
     return cluster
 
 
-async def until_ready(live: Live, served: ServedCluster) -> bool:
+async def until_ready(live: RealTimeCluster, served: ServedCluster) -> bool:
     """Wait until a cluster that has been started takes pods. Return whether it came to that."""
     loop = live.control.world.loop
     until_s = loop.time() + READY_WITHIN_S

@@ -23,7 +23,7 @@ from kchaos.sim.paced import PacedLoop
 from kchaos.sim.world import World
 from kchaos.up.cluster.application import Application
 from kchaos.up.cluster.boot import Booted, clock_from_now, new_cluster, new_world
-from kchaos.up.cluster.live import LOG, Live
+from kchaos.up.cluster.live import LOG, RealTimeCluster
 
 SLACK_S = 1.0
 """How much older than in real time a call to a healthy etcd may get on the cluster's clock."""
@@ -68,7 +68,7 @@ def boot_on_etcd(
     return Booted(cluster.control, cluster, clock, application.system, etcd.bridge.loop, attach, options.member_names)
 
 
-def _attach(etcd: RealEtcd, control: EtcdControlPlane, live: Live) -> None:
+def _attach(etcd: RealEtcd, control: EtcdControlPlane, live: RealTimeCluster) -> None:
     def failed(error: BaseException) -> None:
         LOG.error("the connection to etcd has failed:", exc_info=error)
 

@@ -12,7 +12,7 @@ from kchaos.models.openapi.builtin import GATE, gated_kinds
 
 if TYPE_CHECKING:
     from kchaos.up.cluster.application import Application
-    from kchaos.up.cluster.live import Live
+    from kchaos.up.cluster.live import RealTimeCluster
 
 _VALUES = {"true": True, "t": True, "1": True, "false": False, "f": False, "0": False}
 
@@ -31,7 +31,7 @@ def parse_gates(texts: Sequence[str]) -> dict[str, bool]:
 
 
 async def set_gates(
-    live: Live, asked: Mapping[str, bool], application: Application | None, warn: Callable[[str], None]
+    live: RealTimeCluster, asked: Mapping[str, bool], application: Application | None, warn: Callable[[str], None]
 ) -> None:
     """Switch on what was asked for, or what the files or the restored cluster need. Raises InvalidScenario."""
     store, kinds = live.control.store, gated_kinds()

@@ -38,7 +38,7 @@ class Trust(NamedTuple):
     token_key: KeyPair | None = None
 
 
-class Live:
+class RealTimeCluster:
     """A control plane in real time. ``cluster`` is None for an API server alone. Nothing runs until :meth:`start`."""
 
     def __init__(

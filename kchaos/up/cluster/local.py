@@ -14,20 +14,20 @@ from kchaos.pki.served import Pki
 from kchaos.up.cluster.application import Application
 from kchaos.up.cluster.apply import Applier
 from kchaos.up.cluster.boot import Booted, boot_at_speed, until_ready
-from kchaos.up.cluster.definitions import apply_definition
-from kchaos.up.cluster.live import Live, Trust
+from kchaos.up.cluster.crd_cache import apply_definition
+from kchaos.up.cluster.live import RealTimeCluster, Trust
 from kchaos.up.webhooks.calls import HttpsCaller
-from kchaos.up.webhooks.hosts import Reach
+from kchaos.up.webhooks.hosts import AllowedHosts
 
 PORT = 6443
 """What the Service ``kubernetes`` and cluster-info name, unless the caller knows better."""
-_THIS_MACHINE = Reach()
+_THIS_MACHINE = AllowedHosts()
 
 
 class LocalCluster:
     """A running cluster. Its methods act as the user, raise ApiError, and take ``namespace`` where none is named."""
 
-    def __init__(self, live: Live, booted: Booted, stack: AsyncExitStack) -> None:
+    def __init__(self, live: RealTimeCluster, booted: Booted, stack: AsyncExitStack) -> None:
         self.live = live
         self.booted = booted
         self.warnings: list[str] = []
@@ -61,14 +61,18 @@ class LocalCluster:
 
 
 async def start_local(
-    application: Application, pki: Pki, speed: float = 1.0, webhooks: Reach | None = _THIS_MACHINE, port: int = PORT
+    application: Application,
+    pki: Pki,
+    speed: float = 1.0,
+    webhooks: AllowedHosts | None = _THIS_MACHINE,
+    port: int = PORT,
 ) -> LocalCluster:
     """Return a cluster that takes pods, with the application's manifests applied. Raises KchaosError."""
     async with AsyncExitStack() as stack:
         booted = boot_at_speed(application, port, speed, stack.enter_context(ExitStack()))
         assert booted.cluster is not None
         trust = Trust({}, secrets.token_bytes(32), pki.ca_cert, pki.token_key)
-        live = Live(booted.control, booted.cluster, booted.clock, asyncio.get_running_loop(), trust)
+        live = RealTimeCluster(booted.control, booted.cluster, booted.clock, asyncio.get_running_loop(), trust)
         stack.callback(live.close)
         if webhooks is not None:
             stack.push_async_callback(HttpsCaller(live, webhooks).give_up)

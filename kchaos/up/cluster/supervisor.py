@@ -14,8 +14,8 @@ from kchaos.engine.modes.on_etcd.options import MAX_SPEED
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.errors import ApiError
 from kchaos.up.cluster.feature_gates import set_gates
-from kchaos.up.cluster.life import Life, Place
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.instance import ClusterInstance, Place
+from kchaos.up.cluster.live import RealTimeCluster
 from kchaos.up.http.handler import OWN, Page
 from kchaos.up.state.folder import UNSAVED_REVISIONS
 from kchaos.up.state.moments import Moment, boot_moment, content_of, new_moment, resume
@@ -39,7 +39,12 @@ class Supervisor:
     """Holds the current cluster. Call it on ``live.loop``. A refusal raises InvalidScenario, and changes nothing."""
 
     def __init__(
-        self, place: Place, life: Life, kubeconfig: Path, gates: Mapping[str, bool], warn: Callable[[str], None]
+        self,
+        place: Place,
+        life: ClusterInstance,
+        kubeconfig: Path,
+        gates: Mapping[str, bool],
+        warn: Callable[[str], None],
     ) -> None:
         self.url, self.pki, self.kubeconfig, self.warn = place.url, place.pki, kubeconfig, warn
         self.routes: dict[str, Page] = {}
@@ -63,7 +68,7 @@ class Supervisor:
         self.replayed = bool(life.booted.moment)
         """Whether the cluster of now stems from a replay."""
         self._place, self._gates = place, gates
-        self._followers: list[Callable[[Live], None]] = []
+        self._followers: list[Callable[[RealTimeCluster], None]] = []
         self._keepers: dict[str, Callable[[], Any]] = {}
         self._numbers = itertools.count(1)
         self._task: asyncio.Task[Any] | None = None
@@ -72,7 +77,7 @@ class Supervisor:
         self._release: asyncio.Handle | None = None
 
     @property
-    def live(self) -> Live:
+    def live(self) -> RealTimeCluster:
         """The cluster of now. A return to a moment and a replay replace it, so never keep it."""
         return self.life.live
 
@@ -83,7 +88,7 @@ class Supervisor:
 
     # -- attachments ---------------------------------------------------------------------------------------------------
 
-    def each_life(self, callback: Callable[[Live], None]) -> None:
+    def each_life(self, callback: Callable[[RealTimeCluster], None]) -> None:
         """Call back with the cluster of now, and with each later one before it runs."""
         self._followers.append(callback)
         callback(self.live)
@@ -197,7 +202,7 @@ class Supervisor:
     async def _go_back(self, moment: Moment) -> None:
         with ExitStack() as stack:
             booted = boot_moment(moment.content, self._place.port, self.live.control.store.revision, stack)
-            life = Life(self._place, booted, stack.pop_all(), kubeadm=False, default_class=False)
+            life = ClusterInstance(self._place, booted, stack.pop_all(), kubeadm=False, default_class=False)
         life.live.kept = moment.content.kept
         await self._replace(life, f"moment {moment.number}, {moment.name}", moment.replayed, moment)
 
@@ -213,11 +218,11 @@ class Supervisor:
         with ExitStack() as stack:
             booted = await boot_replay_aside(file, self._place.port, self.speed, stack, revision)
             self.save_moment(f"before {file.name}"[:MAX_NAME])
-            life = Life(self._place, booted, stack.pop_all(), kubeadm=True, default_class=True)
+            life = ClusterInstance(self._place, booted, stack.pop_all(), kubeadm=True, default_class=True)
         await self._replace(life, f"{file.name}: {booted.moment}", True, None)
         return booted.moment
 
-    async def _replace(self, life: Life, origin: str, replayed: bool, moment: Moment | None) -> None:
+    async def _replace(self, life: ClusterInstance, origin: str, replayed: bool, moment: Moment | None) -> None:
         """Nothing waits before the change is complete, so no client sees half of it."""
         old, self.life, self.origin, self.replayed = self.life, life, origin, replayed
         old.live.close()

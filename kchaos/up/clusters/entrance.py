@@ -15,12 +15,12 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.apiserver.watchcache import Change
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 from kchaos.up.clusters.kinds import BINDINGS, CLUSTER_BINDINGS, CLUSTERS, OF_THE_HUB, POLICIES
 from kchaos.up.clusters.pod_watch import BETWEEN, FROM, PodWatch, for_member, marked
 from kchaos.up.clusters.policy_watch import PolicyWatch
+from kchaos.up.clusters.propagation import Propagator
 from kchaos.up.clusters.shares import shares_in_words
-from kchaos.up.clusters.spreading import Spreading
 from kchaos.up.clusters.templates import SKIPPED
 from kchaos.up.http.backend import Scraper
 from kchaos.up.http.negotiation import Column
@@ -33,7 +33,7 @@ _WORKLOADS = ("deployments", "statefulsets", "daemonsets", "replicasets", "jobs"
 class EntranceBackend:
     """The ``Backend`` of the entrance."""
 
-    def __init__(self, live: Live, hub: Spreading, policies: PolicyWatch) -> None:
+    def __init__(self, live: RealTimeCluster, hub: Propagator, policies: PolicyWatch) -> None:
         self._own, self._hub, self._policies = live.backend, hub, policies
         self.catalog, self.containers = live.backend.catalog, live.containers
         shares = "The clusters that have it, each with its ready and its wanted replicas."
@@ -117,13 +117,13 @@ class EntranceBackend:
         version = BETWEEN.join(versions) if request.resource == "pods" else versions[0]
         return {**listed, "metadata": {"resourceVersion": version}, "items": items}
 
-    def _homes(self, request: Request) -> dict[str, Live]:
+    def _homes(self, request: Request) -> dict[str, RealTimeCluster]:
         """Return the clusters that have the pod that a request names."""
         key = f"{request.namespace}/{request.name}"
         reached = (request.resource == "pods" and self._hub.reached()) or {}
         return {name: live for name, live in reached.items() if live.control.store.get("pods", key) is not None}
 
-    async def _of_pod(self, request: Request, homes: dict[str, Live]) -> Obj:
+    async def _of_pod(self, request: Request, homes: dict[str, RealTimeCluster]) -> Obj:
         (name, live), *others = homes.items()
         if others or request.verb != "get" or request.subresource not in ("", "status", "log"):
             why = "the name does not tell which you mean" if others else "the entrance only shows pods and their logs"

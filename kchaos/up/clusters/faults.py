@@ -21,7 +21,7 @@ from kchaos.models.clusters.faults import HUB, HUB_LOSS, catalog, losses_of, tar
 from kchaos.models.clusters.links import running
 from kchaos.nemesis.fault import Active
 from kchaos.up.clusters.parts import Part
-from kchaos.up.clusters.spreading import Spreading
+from kchaos.up.clusters.propagation import Propagator
 from kchaos.up.faults.endpoint import Faults, Order, order_of
 from kchaos.up.faults.text import OF_CLUSTERS
 
@@ -38,7 +38,7 @@ class _Loss:
 class AllFaults(Faults):
     """The faults of all clusters."""
 
-    def __init__(self, entrance: Part, hub: Spreading) -> None:
+    def __init__(self, entrance: Part, hub: Propagator) -> None:
         super().__init__(entrance.live, entrance.stage.life.booted)
         self._hub = hub
         self._losses: dict[int, _Loss] = {}

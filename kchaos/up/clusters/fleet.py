@@ -25,7 +25,7 @@ from kchaos.up.clusters.entrance import EntranceBackend
 from kchaos.up.clusters.faults import AllFaults
 from kchaos.up.clusters.parts import Entrance, Part
 from kchaos.up.clusters.policy_watch import PolicyWatch
-from kchaos.up.clusters.spreading import Spreading
+from kchaos.up.clusters.propagation import Propagator
 from kchaos.up.http.serve import new_loop
 from kchaos.up.options import Attachment, UpOptions
 
@@ -66,7 +66,7 @@ class Fleet:
         stages = [one.stage for one in (self.entrance, *self.members.values())]
         for stage in stages:
             stage.together, stage.fleet = stages, self
-        self.hub = Spreading(spread.layout, self.entrance.live, self.members)
+        self.hub = Propagator(spread.layout, self.entrance.live, self.members)
         self.policies = stack.enter_context(closing(PolicyWatch(self.hub, self.loop)))
         self.entrance.backend = EntranceBackend(self.entrance.live, self.hub, self.policies)
         self.entrance.stage.life.faults = self._faults = AllFaults(self.entrance, self.hub)

@@ -19,7 +19,7 @@ from kchaos.models.served.all_kinds import AllKinds
 from kchaos.models.served.system_objects import HOST
 from kchaos.up.clients.kubeconfig import Kubeconfig
 from kchaos.up.cluster.apply import Applier
-from kchaos.up.cluster.life import Life
+from kchaos.up.cluster.instance import ClusterInstance
 from kchaos.up.clusters.kinds import definitions
 from kchaos.up.http.backend import Backend
 from kchaos.up.http.serve import Server
@@ -101,7 +101,7 @@ class Part(Run):
 class Entrance(Part):
     """An API server without nodes, with Karmada's kinds."""
 
-    async def _start(self, life: Life) -> int:
+    async def _start(self, life: ClusterInstance) -> int:
         control, world = life.live.control, life.live.control.world
         rt = world.start(HOST, "controllers")
         manager = ControllerManager(

@@ -13,7 +13,7 @@ from kchaos.models.api.tree import Obj, put
 from kchaos.models.apiserver.watchcache import Change
 from kchaos.models.clusters.hub.copies import HUB
 from kchaos.up.cluster.backend import ClusterBackend
-from kchaos.up.clusters.spreading import Spreading
+from kchaos.up.clusters.propagation import Propagator
 
 FROM = "resource.karmada.io/cached-from-cluster"
 """The annotation by which Karmada's search tells an object's cluster."""
@@ -45,7 +45,7 @@ class PodWatch:
     def __init__(
         self,
         own: ClusterBackend,
-        hub: Spreading,
+        hub: Propagator,
         request: Request,
         opened: Callable[[], None],
         events: Callable[[list[Change]], None],

@@ -9,7 +9,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.notes import Note
-from kchaos.up.clusters.spreading import Spreading
+from kchaos.up.clusters.propagation import Propagator
 from kchaos.up.clusters.templates import template_of
 
 SETTLED_S = 2.0
@@ -20,7 +20,7 @@ _UNKNOWN_CLUSTER = "KC342"
 class PolicyWatch:
     """Reports errors within a policy at once. Problems that persist a little later become Events."""
 
-    def __init__(self, hub: Spreading, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, hub: Propagator, loop: asyncio.AbstractEventLoop) -> None:
         self._hub, self._loop = hub, loop
         self._written: dict[str, None] = {}
         self._timer: asyncio.TimerHandle | None = None

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import key_of
-from kchaos.up.clusters.spreading import Spreading
+from kchaos.up.clusters.propagation import Propagator
 
 _COUNTED = {
     "DaemonSet": (("status", "numberReady"), ("status", "desiredNumberScheduled")),
@@ -32,7 +32,7 @@ class Share(NamedTuple):
         return " ".join(filter(None, (self.replicas, self.state and f"({self.state})")))
 
 
-def shares_of(hub: Spreading, name: str) -> dict[str, Share]:
+def shares_of(hub: Propagator, name: str) -> dict[str, Share]:
     """Return the shares of the template with an id, by cluster."""
     binding, reached = hub.bindings.get(name), hub.reached() or {}
     if binding is None or name not in hub.tables:
@@ -57,7 +57,7 @@ def shares_of(hub: Spreading, name: str) -> dict[str, Share]:
     return shares
 
 
-def shares_in_words(hub: Spreading, name: str) -> str:
+def shares_in_words(hub: Propagator, name: str) -> str:
     """Return ``member1 2/2, member2 0/1``, or why the object is nowhere."""
     shares, binding = shares_of(hub, name), hub.bindings.get(name)
     if not shares:

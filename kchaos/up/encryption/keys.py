@@ -15,7 +15,7 @@ from kchaos.models.storage.at_rest import AtRest
 from kchaos.models.storage.encryption import OWN_KEY, Encryption, Providers, key_name, new_providers
 from kchaos.models.storage.layout import Unreadable, parsed, path_of
 from kchaos.models.storage.replica import Replica
-from kchaos.up.cluster.live import LOG, Live
+from kchaos.up.cluster.live import LOG, RealTimeCluster
 from kchaos.up.state.folder import FILE, KEY_FILE, Saved, StateFolder
 
 OPTION = "--encryption-provider-config"
@@ -84,7 +84,7 @@ class Keys:
             hint=f'{hint}; to give an object up, remove it from "encrypted" in {FILE}',
         )
 
-    def attach(self, live: Live) -> None:
+    def attach(self, live: RealTimeCluster) -> None:
         """Follow the store of a cluster that has been built, and the file."""
         store, loaded = live.control.store, self.saved.tables if self.saved is not None else {}
         kept = {at: value for at, value in self._values.items() if store.get(*at) is loaded[at[0]][at[1]]}

@@ -37,10 +37,10 @@ from kchaos.nemesis.schedule import Nemesis
 from kchaos.scenario import Step, wrong
 from kchaos.up.clients.remote import PATH
 from kchaos.up.cluster.boot import Booted
-from kchaos.up.cluster.live import Live
-from kchaos.up.faults.needs import check_needs, check_types, is_one_shot, why_no_effect
+from kchaos.up.cluster.live import RealTimeCluster
+from kchaos.up.faults.arguments import check_client, check_words, example, spelled
+from kchaos.up.faults.preconditions import check_needs, check_types, is_one_shot, why_no_effect
 from kchaos.up.faults.text import OF_CLUSTERS
-from kchaos.up.faults.words import check_client, check_words, example, spelled
 
 ANSWER_S = 5.0
 _GENERATED = ("controller-uid", "job-name", "batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name")
@@ -99,7 +99,7 @@ class KeptFaults(NamedTuple):
 class Faults:
     """The faults of a running cluster, numbered in the order of their injection."""
 
-    def __init__(self, live: Live, booted: Booted) -> None:
+    def __init__(self, live: RealTimeCluster, booted: Booted) -> None:
         self._live = live
         self._booted = booted
         self._loop = live.control.world.loop

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from kchaos.models.logs.component_logs import ComponentLogs
 from kchaos.models.logs.stand_ins import StandIns
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 from kchaos.up.cluster.supervisor import Supervisor
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ async def attached(store: Store | None, stage: Supervisor) -> AsyncIterator[Mapp
             forwarder = Forwarder(store, stage.warn)
             stack.callback(forwarder.close)
 
-        def follow(live: Live) -> None:
+        def follow(live: RealTimeCluster) -> None:
             logs = ComponentLogs(live.control, live.cluster)
             live.containers.components = StandIns(logs, live.clock.real_s)
             of_components, of_containers = live.kept.get("logs", (None, None))

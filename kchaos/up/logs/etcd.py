@@ -15,7 +15,7 @@ from kchaos.models.controlplane.on_etcd import EtcdControlPlane
 from kchaos.models.logs.component_logs import ComponentLogs
 from kchaos.models.logs.records import ETCD, VERBATIM, Record, Writer
 from kchaos.sim.world import Host, Process
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 
 EVERY_S = 1.0
 _HEAD = re.compile(r'\{"level":"(\w+)","ts":"([^"]+)"')
@@ -26,7 +26,7 @@ _AT_START = ('"msg":"Running: "', '"msg":"configuring peer listeners"')
 class MemberLogs:
     """Follows the members from the loop of ``live``. Their logs may lie in Docker, so a thread fetches them."""
 
-    def __init__(self, live: Live, logs: ComponentLogs, warn: Callable[[str], None]) -> None:
+    def __init__(self, live: RealTimeCluster, logs: ComponentLogs, warn: Callable[[str], None]) -> None:
         assert isinstance(live.control, EtcdControlPlane)
         assert isinstance(live.control.etcd, RealEtcd)
         self._etcd = live.control.etcd.cluster

@@ -12,7 +12,7 @@ from kchaos.up.logs.shipping import Shipper
 from kchaos.up.logs.store import Store
 
 if TYPE_CHECKING:
-    from kchaos.up.cluster.live import Live
+    from kchaos.up.cluster.live import RealTimeCluster
 
 EVERY_S = 0.2
 
@@ -35,7 +35,7 @@ class Forwarder:
         self._loop = asyncio.get_running_loop()
         self._timer = self._loop.call_later(EVERY_S, self._tick)
 
-    def follow(self, live: Live, logs: ComponentLogs) -> None:
+    def follow(self, live: RealTimeCluster, logs: ComponentLogs) -> None:
         """Take the rest of the cluster before, and go on with this one."""
         self._shipper.add(self._new())
         self._source = Documents(logs, live.containers), live.clock.real_s

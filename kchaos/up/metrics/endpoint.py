@@ -17,7 +17,7 @@ from kchaos.models.exporters.control_plane import PlaneExporters
 from kchaos.models.exporters.exposition import CONTENT_TYPE
 from kchaos.models.exporters.families import Family, Target, everything
 from kchaos.models.exporters.targets import Exporters
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 from kchaos.up.cluster.supervisor import Supervisor
 from kchaos.up.http.caller import Caller
 from kchaos.up.http.metrics import send_metrics
@@ -49,7 +49,7 @@ async def attached(stage: Supervisor) -> AsyncIterator[Mapping[str, str]]:
 class _Scraper:
     """The exporters of one cluster."""
 
-    def __init__(self, live: Live) -> None:
+    def __init__(self, live: RealTimeCluster) -> None:
         self._live = live
         real_s = live.clock.real_s
         self._all = Exporters(live.cluster, real_s, time.time) if live.cluster is not None else None
@@ -88,7 +88,7 @@ class _Served:
         self._stage = stage
         self.token = secrets.token_urlsafe(24)
 
-    def follow(self, live: Live) -> None:
+    def follow(self, live: RealTimeCluster) -> None:
         live.control.security.authenticator.static[self.token] = PROMETHEUS
         self.scraper = live.backend.scraper = _Scraper(live)
 

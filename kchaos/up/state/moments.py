@@ -15,7 +15,7 @@ from kchaos.models.served.clock import Clock
 from kchaos.models.served.runtime_state import LEAD_S, RuntimeState, resumed, scene_of
 from kchaos.up.cluster.application import Application
 from kchaos.up.cluster.boot import Booted, api_only_in, new_cluster, new_world
-from kchaos.up.cluster.life import Life
+from kchaos.up.cluster.instance import ClusterInstance
 
 if TYPE_CHECKING:
     from kchaos.up.faults.endpoint import KeptFaults
@@ -50,7 +50,7 @@ class Moment(NamedTuple):
     content: Content
 
 
-def content_of(life: Life, kept: Mapping[str, Any]) -> Content:
+def content_of(life: ClusterInstance, kept: Mapping[str, Any]) -> Content:
     """Return a cluster as it is now."""
     live, cluster, world = life.live, life.live.cluster, life.live.control.world
     faults = life.faults.kept() if life.had_faults else None
@@ -104,7 +104,7 @@ def boot_moment(content: Content, port: int, revision: int, stack: ExitStack) ->
     return Booted(cluster.control, cluster, clock, content.application.system)
 
 
-def resume(life: Life, content: Content) -> None:
+def resume(life: ClusterInstance, content: Content) -> None:
     """Give a cluster from :func:`boot_moment` the containers, add-ons and faults of its moment."""
     cluster, system, faults = life.live.cluster, life.booted.system, content.faults
     if content.hides_gated:

@@ -17,7 +17,7 @@ from kchaos.models.served.clock import Clock
 from kchaos.models.served.timestamps import to_real
 from kchaos.models.storage.encryption import Encryption
 from kchaos.models.storage.layout import Unreadable, parsed, path_of
-from kchaos.up.cluster.live import LOG, Live
+from kchaos.up.cluster.live import LOG, RealTimeCluster
 from kchaos.up.encryption.keys import Keys
 from kchaos.up.state.folder import Encrypted, Saved, StateFolder, encoded, saved_pods
 
@@ -34,7 +34,7 @@ class _Snapshot(NamedTuple):
 class Saver:
     """Saves a cluster periodically. ``base`` has the fields that do not change while it runs."""
 
-    def __init__(self, folder: StateFolder, live: Live, base: Saved, keys: Keys) -> None:
+    def __init__(self, folder: StateFolder, live: RealTimeCluster, base: Saved, keys: Keys) -> None:
         self._folder = folder
         self._live = live
         self._keys = keys
@@ -46,7 +46,7 @@ class Saver:
         self._thread = ThreadPoolExecutor(1, "save")
         live.control.store.subscribe(self._committed)
 
-    def follow(self, live: Live, replayed: bool) -> None:
+    def follow(self, live: RealTimeCluster, replayed: bool) -> None:
         """Save another cluster from now on. One that is ``replayed`` never gets into the folder."""
         if live is not self._live:
             self._aside = self._snapshot(False) if replayed else None

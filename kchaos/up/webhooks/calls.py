@@ -18,9 +18,9 @@ from kchaos.models.api.gotext import json_type, quote
 from kchaos.models.api.tree import Obj
 from kchaos.models.security.webhook_calls import TIMED_OUT, Question, Reply
 from kchaos.models.served.timestamps import to_cluster, to_real
-from kchaos.up.cluster.live import LOG, Live
+from kchaos.up.cluster.live import LOG, RealTimeCluster
 from kchaos.up.http.json_reader import ReadError, read_json
-from kchaos.up.webhooks.hosts import LOOPBACK, Reach, is_own_address, names_this_machine, plain
+from kchaos.up.webhooks.hosts import LOOPBACK, AllowedHosts, is_own_address, names_this_machine, plain
 from kchaos.up.webhooks.https import Answer, CallFailed, post, trusting
 
 MAX_ANSWER_BYTES = 8 * 1024 * 1024
@@ -45,7 +45,7 @@ _REFUSALS = {
 class HttpsCaller:
     """The ``Caller`` of a running cluster, from now until :meth:`give_up`."""
 
-    def __init__(self, live: Live, reach: Reach) -> None:
+    def __init__(self, live: RealTimeCluster, reach: AllowedHosts) -> None:
         self._live, self._reach = live, reach
         self._tasks: set[asyncio.Task[None]] = set()
         self._turns: dict[str, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(MAX_CALLS))

@@ -15,7 +15,7 @@ _NAME = r"[A-Za-z0-9_](?:[A-Za-z0-9_-]{0,62})(?:\.[A-Za-z0-9_][A-Za-z0-9_-]{0,62
 _ROUTE = re.compile(rf"([a-z0-9-]+/[a-z0-9-]+)=({_NAME}|\[[0-9A-Fa-f:.]+\]):([0-9]{{1,5}})")
 
 
-class Reach(NamedTuple):
+class AllowedHosts(NamedTuple):
     """The allowed webhook hosts, from --webhook and --webhook-host."""
 
     routes: Mapping[str, tuple[str, int]] = {}
@@ -27,7 +27,7 @@ class Reach(NamedTuple):
         return name in self.hosts or names_this_machine(name) or is_own_address(name)
 
 
-def read_reach(routes: Iterable[str], hosts: Iterable[str], calls: bool) -> Reach | None:
+def read_reach(routes: Iterable[str], hosts: Iterable[str], calls: bool) -> AllowedHosts | None:
     """Return what the command line allows; None if nobody is to be called. Raises InvalidScenario."""
     found: dict[str, tuple[str, int]] = {}
     for text in routes:
@@ -45,7 +45,7 @@ def read_reach(routes: Iterable[str], hosts: Iterable[str], calls: bool) -> Reac
     if not calls and (found or allowed):
         flag = "--webhook" if found else "--webhook-host"
         raise InvalidScenario(f"{flag} does not go with --no-webhook-calls", hint="leave one out")
-    return Reach(found, allowed) if calls else None
+    return AllowedHosts(found, allowed) if calls else None
 
 
 def _address(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:

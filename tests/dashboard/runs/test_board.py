@@ -6,7 +6,7 @@ import json
 import pytest
 
 from kchaos.dashboard.runs import board as limits
-from kchaos.dashboard.runs.board import Board
+from kchaos.dashboard.runs.board import RunStore
 from kchaos.errors import InvalidScenario
 
 
@@ -16,7 +16,7 @@ def tell(board, run, **news):
 
 def test_news_replace_only_their_fields_and_silence_is_noticed():
     now = [0.0]
-    board = Board(lambda: now[0])
+    board = RunStore(lambda: now[0])
     tell(board, "a", title="shop", done=1)
     now[0] = limits.SILENT_S + 1
     run = board.runs["a"]
@@ -28,7 +28,7 @@ def test_news_replace_only_their_fields_and_silence_is_noticed():
 def test_the_oldest_run_that_has_ended_makes_room(monkeypatch):
     monkeypatch.setattr(limits, "MAX_RUNS", 3)
     monkeypatch.setattr(limits, "MAX_BYTES", 1000)
-    board = Board()
+    board = RunStore()
     for run, end in zip("abcd", ("", "finished", "killed", ""), strict=True):
         tell(board, run, end=end)
     assert list(board.runs) == ["a", "c", "d"]
@@ -48,7 +48,7 @@ def test_the_oldest_run_that_has_ended_makes_room(monkeypatch):
     "body", [b"", b"\xff", b"[]", b'{"path": "/etc"}', b'{"verdict": {"tone": "x", "headline": ""}}']
 )
 def test_bad_news_are_refused(body):
-    board = Board()
+    board = RunStore()
     with pytest.raises(InvalidScenario):
         board.update("a", body)
     assert not board.runs
@@ -59,7 +59,7 @@ def test_bad_news_are_refused(body):
 )
 def test_a_file_is_unpacked_only_if_it_is_whole_and_small(packed, monkeypatch):
     monkeypatch.setattr(limits, "MAX_FILE_BYTES", 10)
-    board = Board()
+    board = RunStore()
     board.keep("a", "x", packed)
     with pytest.raises(InvalidScenario):
         board.runs["a"].file("x")

@@ -7,7 +7,7 @@ import pytest
 
 from kchaos.dashboard.runs import publisher
 from kchaos.dashboard.runs.news import News
-from kchaos.dashboard.runs.of_etcd import EtcdNews
+from kchaos.dashboard.runs.of_etcd import EtcdPublisher
 from kchaos.dashboard.runs.sending import publishing
 from kchaos.etcd.checkers.operations import Operation, Outcome, mark_data
 from kchaos.etcd_campaigns.real.judge import result_of
@@ -19,7 +19,7 @@ from tests.support import ROOT
 def test_members_faults_and_operations_follow_the_history(monkeypatch):
     monkeypatch.setattr(publisher, "EVERY_S", 0)
     told = {}
-    news = EtcdNews(publisher.Publisher("a", lambda parcel: told.update(parcel.values)), 60)
+    news = EtcdPublisher(publisher.Publisher("a", lambda parcel: told.update(parcel.values)), 60)
 
     def after(t, what, **data):
         news.on_entry(Mark(t, what, data))
@@ -52,7 +52,7 @@ def test_a_lost_write_has_no_cluster_to_open(site, tmp_path):
     file, said = tmp_path / "etcd.run.jsonl", []
     file.write_bytes(lzma.decompress((ROOT / "tests/engine/modes/on_etcd/lost-write.etcd.run.jsonl.xz").read_bytes()))
     with publishing("etcd", "", "", said.append, said.append) as published:
-        EtcdNews(published, 60).conclude(result_of(load(file), command="", saved=str(file), kinds=()), "")
+        EtcdPublisher(published, 60).conclude(result_of(load(file), command="", saved=str(file), kinds=()), "")
     page = site.admin.read(path_in(said[0]))
     assert "KC402 durable" in page and "no cluster to open" in page and f"kchaos etcd check {file}" in page
 

@@ -11,7 +11,7 @@ import pytest
 
 from kchaos.commands.operator.files import write_all
 from kchaos.dashboard.runs import sending
-from kchaos.dashboard.runs.of_operator import OperatorNews
+from kchaos.dashboard.runs.of_operator import OperatorPublisher
 from kchaos.errors import InvalidScenario
 from kchaos.fixtures import operators
 from kchaos.history.operator.steps import Fault
@@ -19,7 +19,7 @@ from kchaos.history.operator.trace import Problem
 from kchaos.operators.campaign.options import Listener
 from kchaos.operators.campaign.outcome import CampaignOutcome, Proof, Tried
 from kchaos.operators.campaign.proof import case_of
-from kchaos.operators.campaign.runners import Here
+from kchaos.operators.campaign.runners import InProcessRunner
 from kchaos.operators.inputs.read import read_setup
 from kchaos.operators.trial import job
 from kchaos.operators.trial.process import Command
@@ -50,7 +50,7 @@ def outcome_of_one_run(monkeypatch):
     crds = [MANIFESTS / "crd.yaml", Path("secrets.yaml")]
     setup = read_setup(COMMAND, crds=crds, samples=[MANIFESTS / "sample.yaml"], warn=print)
     operations = (*setup.operations[:2], next(one for one in setup.operations if one.verb == "delete"))
-    trace = asyncio.run(Here(setup, Command(setup.command, setup.folder)).run(job.Job(operations), _never))
+    trace = asyncio.run(InProcessRunner(setup, Command(setup.command, setup.folder)).run(job.Job(operations), _never))
     problem = Problem(
         id="KC501",
         name="same-end",
@@ -69,7 +69,7 @@ def outcome_of_one_run(monkeypatch):
 def test_a_finding_opens_with_the_objects_of_its_moment(site, monkeypatch):
     outcome, said, faults = outcome_of_one_run(monkeypatch), [], (Fault(kind="timeout", operation=1),)
     with sending.publishing("caches", "", "", said.append, said.append) as publisher:
-        news, path = OperatorNews(publisher, Listener()), path_in(said[0])
+        news, path = OperatorPublisher(publisher, Listener()), path_in(said[0])
         news.listener.learnt(outcome)
         news.listener.began(faults, 3)
         eventually(lambda: "Now: timeout during “create Cache default/sessions”" in site.admin.read(path))

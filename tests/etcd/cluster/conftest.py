@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from kchaos.etcd.client import leases
 from kchaos.etcd.cluster import orphans
+from kchaos.etcd.cluster import resource_leases as leases
 from kchaos.etcd.containers.cluster import ContainerCluster
 from tests.etcd.cluster.dockers import PLACE
 

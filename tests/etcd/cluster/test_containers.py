@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from kchaos.errors import HarnessError, InvalidScenario
-from kchaos.etcd.client.leases import sweep
 from kchaos.etcd.cluster.ports import HOST
+from kchaos.etcd.cluster.resource_leases import sweep
 from kchaos.etcd.containers import images
 from kchaos.etcd.containers.cluster import ContainerCluster
 from kchaos.etcd.containers.daemon import Daemon

@@ -20,7 +20,7 @@ import psutil
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.etcd.client.leases import MARK, home
+from kchaos.etcd.cluster.resource_leases import MARK, home
 from kchaos.history.record import load
 from tests.conftest import tool
 from tests.etcd.checkers.declared_marks import assert_declared

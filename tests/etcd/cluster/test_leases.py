@@ -14,8 +14,8 @@ import psutil
 import pytest
 
 from kchaos.errors import HarnessError
-from kchaos.etcd.client import leases
-from kchaos.etcd.client.leases import MARK, Lease, entries, home, remove, sweep
+from kchaos.etcd.cluster import resource_leases as leases
+from kchaos.etcd.cluster.resource_leases import MARK, Lease, entries, home, remove, sweep
 
 SLEEPER = [sys.executable, "-c", "import time; time.sleep(600)"]
 Spawn = Callable[..., subprocess.Popen]
@@ -113,7 +113,7 @@ def test_a_run_whose_lease_someone_else_has_removed_still_cleans_up(tmp_path: Pa
 
 def test_children_do_not_keep_the_lock_of_their_parent(tmp_path: Path, spawn: Spawn) -> None:
     script = (
-        "import sys, subprocess; from pathlib import Path; from kchaos.etcd.client.leases import Lease; "
+        "import sys, subprocess; from pathlib import Path; from kchaos.etcd.cluster.resource_leases import Lease; "
         "lease = Lease(Path(sys.argv[1]));"
     )
     script += (
@@ -214,7 +214,7 @@ def test_a_file_system_that_locks_nothing_is_named(tmp_path: Path, monkeypatch: 
 MAKER = """
 import sys
 from pathlib import Path
-from kchaos.etcd.client.leases import Lease, sweep
+from kchaos.etcd.cluster.resource_leases import Lease, sweep
 folder = Path(sys.argv[1])
 for _ in range(int(sys.argv[2])):
     lease = Lease(folder)

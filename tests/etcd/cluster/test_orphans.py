@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from kchaos.etcd.client.leases import Lease
 from kchaos.etcd.cluster import orphans
 from kchaos.etcd.cluster.orphans import LEASE, PLACE, Orphan, candidates, dead, place
+from kchaos.etcd.cluster.resource_leases import Lease
 
 HERE = "here"
 GOOD = {"run": "ab", "owner": "host:7", LEASE: "/x/ab.lease", PLACE: HERE}

@@ -18,11 +18,11 @@ import psutil
 import pytest
 
 from kchaos.errors import HarnessError, InvalidScenario
-from kchaos.etcd.client.leases import home, sweep
 from kchaos.etcd.cluster import binaries
 from kchaos.etcd.cluster.cluster import MemberExited
 from kchaos.etcd.cluster.logs import disturbed, elections
 from kchaos.etcd.cluster.processes import ProcessCluster
+from kchaos.etcd.cluster.resource_leases import home, sweep
 from tests.conftest import ROOT, tool
 from tests.etcd.cluster.disks import fill, small_disk
 from tests.etcd.cluster.gateway import applied, caught_up, get, leader, put, until, writes

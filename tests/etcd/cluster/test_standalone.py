@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 from kchaos.errors import HarnessError
-from kchaos.etcd.client.leases import home
+from kchaos.etcd.cluster.resource_leases import home
 from kchaos.etcd.cluster.standalone import ToxiproxyServer
 from tests.conftest import tool
 

@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from kchaos.history.operator.trace import ACTOR, STRANGER
-from kchaos.operators.campaign.lab import Known
+from kchaos.operators.campaign.scheduler import Known
 from kchaos.properties.operator.oracles import judge
 from kchaos.properties.operator.reference import Reference
 from tests.properties.operator.script import SAMPLE, Script, encoded, played, problems, reference_of, verdicts

@@ -12,7 +12,7 @@ import pytest
 
 from kchaos.check.verdict import fingerprint
 from kchaos.operators.campaign.outcome import CampaignOutcome
-from kchaos.operators.result.agreement import API, CONTROLLERS
+from kchaos.operators.result.conformance import API, CONTROLLERS
 from kchaos.operators.result.document import OperatorResult, result_of
 from kchaos.reports.operator.junit import junit
 from kchaos.reports.operator.terminal import describe, describe_replay, first_verdict

@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.errors import InvalidScenario
 from kchaos.models.security.webhooks import Service
-from kchaos.up.webhooks.hosts import Reach, read_reach
+from kchaos.up.webhooks.hosts import AllowedHosts, read_reach
 from tests.models.rest.api import Api
 
 
@@ -72,7 +72,7 @@ def test_wrong_options_are_refused(routes, hosts, calls, why):
 def test_another_host_is_unreachable_and_the_message_names_the_flag():
     api = Api()
     webhooks = api.control.security.webhooks
-    webhooks.caller = Reach()  # it can decide, but not call
+    webhooks.caller = AllowedHosts()  # it can decide, but not call
     api.create("services", "guard", spec={"type": "ExternalName", "externalName": "hooks.example.com"})
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["*"], "resources": ["secrets"]}
     hook = {"name": "a.b.c", "rules": [rule], "sideEffects": "None", "admissionReviewVersions": ["v1"]}

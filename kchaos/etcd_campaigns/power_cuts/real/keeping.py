@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from kchaos.etcd.client.leases import remove
 from kchaos.etcd.cluster import file_tree
+from kchaos.etcd.cluster.resource_leases import remove
 from kchaos.etcd_campaigns.power_cuts.real.result import CrashResult, Finding
 
 if TYPE_CHECKING:

@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 from kchaos.errors import HarnessError, Unknown
 from kchaos.etcd.client.gateway import NotNow
-from kchaos.etcd.client.leases import remove
 from kchaos.etcd.cluster import file_tree, strace
 from kchaos.etcd.cluster.launch import minor
+from kchaos.etcd.cluster.resource_leases import remove
 from kchaos.etcd.cluster.single import Address, Member, NotStarted, Workspace
 from kchaos.etcd_campaigns.power_cuts.real import trace
 from kchaos.etcd_campaigns.power_cuts.real.judge import judge, past_revisions

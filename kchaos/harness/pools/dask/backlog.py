@@ -62,7 +62,7 @@ class Task:
     overdue_at: float
 
 
-class Backlog:
+class JobQueue:
     """The waiting jobs in order of submission, and the running tasks."""
 
     def __init__(self) -> None:

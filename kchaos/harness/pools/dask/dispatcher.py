@@ -23,7 +23,7 @@ from distributed import Client, Future
 
 from kchaos.errors import HarnessError
 from kchaos.harness.pools.dask import seat
-from kchaos.harness.pools.dask.backlog import DEATHS, Backlog, Job, Shared
+from kchaos.harness.pools.dask.backlog import DEATHS, Job, JobQueue, Shared
 from kchaos.harness.pools.dask.seat import Answer, first_line
 from kchaos.harness.words import counted
 
@@ -66,7 +66,7 @@ class Dispatcher:
         self._answer_s = self._wait_s = wait_s
         """The longest waits for the scheduler's answer, and for a worker."""
         self._identity = seat.identity()
-        self._backlog = Backlog()
+        self._backlog = JobQueue()
         self._workers: dict[str, _Worker] = {}
         self._serving: dict[str, asyncio.Task[None]] = {}
         self._news = asyncio.Event()

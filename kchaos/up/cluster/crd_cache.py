@@ -12,7 +12,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.rest.call import new_uid
 from kchaos.models.rest.catalog import DEFINITIONS
 from kchaos.up.cluster.apply import Applier
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 
 MAX_KEPT = 256
 _DECIDING = (
@@ -33,7 +33,7 @@ class _Accepted(NamedTuple):
 _accepted: dict[str, _Accepted] = {}
 
 
-async def apply_definition(live: Live, applier: Applier, obj: Obj, warnings: list[str]) -> Obj:
+async def apply_definition(live: RealTimeCluster, applier: Applier, obj: Obj, warnings: list[str]) -> Obj:
     """Apply a definition, or store what another cluster has made of it. ``warnings`` is where ``applier`` puts them.
 
     Either way it is this cluster's controller that accepts the names and establishes it. Raises ApiError.
@@ -54,7 +54,7 @@ async def apply_definition(live: Live, applier: Applier, obj: Obj, warnings: lis
     return created
 
 
-def _as_new(live: Live, created: Obj) -> Obj:
+def _as_new(live: RealTimeCluster, created: Obj) -> Obj:
     rt = next(iter(live.control.apis.values())).parts[0]
     now, meta = stamp(rt.wall()), created["metadata"]
     fields = [{**one, "time": now} for one in meta["managedFields"]]

@@ -14,7 +14,7 @@ from kchaos.harness.pools.cpu_count import processors
 from kchaos.harness.words import listed
 from kchaos.history.operator.steps import START, Operation
 from kchaos.history.operator.trace import Problem, Trace
-from kchaos.operators.campaign.runners import Here, NoOwnNetwork, Pool, Runner
+from kchaos.operators.campaign.runners import InProcessRunner, NoOwnNetwork, Pool, Runner
 from kchaos.operators.setup import Setup
 from kchaos.operators.trial.job import Job, Linger
 from kchaos.operators.trial.process import Launcher
@@ -70,7 +70,7 @@ class Known:
 class Slot:
     """A concurrency slot for one run. A run that is only waiting releases it early."""
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: RunScheduler) -> None:
         self._lab, self._held = lab, lab.slots
 
     async def __aenter__(self) -> Slot:
@@ -92,7 +92,7 @@ class Slot:
         return self._lab.runner.run(job, linger)
 
 
-class Lab:
+class RunScheduler:
     """Schedules runs. Call :meth:`open` first, and always call :meth:`close`."""
 
     def __init__(self, setup: Setup, jobs: int | None, launcher: Launcher | None) -> None:
@@ -100,7 +100,7 @@ class Lab:
         self.jobs = 1 if launcher is not None else jobs or min(RUNS_PER_PROCESSOR * processors(), MAX_JOBS)
         self._chooses_jobs = jobs is None
         self._own_network = setup.network == "own"
-        self.runner: Runner = Pool(setup, self._own_network) if launcher is None else Here(setup, launcher)
+        self.runner: Runner = Pool(setup, self._own_network) if launcher is None else InProcessRunner(setup, launcher)
         self.slots, self.idle_slots = asyncio.Semaphore(self.jobs), asyncio.Semaphore(MAX_IDLE)
         hooks = setup.webhooks or any(one["kind"].endswith("WebhookConfiguration") for one in setup.installed)
         self.takes_two = launcher is None and not hooks

@@ -24,7 +24,7 @@ from kchaos.models.security.webhook_calls import Waiting
 from kchaos.models.served.events import EventWriter
 from kchaos.models.served.system_objects import HOST
 from kchaos.nemesis.fault import Active, Evidence
-from kchaos.up.cluster.live import Live
+from kchaos.up.cluster.live import RealTimeCluster
 from kchaos.up.clusters import kinds
 from kchaos.up.clusters.parts import Part
 from kchaos.up.clusters.templates import is_template, template_of
@@ -49,7 +49,7 @@ _REASONS = {
 class _Dark:
     """A served cluster without power."""
 
-    def __init__(self, live: Live) -> None:
+    def __init__(self, live: RealTimeCluster) -> None:
         assert live.cluster is not None
         self._live = live
         self._off = live.pump.call(partial(PowerOff, live.cluster))
@@ -61,10 +61,10 @@ class _Dark:
         return self._off.evidence()
 
 
-class Spreading:
+class Propagator:
     """The hub for served clusters. It runs on the entrance's clock."""
 
-    def __init__(self, layout: Layout, entrance: Live, members: Mapping[str, Part]) -> None:
+    def __init__(self, layout: Layout, entrance: RealTimeCluster, members: Mapping[str, Part]) -> None:
         self.layout, self.members = layout, members
         self.federation = Federation(layout, (), (), custom_kinds=True)
         self.bindings: dict[str, Binding] = {}
@@ -102,7 +102,7 @@ class Spreading:
         """The hub's time."""
         return self._world.loop.time()
 
-    def reached(self) -> dict[str, Live] | None:
+    def reached(self) -> dict[str, RealTimeCluster] | None:
         """Return the clusters that answer the hub now, or None if it is lost."""
         names = hub_reaches(self.layout, self.outages.lost)
         if names is None:
@@ -195,7 +195,7 @@ class Spreading:
             self._waiting[key] = task = live.loop.create_task(self._past_webhooks(live, action))
             task.add_done_callback(lambda _: self._waiting.pop(key, None))
 
-    async def _past_webhooks(self, live: Live, action: Action) -> None:
+    async def _past_webhooks(self, live: RealTimeCluster, action: Action) -> None:
         try:
             await live.backend.request(action.request)
         except ApiError as error:
@@ -241,7 +241,7 @@ def _status(stored: Obj, summed: Obj, now: str) -> Obj:
     return {**({"observedGeneration": before} if before else {}), **summed} if summed else {}
 
 
-def _has_server(live: Live) -> bool:
+def _has_server(live: RealTimeCluster) -> bool:
     control = live.control
     return any(
         not control.world.processes[f"{host}/{APISERVER}"].owner.crashed and host not in control.hooks.alone

@@ -21,8 +21,8 @@ from kchaos.models.security.rbac import SERVICE_ACCOUNT
 from kchaos.nemesis.fault import Kind
 from kchaos.nemesis.targets import Call
 from kchaos.up.clients.remote import TREES
-from kchaos.up.cluster.live import Live
-from kchaos.up.faults.kind_words import kind_named
+from kchaos.up.cluster.live import RealTimeCluster
+from kchaos.up.faults.kind_aliases import kind_named
 
 _TARGETS = {
     "object": "ConfigMap/default/app",
@@ -37,7 +37,7 @@ _TARGETS = {
 _LISTED = 6
 
 
-def spelled(kind: Kind[Cluster], args: dict[str, Any], live: Live) -> dict[str, Any]:
+def spelled(kind: Kind[Cluster], args: dict[str, Any], live: RealTimeCluster) -> dict[str, Any]:
     """Return a fault's arguments as a scenario writes them."""
     out = {"target": "cluster", **args} if kind.target == "cluster" else dict(args)
     if isinstance(target := out.get("target"), str) and target:
@@ -111,7 +111,7 @@ def _some_target(kind: Kind[Cluster], cluster: Cluster) -> str:
     return next(iter(cluster.topology.zones), "zone-a") if kind.target == "zone" else _TARGETS.get(kind.target, node)
 
 
-def check_client(target: str, live: Live) -> None:
+def check_client(target: str, live: RealTimeCluster) -> None:
     """Raise InvalidScenario unless a name or pattern matches a client that has been seen or can be expected."""
     users = [USER.user, *(one.user for one in live.control.security.authenticator.static.values())]
     users += [user for user, actor in live.clients.items() if actor in (user, "")]

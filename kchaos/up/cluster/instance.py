@@ -10,9 +10,9 @@ from kchaos.models.served import joining
 from kchaos.models.served.cluster import ServedCluster
 from kchaos.pki.served import Pki
 from kchaos.up.cluster.boot import Booted
-from kchaos.up.cluster.live import Live, Trust
+from kchaos.up.cluster.live import RealTimeCluster, Trust
 from kchaos.up.webhooks.calls import HttpsCaller
-from kchaos.up.webhooks.hosts import Reach
+from kchaos.up.webhooks.hosts import AllowedHosts
 
 if TYPE_CHECKING:
     import asyncio
@@ -28,17 +28,17 @@ class Place(NamedTuple):
     port: int
     pki: Pki
     trust: Trust
-    webhooks: Reach | None
-    prepare: Callable[[Live], None]
+    webhooks: AllowedHosts | None
+    prepare: Callable[[RealTimeCluster], None]
     """Gets each cluster before anything is written to it."""
 
 
-class Life:
+class ClusterInstance:
     """One booted cluster. It owns the resources on ``stack``. ``kubeadm`` adds the objects that nodes join by."""
 
     def __init__(self, place: Place, booted: Booted, stack: ExitStack, kubeadm: bool, default_class: bool) -> None:
         self.booted = booted
-        self.live = live = Live(booted.control, booted.cluster, booted.clock, place.loop, place.trust)
+        self.live = live = RealTimeCluster(booted.control, booted.cluster, booted.clock, place.loop, place.trust)
         self.served: ServedCluster | None = None
         self._stack = stack
         self._caller = HttpsCaller(live, place.webhooks) if place.webhooks is not None else None
