@@ -1,4 +1,4 @@
-"""Works the heartbeats of an idle cluster out instead of sending them (docs/etcd/simulated.md, "Idle clusters").
+"""Works the heartbeats of an idle cluster out instead of sending them (models/etcd/README.md, "Idle clusters").
 
 At rest no member has a timer for its ticks. Requests that are sure to be answered are served as ever. Anything else
 ends the rest first: a fault, its end, a change of roles or members, a request that may have to time out.

@@ -6,8 +6,8 @@ import click
 from rich.console import Console
 
 from kchaos.commands.etcd.command import LIBRARIES
-from kchaos.commands.etcd.crash import progress_line
 from kchaos.commands.shared.extras import require_extra
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.commands.shared.reporting import Reporting
 
 
@@ -26,7 +26,7 @@ def auth(
     require_extra("etcd", LIBRARIES)
     from kchaos.etcd_campaigns.auth.search import check_auth, describe
 
-    with progress_line(Console(stderr=True), quiet) as progress:
+    with ProgressLine(Console(stderr=True), quiet) as progress:
         result = check_auth(
             steps=steps, seed=seed, binary=binary, image=image, backend=backend, members=int(members), progress=progress
         )

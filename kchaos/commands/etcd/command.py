@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 from rich.console import Console
-from rich.status import Status
 
 from kchaos.check.verdict import Verdict
 from kchaos.commands.etcd.output import OWN, conclude, listed_faults, names_faults, page_of, require_members, saved_run
@@ -18,6 +17,7 @@ from kchaos.commands.saved.file_types import CLUSTER_RUN, ETCD_RUN, RUN_FILE, re
 from kchaos.commands.shared.dashboard import published
 from kchaos.commands.shared.extras import require_extra
 from kchaos.commands.shared.printing import warn
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.commands.shared.reporting import Reporting
 from kchaos.engine.modes.on_etcd.options import SYSTEM as ON_ETCD
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, KchaosError
@@ -45,27 +45,16 @@ LIBRARIES = ("grpc", "google.protobuf", "psutil", "testcontainers", "toxiproxy")
 SIMULATED_LIBRARIES = ("google.protobuf",)
 
 
-class _ProgressLine:
-    """A progress line on standard error."""
-
-    def __init__(self, console: Console) -> None:
-        self._status: Status | None = console.status("starting the cluster") if console.is_terminal else None
-        if self._status is not None:
-            self._status.start()
+class _Statistics(ProgressLine):
+    """Shows the statistics of a run on a real etcd as its progress."""
 
     def on_progress(self, progress: Progress) -> None:
         """Show the current statistics."""
-        if self._status is not None:
-            self._status.update(
-                f"{progress.phase}: {progress.rate:,} operations/s, {progress.operations:,} in total, "
-                f"{progress.unknown:,} unknown; "
-                f"{progress.faults} faults, {progress.bit} had an effect, {progress.elections} elections"
-            )
-
-    def stop(self) -> None:
-        """Remove the line."""
-        if self._status is not None:
-            self._status.stop()
+        self(
+            f"{progress.phase}: {progress.rate:,} operations/s, {progress.operations:,} in total, "
+            f"{progress.unknown:,} unknown; "
+            f"{progress.faults} faults, {progress.bit} had an effect, {progress.elections} elections"
+        )
 
 
 def simulated_etcd() -> ModuleType:
@@ -134,8 +123,9 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
 
     errors = Console(stderr=True)
     kinds = tuple(scenario.inputs["faults"])
-    line = _ProgressLine(errors) if not options["quiet"] else None
+    line = _Statistics(errors, options["quiet"])
     try:
+        line("starting the cluster")
         cluster.start()
         if scenario.inputs["named"] and "restore" in kinds and (missing := cluster.cannot_restore()):
             raise HarnessError(missing)
@@ -150,7 +140,7 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
                 news.on_entry if news is not None else None,
             )
         except Interrupted as stop:
-            _line_off(line)
+            line.stop()
             where = saved_run(stop.run, out, errors)
             if options["keep"]:
                 _keep_logs(cluster, where.parent, errors)
@@ -163,19 +153,19 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
                 raise stop.__cause__ from None
             raise
         except Failed as broken:
-            _line_off(line)
+            line.stop()
             where = saved_run(broken.run, out, errors)
             _keep_logs(cluster, where.parent, errors)
             errors.print(terminal_safe(f"what was recorded until then is in {where}"), style="magenta", soft_wrap=True)
             cause = broken.__cause__
             raise cause if isinstance(cause, KchaosError) else HarnessError(f"the run was aborted: {cause}") from cause
-        _line_off(line)
+        line.stop()
         where = saved_run(run, out, errors)  # save first, so that the run survives a failure while checking
         result, code = _finish(run, where, options, kinds, news)
         if options["keep"] or result.exit_code == ExitCode.VIOLATION or _unfinished(run):
             _keep_logs(cluster, where.parent, errors)
     finally:
-        _line_off(line)
+        line.stop()
         ignore_signals()  # ignore signals, so that the cleanup (about a second) leaves nothing behind
         _stop(cluster, errors)
     return code
@@ -309,8 +299,3 @@ def _finish(
     if news is not None:
         news.conclude(result, page)
     return result, code
-
-
-def _line_off(line: _ProgressLine | None) -> None:
-    if line is not None:
-        line.stop()

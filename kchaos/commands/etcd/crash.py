@@ -13,6 +13,7 @@ from rich.console import Console
 
 from kchaos.commands.shared.extras import require_extra
 from kchaos.commands.shared.printing import warn
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.commands.shared.reporting import Reporting
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.etcd.cluster import binaries, strace
@@ -57,7 +58,7 @@ def finish(
     errors, file = Console(stderr=True), None
     with claimed(out):
         try:
-            with progress_line(errors, quiet) as progress:
+            with ProgressLine(errors, quiet) as progress:
                 result, kept = run(progress)
         except OSError as error:
             raise HarnessError(
@@ -105,13 +106,3 @@ def workspace(program: str, version: str) -> Iterator[Workspace]:
     finally:
         with handling_signals([]):  # the run is ending anyway, and must leave nothing behind
             space.close()
-
-
-@contextmanager
-def progress_line(errors: Console, quiet: bool) -> Iterator[Callable[[str], None]]:
-    """Yield a function that shows one line of progress, on a terminal only."""
-    if quiet or not errors.is_terminal:
-        yield lambda _: None
-    else:
-        with errors.status("starting etcd") as status:
-            yield status.update

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from kchaos.check.verdict import Verdict
-from kchaos.commands.etcd.crash import progress_line
 from kchaos.commands.etcd.output import (
     conclude,
     listed_faults,
@@ -24,6 +23,7 @@ from kchaos.commands.etcd.output import (
 )
 from kchaos.commands.etcd.wal import contents
 from kchaos.commands.shared.printing import warn
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.etcd_campaigns.real.run_folder import refuse_foreign
 from kchaos.etcd_campaigns.real.schedule import applicable
@@ -66,7 +66,7 @@ def simulate(options: Mapping[str, Any]) -> int:
     with claimed(out), handling_signals(signals):
         refuse_foreign(out)
         search = Search(image)
-        with progress_line(errors, options["quiet"]) as say:
+        with ProgressLine(errors, options["quiet"]) as say:
             failed = search.run(
                 scenarios(base, kinds),
                 budget,

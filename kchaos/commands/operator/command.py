@@ -13,10 +13,10 @@ from typing import Any
 import click
 from msgspec.structs import replace
 from rich.console import Console
-from rich.progress import Progress, TextColumn, TimeElapsedColumn
 
 from kchaos.commands.operator.files import claim_out, folder_of, print_result, write_all
 from kchaos.commands.shared.dashboard import published
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.commands.shared.reporting import Reporting, verdict_text
 from kchaos.errors import InvalidScenario
 from kchaos.harness.system.output import terminal_safe
@@ -97,13 +97,5 @@ def _listening(console: Console, quiet: bool) -> Iterator[Listener]:
     if quiet:
         yield Listener()
         return
-    columns = (TimeElapsedColumn(), TextColumn("{task.description}"))
-    with Progress(
-        *columns, console=console, transient=True, refresh_per_second=2, disable=not console.is_terminal
-    ) as bar:
-        task = bar.add_task("")
-        yield Listener(
-            lambda outcome: _say(console, *first_verdict(outcome)),
-            partial(_found, console),
-            lambda text: bar.update(task, description=text),
-        )
+    with ProgressLine(console, quiet) as progress:
+        yield Listener(lambda outcome: _say(console, *first_verdict(outcome)), partial(_found, console), progress)

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import os
 import shlex
-import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from rich.console import Console
-from rich.live import Live
-from rich.spinner import Spinner
 
-from kchaos.commands.run.progress import REDRAW_S
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.fix.patch import STDIN, diff_paths
@@ -32,7 +29,7 @@ def change(
     quiet: bool,
     counted: Callable[[int], None],
 ) -> ChangeResult:
-    """Search for a fix, showing a spinner on a terminal. ``counted`` gets the number of examples so far."""
+    """Search for a fix, and show the progress. ``counted`` gets the number of examples so far."""
     counted(0)
     search = suggest
     if question.clusters is not None:
@@ -41,19 +38,11 @@ def change(
 
         named = places([*question.texts, *settings_texts(question)], Path())
         search, where = suggest_for_clusters, where._replace(root=named.root, names=named.names)
-    if quiet or not errors.is_terminal:
-        return search(question, answer, where, counted)
-    spinner, drawn = Spinner("dots", "what to change …"), 0.0
-    # The thread of an automatic refresh would keep workers from being forked.
-    with Live(spinner, console=errors, transient=True, auto_refresh=False) as live:
+    with ProgressLine(errors, quiet) as progress:
 
         def tick(count: int) -> None:
-            nonlocal drawn
             counted(count)
-            if time.monotonic() - drawn >= REDRAW_S:
-                drawn = time.monotonic()
-                spinner.update(text=f"what to change: {count} examples")
-                live.refresh()
+            progress(f"what to change: {count} examples")
 
         return search(question, answer, where, tick)
 

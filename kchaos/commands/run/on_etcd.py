@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -16,6 +15,7 @@ from kchaos.commands.etcd.command import LIBRARIES
 from kchaos.commands.shared.extras import require_extra
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.commands.shared.printing import print_result, warn
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.engine.modes.on_etcd.files import CLUSTER_RUN, SCENARIO, history_files
 from kchaos.engine.modes.on_etcd.options import chosen_options
 from kchaos.engine.request import RunRequest
@@ -46,10 +46,10 @@ def run_on_etcd(
 
         news = EtcdPublisher(publisher, request.budget.seconds or DEFAULT_S)
     with claimed(out):
-        with ExitStack() as stack:
-            status = stack.enter_context(errors.status("")) if errors.is_terminal and not options.quiet else None
-            tell = status.update if status is not None else lambda _: None
-            output = execute(request, etcd, tell, news.on_entry if news else None, news.on_cluster if news else None)
+        with ProgressLine(errors, options.quiet) as progress:
+            output = execute(
+                request, etcd, progress, news.on_entry if news else None, news.on_cluster if news else None
+            )
         result = msgspec.structs.replace(output.result, duration_s=round(time.monotonic() - began, 3))
         interrupts: list[KeyboardInterrupt] = []
         with handling_signals(interrupts):  # a real run cannot be repeated, so it is saved first

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 
 from rich.console import Console
-from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 from rich.text import Text
 
 from kchaos.commands.shared.printing import tell
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.engine.modes.alerts.campaign import Rehearsal
 from kchaos.engine.modes.alerts.promtool import promtool
 from kchaos.engine.modes.alerts.rule_files import Rule, read_rules, rule_texts
@@ -34,20 +34,9 @@ def rehearsal_of(rules: Sequence[Rule], question: RunRequest) -> Iterator[Rehear
 
 
 def try_failures(rehearsal: Rehearsal, pool: Pool, errors: Console, quiet: bool) -> None:
-    """Try all failures, with a bar on a terminal and one line elsewhere."""
+    """Try all failures, and show the progress."""
     if rehearsal.failures and not quiet and not errors.is_terminal:
         tell(errors, Text(f"trying the alerts in {counted(len(rehearsal.failures), 'failure')}"))
-    bar = Progress(
-        TextColumn("alerts in failures"),
-        BarColumn(),
-        MofNCompleteColumn(),
-        TimeElapsedColumn(),
-        console=errors,
-        transient=True,
-        auto_refresh=False,  # its thread would keep workers from being forked
-        disable=quiet or not errors.is_terminal,
-    )
-    with bar, closing(rehearsal.run(rehearsal.failures, pool)) as failures:
-        task = bar.add_task("", total=len(rehearsal.failures))
-        for _ in failures:
-            bar.update(task, advance=1, refresh=True)
+    with ProgressLine(errors, quiet) as progress, closing(rehearsal.run(rehearsal.failures, pool)) as failures:
+        for done, _ in enumerate(failures, 1):
+            progress(f"alerts in failure {done} of {len(rehearsal.failures)}")

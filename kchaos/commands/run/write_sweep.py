@@ -12,6 +12,7 @@ import msgspec
 from rich.console import Console
 
 from kchaos.commands.shared.option_values import RunOptions
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.campaign.midway import Midway
 from kchaos.engine.campaign.stale_sweep import stale, with_masters
@@ -64,23 +65,23 @@ def writes(question: RunRequest, options: RunOptions, publisher: Publisher | Non
         from kchaos.dashboard.runs.of_many import SweepPublisher
 
         news = SweepPublisher(publisher, len(planned), SWEEPS[kind].noun)
-    for operation in planned:
-        found: list[CaseResult] = []
-        for one in sweep_writes(
-            system, booted, operation, SWEEPS[kind].disturb, question.seed, pool=question.pool, midway=midway
-        ):
-            found.append(one)
-            ran += 1
-            if news is not None:
-                news.ran(len(rows), f"{operation.do} of {operation.args['target']}", one)
-            if bar.is_terminal and not options.quiet:
-                bar.print(f"{ran} {SWEEPS[kind].noun} tried", end="\r")
-            if question.budget.spent(ran, time.monotonic() - began):
-                cut = True
+    with ProgressLine(bar, options.quiet) as progress:
+        for operation in planned:
+            found: list[CaseResult] = []
+            for one in sweep_writes(
+                system, booted, operation, SWEEPS[kind].disturb, question.seed, pool=question.pool, midway=midway
+            ):
+                found.append(one)
+                ran += 1
+                if news is not None:
+                    news.ran(len(rows), f"{operation.do} of {operation.args['target']}", one)
+                progress(f"{ran} {SWEEPS[kind].noun} tried")
+                if question.budget.spent(ran, time.monotonic() - began):
+                    cut = True
+                    break
+            rows.append(_row(operation.do, operation.args["target"], found))
+            if cut:
                 break
-        rows.append(_row(operation.do, operation.args["target"], found))
-        if cut:
-            break
     bad = any(row["findings"] for row in rows)
     idle = [f"{row['operation']} of {row['target']}" for row in rows if not row["cases"]]
     short = cut or not rows or bool(idle) or any(row["came_about"] < row["cases"] for row in rows)

@@ -19,7 +19,7 @@ _CALLS = (
     *((request, True) for request in (_STALE_GET, _GET, _PUT, api.LeaseKeepAliveRequest(1))),
     *((request, False) for request in (_STALE_GET, _GET, api.MemberRemoveRequest(7))),
 )
-"""Each request, and whether it needs a leader. A write that waits for one ends otherwise (docs/etcd/simulated.md)."""
+"""Each request, and whether it needs a leader. A write that waits for one ends otherwise (models/etcd/README.md)."""
 
 
 def play(side: Side, calls: Iterable[tuple[api.Message, bool]]) -> None:

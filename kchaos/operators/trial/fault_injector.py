@@ -41,7 +41,7 @@ class _Lasting:
 
 
 class FaultInjector:
-    """Injects a run's faults. It implements ``Striker``."""
+    """Injects a run's faults. It implements ``FaultHooks``."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""A member's data directory on a simulated disk, in real etcd's layout and bytes (docs/etcd/simulated.md).
+"""A member's data directory on a simulated disk, in real etcd's layout and bytes (models/etcd/README.md).
 
 `writing` does what etcd does to its files, and `reading` starts from them. What is written are `pieces`, which become
 bytes only when somebody needs them: through `requests` for entries, and `backend` for the database.

@@ -1,4 +1,4 @@
-"""The state machine of one member of etcd: keys, leases, users, members and alarms. See docs/etcd/simulated.md."""
+"""The state machine of one member of etcd: keys, leases, users, members and alarms. See models/etcd/README.md."""
 
 from kchaos.models.etcd.server.entries import Login, MemberChange, Proposal, Publish, SetClusterVersion
 from kchaos.models.etcd.server.image import Backup, Image, restore

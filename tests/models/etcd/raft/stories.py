@@ -1,6 +1,6 @@
 """Plays the stories in fixtures/raft: `python -m tests.models.etcd.raft.stories [--rewrite] [FILE...]`.
 
-A line that starts with `> ` is a command, and the indented lines below it are what happens. See docs/etcd/simulated.md.
+A line that starts with `> ` is a command, and the indented lines below it are what happens. See models/etcd/README.md.
 """
 
 import argparse
