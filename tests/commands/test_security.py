@@ -75,3 +75,13 @@ def test_under_pytest(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(Security, "decide", lambda *_: (True, ""))
     broken = pytester.runpytest_inprocess(*plain, "--kchaos-seed=0")
     broken.stdout.fnmatch_lines(["*FAIL KC057*", "*kchaos security --seed 0 --steps*"])
+
+
+def test_ctrl_c_while_shrinking_keeps_the_failure(capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupted(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(Security, "decide", lambda *_: (True, ""))
+    monkeypatch.setattr("kchaos.security.machine.search._replay", interrupted)
+    assert run_cli(["security", "--json"]) == 130
+    assert json.loads(capsys.readouterr().out)["failure"]["property"] == "KC057"

@@ -69,7 +69,7 @@ EQUIVALENT: dict[tuple[str, str, str], str] = {
     ): "how much is remembered changes no answer",
     (
         "network.admits",
-        "Gate.closed",
+        "BlockedPodsCache.closed",
         "if known is not None and known[0] is labels: return known[1] → nothing",
     ): "what is remembered would be found again",
     (

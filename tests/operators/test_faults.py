@@ -13,7 +13,7 @@ from kchaos.operators.campaign.fault_candidates import candidates, in_order, las
 from kchaos.operators.campaign.runners import InProcessRunner
 from kchaos.operators.campaign.scheduler import Known, together
 from kchaos.operators.inputs.read import read_setup
-from kchaos.operators.trial import job as waits
+from kchaos.operators.trial import timeouts
 from kchaos.operators.trial.job import Job
 from kchaos.operators.trial.process import Command
 
@@ -35,7 +35,7 @@ def _runner(program, *arguments):
 @pytest.fixture(autouse=True)
 def _learns_fast(monkeypatch):
     for name in ("LEARNING_S", "FIRST_LEARNING_S", "UNANSWERED_S"):
-        monkeypatch.setattr(waits, name, 0.5)
+        monkeypatch.setattr(timeouts, name, 0.5)
 
 
 @pytest.fixture
@@ -97,7 +97,7 @@ def test_every_kind_strikes_and_is_survived(swept):
 
 
 def test_a_fault_that_waits_for_quiet_strikes_after_a_late_end_state(monkeypatch):
-    monkeypatch.setattr(waits, "DOUBT_S", 0.1)
+    monkeypatch.setattr(timeouts, "DOUBT_S", 0.1)
     (operations, prompt), (_, late) = _runner("paced.py", "1", "0", "0"), _runner("paced.py", "1", "0", "1.5")
     fault = Fault(kind="resync", operation=1)
 

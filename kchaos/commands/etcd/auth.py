@@ -26,12 +26,23 @@ def auth(
     require_extra("etcd", LIBRARIES)
     from kchaos.etcd_campaigns.auth.search import check_auth, describe
 
+    signals: list[KeyboardInterrupt] = []
     with ProgressLine(Console(stderr=True), quiet) as progress:
         result = check_auth(
-            steps=steps, seed=seed, binary=binary, image=image, backend=backend, members=int(members), progress=progress
+            steps=steps,
+            seed=seed,
+            binary=binary,
+            image=image,
+            backend=backend,
+            members=int(members),
+            progress=progress,
+            interrupts=signals,
         )
     if as_json:
         click.echo(result.to_json().decode(), nl=False)
     else:
         click.echo("\n".join(describe(result)[-1 if quiet else 0 :]))
-    return reporting.conclude(result, result.exit_code)
+    code = reporting.conclude(result, result.exit_code)
+    if signals:
+        raise signals[0]
+    return code

@@ -16,6 +16,7 @@ from kchaos.commands.etcd.output import OWN, conclude, listed_faults, names_faul
 from kchaos.commands.saved.file_types import CLUSTER_RUN, ETCD_RUN, RUN_FILE, require_type
 from kchaos.commands.shared.dashboard import published
 from kchaos.commands.shared.extras import require_extra
+from kchaos.commands.shared.option_values import EtcdCommandOptions
 from kchaos.commands.shared.printing import warn
 from kchaos.commands.shared.progress import ProgressLine
 from kchaos.commands.shared.reporting import Reporting
@@ -65,50 +66,48 @@ def simulated_etcd() -> ModuleType:
     return etcd_simulated
 
 
-def etcd(options: dict[str, Any]) -> int:
+def etcd(options: EtcdCommandOptions) -> int:
     """Run `kchaos etcd` and return the exit code."""
-    options["reporting"].own = OWN
-    if options["backend"] == "simulated":
+    options.reporting.own = OWN
+    if options.backend == "simulated":
         return int(simulated_etcd().simulate(options))
-    if options["members"] not in (1, 3, 5):
-        raise InvalidScenario(f"--members {options['members']} is not a size that kchaos runs", hint="write 1, 3 or 5")
+    if options.members not in (1, 3, 5):
+        raise InvalidScenario(f"--members {options.members} is not a size that kchaos runs", hint="write 1, 3 or 5")
     require_extra("etcd", LIBRARIES)
     from kchaos.etcd.cluster.backends import cluster_of
     from kchaos.etcd_campaigns.real.schedule import random_schedule
 
-    count = int(options["members"])
+    count = int(options.members)
     programs = _programs(options)
-    kinds = _kinds(options["faults"], count, bool(programs))
-    chaos_s = _seconds(options["budget"] or (UPGRADE_BUDGET if programs else BUDGET))
-    if options["rate"] is not None and not math.isfinite(options["rate"]):
-        raise InvalidScenario(
-            f"--rate {options['rate']} is not a rate", hint="write operations per second, such as 500"
-        )
+    kinds = _kinds(options.faults, count, bool(programs))
+    chaos_s = _seconds(options.budget or (UPGRADE_BUDGET if programs else BUDGET))
+    if options.rate is not None and not math.isfinite(options.rate):
+        raise InvalidScenario(f"--rate {options.rate} is not a rate", hint="write operations per second, such as 500")
     members = tuple(f"m{n}" for n in range(1, count + 1))
     scenario = Scenario(
         name=SYSTEM,
         system=SYSTEM,
-        seed=options["seed"],
-        topology={"backend": options["backend"], "members": list(members)},
+        seed=options.seed,
+        topology={"backend": options.backend, "members": list(members)},
         inputs={
             "faults": [kind.name for kind in kinds],
-            "named": names_faults(options["faults"]),
-            "clients": options["clients"],
-            "rate": options["rate"],
+            "named": names_faults(options.faults),
+            "clients": options.clients,
+            "rate": options.rate,
             "command": command_line(),
         },
-        steps=random_schedule(options["seed"], kinds, members, chaos_s, tuple(programs)),
+        steps=random_schedule(options.seed, kinds, members, chaos_s, tuple(programs)),
         budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=SETTLE_S),
     )
-    out: Path = options["reporting"].folder
-    first = {name: options[name] for name in ("image", "binary")}
+    out: Path = options.reporting.folder
+    first = {"image": options.image, "binary": options.binary}
     if programs:
-        first["binary" if options["backend"] == "process" else "image"] = programs.pop(next(iter(programs)))
+        first["binary" if options.backend == "process" else "image"] = programs.pop(next(iter(programs)))
     setup = Setup(programs, short_logs=bool(programs) or any(kind.operation for kind in kinds))
-    cluster = cluster_of(options["backend"], count, setup=setup, **first)
+    cluster = cluster_of(options.backend, count, setup=setup, **first)
     with claimed(out):
         refuse_foreign(out)
-        with published(options, SYSTEM, scenario.inputs["command"]) as publisher:
+        with published(options.dashboard, SYSTEM, scenario.inputs["command"]) as publisher:
             news = None
             if publisher is not None:
                 from kchaos.dashboard.runs.of_etcd import EtcdPublisher
@@ -117,13 +116,15 @@ def etcd(options: dict[str, Any]) -> int:
             return _run(cluster, scenario, out, options, news)
 
 
-def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any], news: EtcdPublisher | None) -> int:
+def _run(
+    cluster: Cluster, scenario: Scenario, out: Path, options: EtcdCommandOptions, news: EtcdPublisher | None
+) -> int:
     """Start the cluster, run a scenario, then save, check and report the run. Return the exit code."""
     from kchaos.etcd_campaigns.real.driver import Failed, Interrupted, Load, drive
 
     errors = Console(stderr=True)
     kinds = tuple(scenario.inputs["faults"])
-    line = _Statistics(errors, options["quiet"])
+    line = _Statistics(errors, options.quiet)
     try:
         line("starting the cluster")
         cluster.start()
@@ -134,7 +135,7 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
             run = drive(
                 cluster,
                 scenario,
-                Load(options["clients"], options["rate"]),
+                Load(options.clients, options.rate),
                 line,
                 {**upgrades, "python": platform.python_version()},
                 news.on_entry if news is not None else None,
@@ -142,7 +143,7 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
         except Interrupted as stop:
             line.stop()
             where = saved_run(stop.run, out, errors)
-            if options["keep"]:
+            if options.keep:
                 _keep_logs(cluster, where.parent, errors)
             _finish(stop.run, where, options, kinds, None)
             kept = f"was recorded so far is in {where}; `kchaos etcd check {where}` checks it"
@@ -162,7 +163,7 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
         line.stop()
         where = saved_run(run, out, errors)  # save first, so that the run survives a failure while checking
         result, code = _finish(run, where, options, kinds, news)
-        if options["keep"] or result.exit_code == ExitCode.VIOLATION or _unfinished(run):
+        if options.keep or result.exit_code == ExitCode.VIOLATION or _unfinished(run):
             _keep_logs(cluster, where.parent, errors)
     finally:
         line.stop()
@@ -237,18 +238,18 @@ def check(file: Path, reporting: Reporting, as_json: bool, quiet: bool) -> int:
     return conclude(result, page, reporting.folder, as_json, quiet, reporting)
 
 
-def _programs(options: dict[str, Any]) -> dict[str, str]:
+def _programs(options: EtcdCommandOptions) -> dict[str, str]:
     """Return the binary or image of each version that --upgrade names."""
     from kchaos.etcd_campaigns.real.upgrade_plan import programs
 
-    if options["upgrade"] is None:
+    if options.upgrade is None:
         return {}
-    for name in ("binary", "image"):
-        if options[name] is not None:
+    for name, given in (("binary", options.binary), ("image", options.image)):
+        if given is not None:
             raise InvalidScenario(
-                f"--upgrade and --{name} both say which etcd runs", hint=f"write --upgrade {options[name]}..NEWER"
+                f"--upgrade and --{name} both say which etcd runs", hint=f"write --upgrade {given}..NEWER"
             )
-    return programs(options["upgrade"], options["backend"])
+    return programs(options.upgrade, options.backend)
 
 
 def _kinds(names: str | None, members: int, upgrading: bool) -> tuple[Any, ...]:
@@ -289,13 +290,13 @@ def _judged(run: Run, saved: str, kinds: tuple[str, ...]) -> tuple[EtcdResult, s
 
 @gc_paused()
 def _finish(
-    run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ...], news: EtcdPublisher | None
+    run: Run, saved: Path, options: EtcdCommandOptions, kinds: tuple[str, ...], news: EtcdPublisher | None
 ) -> tuple[EtcdResult, int]:
     """Check a saved run, write its result and reports next to it, and print. Return the result and the exit code."""
     if news is not None:
         news.checking()
     result, page = _judged(run, str(saved), kinds)
-    code = conclude(result, page, saved.parent, options["as_json"], options["quiet"], options["reporting"])
+    code = conclude(result, page, saved.parent, options.as_json, options.quiet, options.reporting)
     if news is not None:
         news.conclude(result, page)
     return result, code

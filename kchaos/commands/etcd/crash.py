@@ -38,18 +38,24 @@ def crash(points: int | None, binary: str, seed: int, reporting: Reporting, as_j
     strace.require()
     require_extra("etcd", ("psutil",))
     program, version = binaries.etcd(binary)
-    return finish(partial(_run, program, version, points, seed), verdict_line, report, reporting, as_json, quiet)
+    signals: list[KeyboardInterrupt] = []
+    run = partial(_run, program, version, points, seed, signals)
+    return finish(run, signals, verdict_line, report, reporting, as_json, quiet)
 
 
 def finish(
     run: Callable[[Callable[[str], None]], tuple[R, Keep]],
+    signals: list[KeyboardInterrupt],
     verdict: Callable[[R], str],
     text: Callable[[R, Path | None], str],
     reporting: Reporting,
     as_json: bool,
     quiet: bool,
 ) -> int:
-    """Run a search with a line of progress, keep and print its result, and return the exit code."""
+    """Run a search with a line of progress, keep and print its result, and return the exit code.
+
+    The search adds a Ctrl-C to ``signals``, which is raised at the end.
+    """
     from kchaos.etcd_campaigns.power_cuts.real.keeping import keep
 
     out = reporting.folder
@@ -64,7 +70,6 @@ def finish(
             raise HarnessError(
                 f"the run's temporary files can't be used ({error}): free some space, or set TMPDIR to another folder"
             ) from error
-        signals: list[KeyboardInterrupt] = []
         with handling_signals(signals):  # they wait until the result is kept and printed
             try:
                 result, file = keep(result, kept, out)
@@ -81,7 +86,12 @@ def finish(
 
 
 def _run(
-    program: str, version: str, points: int | None, seed: int, progress: Callable[[str], None]
+    program: str,
+    version: str,
+    points: int | None,
+    seed: int,
+    signals: list[KeyboardInterrupt],
+    progress: Callable[[str], None],
 ) -> tuple[CrashResult, Keep]:
     from kchaos.etcd_campaigns.power_cuts.real.keeping import with_disk
     from kchaos.etcd_campaigns.power_cuts.real.recorder import record_learner, record_single
@@ -91,7 +101,7 @@ def _run(
         recordings = [record_single(space, seed, progress, fill=points is None or points >= FILLS_FROM)]
         if points is None or points >= LEARNER_SHARE:
             recordings.append(record_learner(space, seed, progress))
-        result, cases = search(space, recordings, points, seed, progress)
+        result, cases = search(space, recordings, points, seed, progress, signals)
     return result, lambda finding, folder: with_disk(finding, cases[finding.root], program, folder)
 
 

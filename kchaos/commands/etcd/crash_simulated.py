@@ -62,7 +62,4 @@ def crash(
 
         return search.result(interrupted=bool(signals)), keep
 
-    code = finish(run, verdict_line, report, reporting, as_json, quiet)
-    if signals:
-        raise signals[0]
-    return code
+    return finish(run, signals, verdict_line, report, reporting, as_json, quiet)

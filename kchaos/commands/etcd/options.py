@@ -111,8 +111,9 @@ def etcd(**options: Any) -> int:
             what = "a real etcd: leave it out" if simulated else "the simulated etcd: add --backend simulated"
             raise click.UsageError(f"--{name.replace('_', '-')} is for {what}")
     from kchaos.commands.etcd.command import etcd as do
+    from kchaos.commands.shared.option_values import EtcdCommandOptions
 
-    return do(options)
+    return do(EtcdCommandOptions(**options))
 
 
 @etcd.command()
@@ -128,8 +129,9 @@ def etcd(**options: Any) -> int:
 def check(**options: Any) -> int:
     """Check a saved run again: etcd.run.jsonl, or the cluster.run.jsonl of `kchaos run --store etcd`."""
     from kchaos.commands.etcd.command import check as do
+    from kchaos.commands.shared.option_values import EtcdCommandOptions
 
-    return do(**options)
+    return do(**EtcdCommandOptions(**options))
 
 
 etcd.add_command(auth)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -22,6 +22,7 @@ from kchaos.commands.etcd.output import (
     saved_run,
 )
 from kchaos.commands.etcd.wal import contents
+from kchaos.commands.shared.option_values import EtcdCommandOptions
 from kchaos.commands.shared.printing import warn
 from kchaos.commands.shared.progress import ProgressLine
 from kchaos.errors import HarnessError, InvalidScenario, Location
@@ -48,25 +49,25 @@ __all__ = ["catalog", "replay", "shrink", "simulate"]
 BUDGET = "200"
 
 
-def simulate(options: Mapping[str, Any]) -> int:
+def simulate(options: EtcdCommandOptions) -> int:
     """Search for a violation, and shrink and save the first. Return the exit code."""
-    check_size(options["members"])
-    kinds, budget = _kinds(options["faults"], options["members"]), BudgetOption.of(options["budget"] or BUDGET)
-    image, version, inputs = None, options["etcd_version"] or Spec().version, {}
-    if options["data_dir"] is not None:
-        found, version = contents(options["data_dir"], None, options["etcd_version"])
-        image, inputs = prepared(found), {"data_dir": str(options["data_dir"].resolve())}
-    topology = {"members": list(named(options["members"])), "version": version}
-    base = Scenario(name="etcd", system=RAFT, seed=options["seed"], topology=topology, inputs=inputs)
+    check_size(options.members)
+    kinds, budget = _kinds(options.faults, options.members), BudgetOption.of(options.budget or BUDGET)
+    image, version, inputs = None, options.etcd_version or Spec().version, {}
+    if options.data_dir is not None:
+        found, version = contents(options.data_dir, None, options.etcd_version)
+        image, inputs = prepared(found), {"data_dir": str(options.data_dir.resolve())}
+    topology = {"members": list(named(options.members)), "version": version}
+    base = Scenario(name="etcd", system=RAFT, seed=options.seed, topology=topology, inputs=inputs)
     check(Spec(version=version))
-    out: Path = options["reporting"].folder
+    out: Path = options.reporting.folder
     errors = Console(stderr=True)
     # A signal waits for the end of the example, so that the counts and the saved run belong together.
     signals: list[KeyboardInterrupt] = []
     with claimed(out), handling_signals(signals):
         refuse_foreign(out)
         search = Search(image)
-        with ProgressLine(errors, options["quiet"]) as say:
+        with ProgressLine(errors, options.quiet) as say:
             failed = search.run(
                 scenarios(base, kinds),
                 budget,
@@ -82,12 +83,12 @@ def simulate(options: Mapping[str, Any]) -> int:
                 shown, smallest = example(small.scenario, image), small.finished
         saved = saved_run(shown.run, out, errors)
         path = _save_scenario(shown, saved.parent, errors) if failed else ""
-        one = replace(results.of_run(shown.run, command_line(), str(saved)), seed=options["seed"])
-        names = [kind.name for kind in applicable(kinds, options["members"])]
+        one = replace(results.of_run(shown.run, command_line(), str(saved)), seed=options.seed)
+        names = [kind.name for kind in applicable(kinds, options.members)]
         ending = results.Ending(shown, path, smallest, bool(signals))
-        result = results.of_search(search, one, ending, names, names_faults(options["faults"]))
+        result = results.of_search(search, one, ending, names, names_faults(options.faults))
         page = page_of(result, shown.run)
-        code = conclude(result, page, saved.parent, options["as_json"], options["quiet"], options["reporting"])
+        code = conclude(result, page, saved.parent, options.as_json, options.quiet, options.reporting)
     if signals:
         raise signals[0]
     return code

@@ -5,10 +5,9 @@ from __future__ import annotations
 import os
 import shlex
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import Any
 
 import click
 from msgspec.structs import replace
@@ -16,8 +15,9 @@ from rich.console import Console
 
 from kchaos.commands.operator.files import claim_out, folder_of, print_result, write_all
 from kchaos.commands.shared.dashboard import published
+from kchaos.commands.shared.option_values import OperatorOptions
 from kchaos.commands.shared.progress import ProgressLine
-from kchaos.commands.shared.reporting import Reporting, verdict_text
+from kchaos.commands.shared.reporting import verdict_text
 from kchaos.errors import InvalidScenario
 from kchaos.harness.system.output import terminal_safe
 from kchaos.harness.system.signals import handling_signals
@@ -32,33 +32,37 @@ from kchaos.reports.summaries import of_result
 from kchaos.up.webhooks.hosts import read_reach
 
 
-def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
+def operator(command: Sequence[str], options: OperatorOptions) -> int:
     """Run `kchaos operator` and return the exit code. Raises KchaosError."""
     if not command:
         hint = "write for example kchaos operator --crds config/crd --sample config/samples -- bin/manager"
         raise InvalidScenario("the controller's command is missing", hint=hint)
-    reporting: Reporting = options["reporting"]
-    chosen = Options.of(*(options[name] for name in ("faults", "budget", "patience", "repeats", "jobs")))
-    read_reach(options["webhook"], (), calls=True)
+    reporting = options.reporting
+    chosen = Options.of(options.faults, options.budget, options.patience, options.repeats, options.jobs)
+    read_reach(options.webhook, (), calls=True)
     console, out, formats = Console(stderr=True), reporting.out, reporting.formats
-    named = ("crds", "samples", "then", "ready", "roles", "account", "config", "namespace")
     setup = read_setup(
         command,
-        **{name: options[name] for name in named},
-        webhooks=options["webhook"],
-        warn=lambda text: None if options["quiet"] else _say(console, f"note: {text}"),
+        crds=options.crds,
+        samples=options.samples,
+        then=options.then,
+        ready=options.ready,
+        roles=options.roles,
+        account=options.account,
+        config=options.config,
+        namespace=options.namespace,
+        webhooks=options.webhook,
+        warn=lambda text: None if options.quiet else _say(console, f"note: {text}"),
     )
-    setup = replace(setup, nodes=options["nodes"], webhooks=tuple(options["webhook"]), network=options["network"])
+    setup = replace(setup, nodes=options.nodes, webhooks=tuple(options.webhook), network=options.network)
     reporting.usual_folder = folder_of(setup, None)
     reporting.prepare()
     line = (
-        SecretRedactor(CampaignOutcome(setup)).text(shlex.join(["kchaos", *sys.argv[1:]]))
-        if options["dashboard"]
-        else ""
+        SecretRedactor(CampaignOutcome(setup)).text(shlex.join(["kchaos", *sys.argv[1:]])) if options.dashboard else ""
     )
-    with claim_out(setup, out, formats), published(options, setup.name, line) as publisher:
+    with claim_out(setup, out, formats), published(options.dashboard, setup.name, line) as publisher:
         news = None
-        with _listening(console, options["quiet"]) as listener:
+        with _listening(console, options.quiet) as listener:
             if publisher is not None:
                 from kchaos.dashboard.runs.of_operator import OperatorPublisher
 
@@ -67,7 +71,7 @@ def operator(command: Sequence[str], options: Mapping[str, Any]) -> int:
         with handling_signals([]):  # a second Ctrl-C must not cost the files
             result, written = write_all(outcome, reporting.fail_on, out, formats, reporting.baseline)
             reporting.concluded()
-        print_result(result, written, options["as_json"], options["quiet"])
+        print_result(result, written, options.as_json, options.quiet)
         if reporting.baseline is not None:
             _say(console, verdict_text(of_result("operator", result)))
         if news is not None:

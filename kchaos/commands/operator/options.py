@@ -87,5 +87,6 @@ def operator(command: tuple[str, ...], **options: Any) -> int:
     Exit codes: 0 pass, 1 a finding, 2 wrong usage or input, 3 unknown, 4 kchaos could not run.
     """
     from kchaos.commands.operator.command import operator as do
+    from kchaos.commands.shared.option_values import OperatorOptions
 
-    return do(command, options)
+    return do(command, OperatorOptions(**options))

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 import click
 
+from kchaos.commands.shared.option_values import RbacOptions
 from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace, read_paths
 from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.clients.kubeconfig import choose, is_kubeconfig
@@ -55,9 +56,9 @@ def show(as_json: bool, document: Mapping[str, Any], lines: Iterable[str]) -> No
     click.echo(json.dumps(document, indent=2) if as_json else "\n".join(terminal_safe(line) for line in lines))
 
 
-def inputs_of(paths: Sequence[str], options: Mapping[str, Any]) -> Inputs:
+def inputs_of(paths: Sequence[str], options: RbacOptions) -> Inputs:
     """Return the inputs. Only a command with ``logs`` among its options takes records. Raises InvalidScenario."""
-    namespace = "default" if options["namespace"] is None else options["namespace"]
+    namespace = "default" if options.namespace is None else options.namespace
     check_namespace(namespace)
     found: dict[str, list[str]] = {"manifests": [], "kubeconfig": [], "log": [], "run": []}
     for path in paths:
@@ -65,22 +66,20 @@ def inputs_of(paths: Sequence[str], options: Mapping[str, Any]) -> Inputs:
         if kind in ("log", "run") and "logs" not in options:
             hint = "give manifests or a kubeconfig; `kchaos rbac least-privilege` reads what a run did"
             raise InvalidScenario("it has requests, and no roles", location=Location(path), hint=hint)
-    if not paths and not options.get("logs") and options["kubeconfig"] is None and options["context"] is None:
+    if not paths and not options.logs and options.kubeconfig is None and options.context is None:
         hint = "give manifests as PATH, or a cluster with --kubeconfig FILE or --context NAME"
         raise InvalidScenario("nothing to read", hint=hint)
-    beside = options.get("beside", ())
-    chart_options = [FLAGS[name] for name in given_options(options) if name in ("values", "sets", "release_name")]
+    beside = options.beside
+    chart_options = [FLAGS[name] for name in given_options(vars(options)) if name in ("values", "sets", "release_name")]
     check_chart_options(chart_options, (*found["manifests"], *beside))
-    helm = HelmOptions(
-        options["values"], options["sets"], namespace, options["release_name"], flags=("--include-crds",)
-    )
+    helm = HelmOptions(options.values, options.sets, namespace, options.release_name, flags=("--include-crds",))
     return Inputs(
         found["manifests"],
         read_paths(found["manifests"], helm),
         read_paths(beside, helm),
-        _client([*map(Path, found["kubeconfig"]), *filter(None, [options["kubeconfig"]])], options),
+        _client([*map(Path, found["kubeconfig"]), *filter(None, [options.kubeconfig])], options),
         namespace,
-        list(dict.fromkeys([*map(Path, found["log"]), *options.get("logs", ())])),
+        list(dict.fromkeys([*map(Path, found["log"]), *options.logs])),
         list(map(Path, found["run"])),
     )
 
@@ -97,8 +96,8 @@ def _kind_of(path: str) -> str:
     return "kubeconfig" if line and is_kubeconfig(Path(path)) else "manifests"
 
 
-def _client(files: Sequence[Path], options: Mapping[str, Any]) -> Client | None:
-    context = options["context"]
+def _client(files: Sequence[Path], options: RbacOptions) -> Client | None:
+    context = options.context
     if len(files) > 1:
         raise InvalidScenario(f"{files[0]} and {files[1]} are both kubeconfigs", hint="ask one cluster at a time")
     if context == "":

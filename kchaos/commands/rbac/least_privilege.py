@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from kchaos.commands.rbac.inputs import Inputs, chosen, inputs_of, show, subject_named, warn
+from kchaos.commands.shared.option_values import RbacOptions
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.inputs.settings.read import settings_for
 from kchaos.engine.request import RunRequest
@@ -37,16 +37,16 @@ _HOW = (
 )
 
 
-def least_privilege(paths: Sequence[str], options: Mapping[str, Any]) -> int:
+def least_privilege(paths: Sequence[str], options: RbacOptions) -> int:
     """Print the roles, and return the exit code. Raises KchaosError."""
     inputs = inputs_of(paths, options)
     recorded = bool(inputs.logs or inputs.runs)
-    if recorded and options["install"]:
+    if recorded and options.install:
         raise InvalidScenario("--install and a log are two different runs", hint="leave one out")
-    for name in ("config", "topology") if recorded or options["install"] else ():
-        if options[name] is not None:
+    for name in ("config", "topology") if recorded or options.install else ():
+        if getattr(options, name) is not None:
             raise InvalidScenario(f"--{name} is for a simulated run", hint="leave it out, or give only manifests")
-    if options["include_refused"] and not recorded:
+    if options.include_refused and not recorded:
         raise InvalidScenario("--include-refused is for a log or a saved run", hint="leave it out")
     if not recorded and not inputs.texts:
         hint = "add --audit-log FILE, or manifests as PATH"
@@ -55,11 +55,11 @@ def least_privilege(paths: Sequence[str], options: Mapping[str, Any]) -> int:
     if recorded:
         answer = _from_records(inputs, read.policy, options)
     else:
-        answer = _for_installer(inputs, read, options) if options["install"] else _simulated(inputs, read, options)
+        answer = _for_installer(inputs, read, options) if options.install else _simulated(inputs, read, options)
     gaps = [gap for one in answer.proposals for gap in one.usage.gaps]
     for gap in gaps:
         warn(gap)
-    show(options["as_json"], document(answer), lines(answer))
+    show(options.as_json, document(answer), lines(answer))
     return int(ExitCode.UNKNOWN if gaps else ExitCode.PASS)
 
 
@@ -68,7 +68,7 @@ def _replayed(usage: Usage, before: Policy, policy: Policy) -> Proposal:
     return propose(usage, replay.pruned(smallest(usage, before)), replay.refused, policy)
 
 
-def _from_records(inputs: Inputs, policy: Policy, options: Mapping[str, Any]) -> Answer:
+def _from_records(inputs: Inputs, policy: Policy, options: RbacOptions) -> Answer:
     runs = [record.load(path) for path in inputs.runs]
     notes = []
     for scenario in (run.header.scenario for run in runs if "objects" in run.header.scenario.get("inputs", {})):
@@ -77,13 +77,13 @@ def _from_records(inputs: Inputs, policy: Policy, options: Mapping[str, Any]) ->
             policy = policy.having([*system.context, *system.objects])
         if system.assumptions.calls and any(one.account.namespace == "kube-system" for one in policy.workloads):
             notes.append("A saved run leaves out the accounts of kube-system: give the manifests instead.")
-    recording = Recording(policy, options["include_refused"])
+    recording = Recording(policy, options.include_refused)
     for stream in (*(events(path, warn) for path in inputs.logs), *map(run_events, runs)):
         for event in stream:
             recording.add(event)
     active = [subject for subject, _ in recording.requests.most_common()]
     names = ", ".join(map(str, (*inputs.logs, *inputs.runs)))
-    subjects = chosen(options["subjects"], active, f"made no request in {names}")
+    subjects = chosen(options.subjects, active, f"made no request in {names}")
     if not subjects:
         subjects = _ordinary(active, recording.masters, policy, bool(inputs.texts), names)
     proposals = [_replayed(recording.usage(subject), policy, policy) for subject in subjects]
@@ -107,8 +107,8 @@ def _ordinary(active: list[Subject], masters: set[Subject], policy: Policy, file
     return found
 
 
-def _simulated(inputs: Inputs, read: Read, options: Mapping[str, Any]) -> Answer:
-    policy, settings = read.policy, settings_for(options["config"], inputs.paths)
+def _simulated(inputs: Inputs, read: Read, options: RbacOptions) -> Answer:
+    policy, settings = read.policy, settings_for(options.config, inputs.paths)
     objects = [one.obj for one in read.manifests if is_installed(one.obj)]
     usages = {one.subject: one for one in stated_calls(policy, objects, settings)}
     own = {id(obj) for obj in objects}
@@ -119,15 +119,15 @@ def _simulated(inputs: Inputs, read: Read, options: Mapping[str, Any]) -> Answer
     silent = [f"{one.namespace}/{one.name}" for one in running if one not in usages]
     unknown = f"No container runs in a simulation, and nothing says what the pods of {listed(silent, 6)} ask for."
     if not usages:
-        if options["subjects"]:  # an installer's role would be far too large for a program or a person
+        if options.subjects:  # an installer's role would be far too large for a program or a person
             hint = f"{_HOW} If it is to install these files, add --install."
-            raise InvalidScenario(f"--as {options['subjects'][0]}: nothing says what it asks for", hint=hint)
+            raise InvalidScenario(f"--as {options.subjects[0]}: nothing says what it asks for", hint=hint)
         if silent:
             warn("nothing says what the pods ask the API server for, so this is the role of whoever installs them")
         notes = [f"{unknown} So this is NOT their role, but that of whoever installs them.", _HOW] if silent else []
         return _for_installer(inputs, read, options)._replace(notes=notes, silent=silent)
-    subjects = chosen(options["subjects"], usages, "runs no workload that has `calls` in kchaos.yaml")
-    nodes = choose_nodes(NodeOptions(topology=options["topology"], flags=True))
+    subjects = chosen(options.subjects, usages, "runs no workload that has `calls` in kchaos.yaml")
+    nodes = choose_nodes(NodeOptions(topology=options.topology, flags=True))
     version = settings.kubernetes or DEFAULT
     simulation = Simulation(
         RunRequest(inputs.texts, nodes, settings, inputs.beside, kubernetes=version, namespace=inputs.namespace)
@@ -139,12 +139,12 @@ def _simulated(inputs: Inputs, read: Read, options: Mapping[str, Any]) -> Answer
     return Answer("simulated", ", ".join(inputs.paths), policy, proposals, notes, [], silent)
 
 
-def _for_installer(inputs: Inputs, read: Read, options: Mapping[str, Any]) -> Answer:
-    if len(options["subjects"]) > 1:
+def _for_installer(inputs: Inputs, read: Read, options: RbacOptions) -> Answer:
+    if len(options.subjects) > 1:
         raise InvalidScenario("there is only one installer", hint="give --as once")
     first: list[Obj] = []
-    if options["subjects"]:
-        subject = subject_named(options["subjects"][0])
+    if options.subjects:
+        subject = subject_named(options.subjects[0])
     else:
         name = re.sub("[^a-z0-9]+", "-", output_name(tuple(inputs.paths)).lower())[:40].strip("-")
         subject = Subject(ACCOUNT, f"{name or 'app'}-installer", inputs.namespace)

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from kchaos.commands.shared.application_options import CHART, TOPOLOGY
 from kchaos.commands.shared.options import PATH, Decorator, together
 from kchaos.commands.shared.reporting_options import reporting_options
+
+if TYPE_CHECKING:
+    from kchaos.commands.shared.reporting import Reporting
 
 _inputs = together(
     click.option("--kubeconfig", type=PATH, metavar="FILE", help="Read this cluster. kchaos only sends GET to it."),
@@ -54,8 +57,9 @@ def who_can(verb: str, resource: str, words: tuple[str, ...], **options: Any) ->
     Exit codes: 0 answered, 2 wrong usage, 4 the cluster can't be read.
     """
     from kchaos.commands.rbac.command import who_can as do
+    from kchaos.commands.shared.option_values import RbacOptions
 
-    return do(verb, resource, words, options)
+    return do(verb, resource, words, RbacOptions(**options))
 
 
 @rbac.command()
@@ -65,7 +69,7 @@ def who_can(verb: str, resource: str, words: tuple[str, ...], **options: Any) ->
 @_namespace
 @_inputs
 @reporting_options("rbac escalations")
-def escalations(paths: tuple[str, ...], **options: Any) -> int:
+def escalations(paths: tuple[str, ...], reporting: Reporting, **options: Any) -> int:
     """Find the ways by which a subject gains rights that it lacks, and the rules to remove.
 
     \b
@@ -73,8 +77,9 @@ def escalations(paths: tuple[str, ...], **options: Any) -> int:
     input is unknown, 4 the cluster can't be read.
     """
     from kchaos.commands.rbac.command import escalations as do
+    from kchaos.commands.shared.option_values import RbacOptions
 
-    return do(paths, options)
+    return do(paths, reporting, RbacOptions(**options))
 
 
 @rbac.command("least-privilege")
@@ -105,5 +110,6 @@ def least_privilege(paths: tuple[str, ...], **options: Any) -> int:
     Exit codes: 0 the roles are tested, 2 wrong usage, 3 they may be too small, 4 the cluster can't be read.
     """
     from kchaos.commands.rbac.least_privilege import least_privilege as do
+    from kchaos.commands.shared.option_values import RbacOptions
 
-    return do(paths, options)
+    return do(paths, RbacOptions(**options))

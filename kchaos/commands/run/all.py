@@ -82,7 +82,7 @@ def run_each(options: RunOptions, planned: Sequence[Planned], conclude: Conclude
     interrupts: list[KeyboardInterrupt] = []
     command, news = encodable(command_line()), None
     with (
-        published(vars(options), f"all in {output_name(options.paths)}", command) as publisher,
+        published(options.dashboard, f"all in {output_name(options.paths)}", command) as publisher,
         handling_signals(interrupts),  # the runs are told to stop, and what they know is written
     ):
         if publisher is not None:

@@ -50,9 +50,9 @@ def run(options: RunOptions) -> int:
 
             place = options.out or Path(FOLDER) / f"{title}-on-etcd"
             check_writable(place, errors)
-            with published(vars(options), f"{title} on etcd", job.question.command) as publisher:
+            with published(options.dashboard, f"{title} on etcd", job.question.command) as publisher:
                 return run_on_etcd(job.question, options, job.formats, place, publisher)
-        with published(vars(options), title, job.question.command) as publisher:
+        with published(options.dashboard, title, job.question.command) as publisher:
             if options.sweep in ("writes", "stale"):
                 from kchaos.commands.run.write_sweep import writes
 

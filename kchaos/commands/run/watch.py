@@ -181,7 +181,7 @@ def _run(order: _Order, send: Send) -> None:
         send(_Read(list(_further_inputs(job.question))))
         question = job.question._replace(corpus=[*order.first, *job.question.corpus], smaller=False)
         job = job._replace(question=question, corpus=None)
-        with published(vars(options), output_name(options.paths), job.question.command, CUT_SHORT) as publisher:
+        with published(options.dashboard, output_name(options.paths), job.question.command, CUT_SHORT) as publisher:
             job = with_news(job, publisher)
             searched = search(job, errors)
             if searched.stopped.early:

@@ -59,13 +59,12 @@ def writes(question: RunRequest, options: RunOptions, publisher: Publisher | Non
     midway = Midway(Variants(system, booted, question.seed))
     rows: list[dict[str, Any]] = []
     began, ran, cut = time.monotonic(), 0, False
-    bar = Console(stderr=True)
     planned, news = operations(system, booted, names), None
     if publisher is not None:
         from kchaos.dashboard.runs.of_many import SweepPublisher
 
         news = SweepPublisher(publisher, len(planned), SWEEPS[kind].noun)
-    with ProgressLine(bar, options.quiet) as progress:
+    with ProgressLine(Console(stderr=True), options.quiet) as progress:
         for operation in planned:
             found: list[CaseResult] = []
             for one in sweep_writes(

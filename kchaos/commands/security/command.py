@@ -14,6 +14,7 @@ from rich.console import Console
 
 from kchaos.commands.shared.extras import require_extra
 from kchaos.commands.shared.printing import warn
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.commands.shared.reporting import Reporting
 from kchaos.engine.modes.on_etcd.options import EtcdOptions, chosen_options
 from kchaos.errors import InvalidScenario
@@ -46,11 +47,17 @@ def security(
     etcd = _etcd(store)
     steps = steps or (STEPS_ON_ETCD if etcd else SecurityMachine.steps)
     seldom_collect()
-    with connected(workers, partial(warn, Console(stderr=True))) if workers is not None else nullcontext() as pool:
-        result = explore(SecurityMachine, steps, seed, etcd, pool=pool)
+    errors, signals = Console(stderr=True), list[KeyboardInterrupt]()
+    with (
+        connected(workers, partial(warn, errors)) if workers is not None else nullcontext() as pool,
+        ProgressLine(errors, quiet=False) as progress,
+    ):
+        result = explore(SecurityMachine, steps, seed, etcd, pool=pool, progress=progress, interrupts=signals)
     if not as_json:
         click.echo("\n".join(describe(result)))
     try:
+        if signals:
+            raise signals[0]
         own = _check_etcd(steps, seed, etcd, as_json) if etcd else None
     except KeyboardInterrupt:
         if result.failure:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from rich.console import Console
 from rich.text import Text
@@ -18,11 +18,9 @@ if TYPE_CHECKING:
     from kchaos.dashboard.runs.publisher import Publisher
 
 
-def published(
-    options: Mapping[str, Any], title: str, command: str, if_killed: str = ""
-) -> AbstractContextManager[Publisher | None]:
+def published(wanted: bool, title: str, command: str, if_killed: str = "") -> AbstractContextManager[Publisher | None]:
     """Return what publishes a run, if that is wanted and a cluster runs."""
-    if not options["dashboard"]:
+    if not wanted:
         return nullcontext()
     from kchaos.dashboard.runs.sending import publishing
 

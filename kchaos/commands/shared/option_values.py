@@ -1,11 +1,15 @@
-"""The options of `kchaos run`, `replay` and `up`, as typed values. `kchaos.commands.shared` declares and describes them."""
+"""The options of the commands as typed values. Each command's ``options.py`` declares and describes them."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kchaos.harness.replay_command import DEFAULTS, FLAGS, given_options
+
+if TYPE_CHECKING:
+    from kchaos.commands.shared.reporting import Reporting
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -111,3 +115,77 @@ class ServeOptions(_WithEtcd):
     no_webhook_calls: bool
     api_only: bool
     as_json: bool
+
+
+@dataclass(frozen=True, kw_only=True)
+class EtcdCommandOptions:
+    """The command line of `kchaos etcd`."""
+
+    backend: str
+    members: int
+    binary: str | None
+    image: str | None
+    etcd_version: str | None
+    data_dir: Path | None
+    upgrade: str | None
+    faults: str | None
+    budget: str | None
+    seed: int
+    clients: int
+    rate: float | None
+    keep: bool
+    reporting: Reporting
+    dashboard: bool
+    as_json: bool
+    quiet: bool
+
+
+@dataclass(frozen=True, kw_only=True)
+class OperatorOptions:
+    """The command line of `kchaos operator`."""
+
+    crds: tuple[Path, ...]
+    samples: tuple[Path, ...]
+    then: Path | None
+    ready: tuple[str, ...]
+    roles: tuple[Path, ...]
+    account: str
+    config: Path | None
+    namespace: str
+    nodes: int
+    faults: str | None
+    budget: str | None
+    patience: str | None
+    repeats: int | None
+    jobs: int | None
+    network: str
+    webhook: tuple[str, ...]
+    reporting: Reporting
+    dashboard: bool
+    as_json: bool
+    quiet: bool
+
+
+@dataclass(frozen=True, kw_only=True)
+class RbacOptions:
+    """The command line of `kchaos rbac`. The defaults are for subcommands that lack an option."""
+
+    kubeconfig: Path | None
+    context: str | None
+    namespace: str | None
+    values: tuple[str, ...]
+    sets: tuple[str, ...]
+    release_name: str
+    as_json: bool
+    name: str | None = None
+    subresource: str | None = None
+    everywhere: bool = False
+    system: bool = False
+    subjects: tuple[str, ...] = ()
+    verbose: bool = False
+    logs: tuple[Path, ...] = ()
+    install: bool = False
+    include_refused: bool = False
+    config: Path | None = None
+    beside: tuple[str, ...] = ()
+    topology: Path | None = None

@@ -41,10 +41,11 @@ def check_auth(
     backend: str = "process",
     members: int = 1,
     progress: Callable[[str], None] = lambda _: None,
+    interrupts: list[KeyboardInterrupt] | None = None,
 ) -> AuthResult:
     """Start etcd, play random steps, and remove it again. Raises InvalidScenario or HarnessError."""
     with started(backend, members, binary, image) as bench:
-        return examine(bench, steps, seed, progress)
+        return examine(bench, steps, seed, progress, interrupts)
 
 
 @contextmanager
@@ -68,18 +69,34 @@ def started(backend: str, members: int, binary: str | None = None, image: str | 
             cluster.stop()
 
 
-def examine(bench: Bench, steps: int, seed: int, progress: Callable[[str], None] = lambda _: None) -> AuthResult:
-    """Search a running cluster, and shrink each mismatch."""
+def examine(
+    bench: Bench,
+    steps: int,
+    seed: int,
+    progress: Callable[[str], None] = lambda _: None,
+    interrupts: list[KeyboardInterrupt] | None = None,
+) -> AuthResult:
+    """Search a running cluster, and shrink each mismatch. With ``interrupts``, Ctrl-C is added to it, not raised."""
     search = Search(bench, steps, seed, progress)
-    search.run()
     version, findings, reasons = bench.cluster.versions["etcd"], [], []
-    for root, found in search.best.items():
-        progress(f"shrinking {root}")
-        if (small := shrink(bench, found)) is not None:
-            findings.append(_finding(small, search.seen[root], version))
-        elif root not in NOTES:
-            last = found.steps[-1].told(len(bench.members) > 1)
-            reasons.append(f"{root} did not show again when its steps were repeated ({last}: {found.message})")
+    unconfirmed = search.best
+    try:
+        search.run()
+        unconfirmed = dict(search.best)
+        for root, found in search.best.items():
+            progress(f"shrinking {root}")
+            if (small := shrink(bench, found)) is not None:
+                findings.append(_finding(small, search.seen[root], version))
+            elif root not in NOTES:
+                last = found.steps[-1].told(len(bench.members) > 1)
+                reasons.append(f"{root} did not show again when its steps were repeated ({last}: {found.message})")
+            del unconfirmed[root]
+    except KeyboardInterrupt as stop:
+        if interrupts is None:
+            raise
+        interrupts.append(stop)
+        reasons.append("interrupted")
+        reasons += [f"{root} was seen, but not repeated: {found.message}" for root, found in unconfirmed.items()]
     requests = {path: Requests(search.asked[path, True], search.asked[path, False]) for path in PATHS}
     if untried := [path for path, its in requests.items() if not (its.to_serve and its.to_refuse)]:
         reasons.append(f"not tried both with and without the right: {', '.join(untried)}; raise --steps")

@@ -23,7 +23,7 @@ from kchaos.operators.proxy.recording import Recording
 from kchaos.operators.proxy.stale_views import Views
 from kchaos.operators.result.moment import record_around
 from kchaos.operators.setup import Setup
-from kchaos.operators.trial import job as waits
+from kchaos.operators.trial import timeouts
 from kchaos.operators.trial.external_actors import ExternalActors
 from kchaos.operators.trial.fault_injector import FaultInjector
 from kchaos.operators.trial.job import Job, Linger
@@ -156,7 +156,7 @@ class _Trial:
         if job.reference is None:
             return await self._learn(index)
         disturbed = strikes.last_struck == index or any(one.operation == index and one.at for one in strikes.pending)
-        silence_s = job.pace.alert_s(index) if disturbed else waits.CALM_S
+        silence_s = job.pace.alert_s(index) if disturbed else timeouts.CALM_S
         ending = await self._quiet.wait(
             silence_s, lambda: strikes.active or self._is_right(), job.pace.doubt_s, strikes.has_done_enough
         )
@@ -167,9 +167,9 @@ class _Trial:
     async def _learn(self, index: int) -> Ending:
         """Wait for a silence that is clearly longer than any that the controller has broken."""
         if self._is_polling():
-            await self._quiet.wait(waits.LOOK_S, self._has_looked, self._job.patience_s)
-            return await self._quiet.wait(waits.LOOK_S, self._is_right, min(UNREADY_S, self._job.patience_s))
-        least_s = 0.0 if not index else waits.FIRST_LEARNING_S if index == 1 else waits.LEARNING_S
+            await self._quiet.wait(timeouts.LOOK_S, self._has_looked, self._job.patience_s)
+            return await self._quiet.wait(timeouts.LOOK_S, self._is_right, min(UNREADY_S, self._job.patience_s))
+        least_s = 0.0 if not index else timeouts.FIRST_LEARNING_S if index == 1 else timeouts.LEARNING_S
         if self._job.pace.never_pauses:
             least_s = 0.0
         silence_s = 0.0
@@ -178,8 +178,8 @@ class _Trial:
             pauses = [stage.longest_pause_s for stage in self._trace.stages[1:]]
             longest_s = max([*pauses, self._recording.longest_pause_s if index else 0.0])
             if index == 1 and silence_s and least_s and self._has_not_reacted():
-                least_s = waits.UNANSWERED_S
-            wanted_s = min(max(least_s, 1.2 * longest_s + 1), waits.LONGEST_LEARNING_S)
+                least_s = timeouts.UNANSWERED_S
+            wanted_s = min(max(least_s, 1.2 * longest_s + 1), timeouts.LONGEST_LEARNING_S)
             if wanted_s <= silence_s:
                 break
             silence_s = wanted_s
@@ -197,8 +197,8 @@ class _Trial:
 
     def _has_looked(self) -> bool:
         """Return whether it has read the samples since the last change, and has had the time to act."""
-        after = (call.t for call in self._reads_of_samples() if call.t > self._recording.changed_s + waits.CALM_S)
-        return self._recording.now() - next(after, float("inf")) > waits.LOOK_S
+        after = (call.t for call in self._reads_of_samples() if call.t > self._recording.changed_s + timeouts.CALM_S)
+        return self._recording.now() - next(after, float("inf")) > timeouts.LOOK_S
 
     def _has_not_reacted(self) -> bool:
         """Return whether a controller that reports a status has written nothing since the cluster's last change."""

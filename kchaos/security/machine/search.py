@@ -166,10 +166,13 @@ def explore(
     seconds: float | None = None,
     shrinks: int = SHRINKS,
     pool: Pool | None = None,
+    progress: Callable[[str], None] = lambda _: None,
+    interrupts: list[KeyboardInterrupt] | None = None,
 ) -> SecurityResult:
     """Run so many steps, or with ``seconds`` for so long. Raises HarnessError or InvalidScenario.
 
-    A ``pool`` is only for runs in memory, and does not affect their result.
+    A ``pool`` is only for runs in memory, and does not affect their result. With ``interrupts``, a Ctrl-C while a
+    failure is shrunk is added to that list, and the failure is returned as it was found.
     """
     if type(steps) is not int or steps < 1:
         raise InvalidScenario(f"steps is {steps!r}", hint="write a whole number, 1 or more")
@@ -179,6 +182,7 @@ def explore(
     with closing(SharedCluster(seed, etcd, most_steps)) as stage:
 
         def is_over() -> bool:
+            progress(f"{stage.steps:,} steps")
             return stage.steps >= most_steps or time.monotonic() > until_s
 
         try:
@@ -194,7 +198,14 @@ def explore(
             actions = stage.walk.actions
             stage.close()
             command = _command(seed, stage.steps + 1, etcd)
-            failure = _shrunk(actions, broken, etcd, shrinks, command)
+            progress("shrinking")
+            try:
+                failure = _shrunk(actions, broken, etcd, shrinks, command)
+            except KeyboardInterrupt as stop:
+                if interrupts is None:
+                    raise
+                interrupts.append(stop)
+                failure = _shrunk(actions, broken, etcd, 0, command)
 
     def count(name: str) -> Count:
         return Count(stage.tally[name, True], stage.tally[name, False])

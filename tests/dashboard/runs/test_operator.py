@@ -21,7 +21,7 @@ from kchaos.operators.campaign.outcome import CampaignOutcome, Proof, Tried
 from kchaos.operators.campaign.proof import case_of
 from kchaos.operators.campaign.runners import InProcessRunner
 from kchaos.operators.inputs.read import read_setup
-from kchaos.operators.trial import job
+from kchaos.operators.trial import timeouts
 from kchaos.operators.trial.process import Command
 from kchaos.up.state.replay import boot_replay
 from tests.dashboard.runs.conftest import files_on, kchaos, path_in
@@ -45,7 +45,7 @@ async def _never(_):
 def outcome_of_one_run(monkeypatch):
     """Return a run that creates and deletes a sample, with a problem in between."""
     for name in ("LEARNING_S", "FIRST_LEARNING_S", "UNANSWERED_S"):
-        monkeypatch.setattr(job, name, 0.5)
+        monkeypatch.setattr(timeouts, name, 0.5)
     Path("secrets.yaml").write_text(SECRETS, encoding="utf-8")
     crds = [MANIFESTS / "crd.yaml", Path("secrets.yaml")]
     setup = read_setup(COMMAND, crds=crds, samples=[MANIFESTS / "sample.yaml"], warn=print)

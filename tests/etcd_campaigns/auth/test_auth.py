@@ -146,3 +146,14 @@ def test_a_long_run_finds_exactly_the_known_defects_of_a_version(server: str, me
     known = {root for root, advisory in OF_AUTH.items() if first_fix(advisory, result.etcd_version)}
     known -= {"refused-txn-applied"} if members == 1 else set()
     assert ({one.root for one in result.findings}, result.failed, result.reasons) == (known, False, ())
+
+
+def test_ctrl_c_judges_the_steps_so_far(bench: Bench) -> None:
+    def progress(text: str) -> None:
+        if not text.startswith("0 of"):
+            raise KeyboardInterrupt
+
+    interrupts: list[KeyboardInterrupt] = []
+    result = examine(bench, 10_000, 0, progress, interrupts)
+    assert len(interrupts) == 1 and 0 < result.steps < 10_000
+    assert result.exit_code == 3 and result.reasons[0] == "interrupted"

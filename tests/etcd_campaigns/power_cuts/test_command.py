@@ -17,6 +17,7 @@ import psutil
 import pytest
 
 from kchaos.cli import run_cli
+from kchaos.etcd_campaigns.power_cuts.real import search
 
 Capture = pytest.CaptureFixture[str]
 real = pytest.mark.needs("etcd", "strace")
@@ -163,3 +164,21 @@ def test_refuses_files_that_the_trace_does_not_explain(capsys: Capture) -> None:
 def test_known_faults_are_found_until_fixed(binary: str, roots: set[str], others: bool, capsys: Capture) -> None:
     found = {one["root"] for one in result_of(capsys, "--binary", binary)["findings"]} - {INSTALLED}
     assert found >= roots if others else found == roots
+
+
+@real
+def test_ctrl_c_keeps_what_was_found(capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
+    simplest, found = search._simplest, []
+
+    def interrupted_after_a_failure(*given: Any) -> Any:
+        if found:
+            raise KeyboardInterrupt
+        found.extend(filter(None, [case := simplest(*given)]))
+        return case
+
+    monkeypatch.setattr(search, "_simplest", interrupted_after_a_failure)
+    monkeypatch.setattr(search, "MOST_THREADS", 1)
+    monkeypatch.setattr(search, "LEARNER_SHARE", 100)
+    assert run_cli(["etcd", "crash", "--points", "30"]) == 130
+    result = json.loads(Path(".kchaos/etcd-crash/run-1/result.json").read_bytes())
+    assert [*result["findings"], *result["notes"]] and "interruption" in result["incomplete"][-1]

@@ -39,9 +39,17 @@ class Case(NamedTuple):
 
 
 def search(
-    space: Workspace, recordings: Sequence[Recording], points: int | None, seed: int, progress: Callable[[str], None]
+    space: Workspace,
+    recordings: Sequence[Recording],
+    points: int | None,
+    seed: int,
+    progress: Callable[[str], None],
+    interrupts: list[KeyboardInterrupt] | None = None,
 ) -> tuple[CrashResult, dict[str, Case]]:
-    """Try this many power cuts, or all. Return the result, and the case that is shown for each root."""
+    """Try this many power cuts, or all. Return the result, and the case that is shown for each root.
+
+    With ``interrupts``, a Ctrl-C after the first failure is added to that list, and what was tried is judged.
+    """
     all_trials = [Trials(space, one, seed) for one in recordings]
     turns = [
         ((at + 1) * (LEARNER_SHARE - 1 if trials.recording.leaders else 1), trials, point)
@@ -49,7 +57,7 @@ def search(
         for at, point in enumerate(ordered(_usable(trials.recording), trials.recording.steps, random.Random(seed)))
     ]
     chosen = [(trials, point) for _, trials, point in sorted(turns, key=lambda one: one[0])[:points]]
-    tried, cases = _try_all(space, chosen, progress)
+    tried, cases = _try_all(space, chosen, progress, interrupts)
     shown: dict[str, Case] = {}
     for case in sorted(cases, key=lambda one: (one.point.state.loss != "nothing", one.point.moment.number)):
         shown.setdefault(case.root, case)
@@ -57,7 +65,8 @@ def search(
     findings = tuple(one for one in found if not one.assumption)
     incomplete = [f"the load ended early: {one.stopped_early}" for one in recordings if one.stopped_early]
     if len(tried) < len(chosen):
-        incomplete.append(f"{len(chosen) - len(tried):,} power cuts were left out after etcd hung {MOST_HANGS} times")
+        why = "an interruption" if interrupts else f"etcd hung {MOST_HANGS} times"
+        incomplete.append(f"{len(chosen) - len(tried):,} power cuts were left out after {why}")
     verdict = Verdict.FAIL if findings else Verdict.UNKNOWN if incomplete else Verdict.PASS
     result = CrashResult(
         verdict=verdict,
@@ -86,7 +95,10 @@ def _usable(recording: Recording) -> Sequence[Moment]:
 
 
 def _try_all(
-    space: Workspace, chosen: Sequence[tuple[Trials, Point]], progress: Callable[[str], None]
+    space: Workspace,
+    chosen: Sequence[tuple[Trials, Point]],
+    progress: Callable[[str], None],
+    interrupts: list[KeyboardInterrupt] | None,
 ) -> tuple[list[tuple[Trials, Point]], list[Case]]:
     tried: list[tuple[Trials, Point]] = []
     cases: list[Case] = []
@@ -107,10 +119,14 @@ def _try_all(
             for done in as_completed(running):
                 done.result()
                 progress(f"tried {len(tried):,} of {len(chosen):,} power cuts")
-        except BaseException:  # Ctrl-C included
+        except BaseException as stop:  # Ctrl-C included
+            so_far = list(tried), list(cases)  # members that are ended now would look like failures
             enough.set()
             space.closing.set()
-            raise
+            if not (isinstance(stop, KeyboardInterrupt) and interrupts is not None and so_far[1]):
+                raise
+            interrupts.append(stop)
+            return so_far
     return tried, cases
 
 
