@@ -104,7 +104,7 @@ def etcd(options: EtcdCommandOptions) -> int:
     if programs:
         first["binary" if options.backend == "process" else "image"] = programs.pop(next(iter(programs)))
     setup = Setup(programs, short_logs=bool(programs) or any(kind.operation for kind in kinds))
-    cluster = cluster_of(options.backend, count, setup=setup, **first)
+    cluster = cluster_of(options.backend, count, setup=setup, binary=first["binary"], image=first["image"])
     with claimed(out):
         refuse_foreign(out)
         with published(options.dashboard, SYSTEM, scenario.inputs["command"]) as publisher:

@@ -129,9 +129,8 @@ def etcd(**options: Any) -> int:
 def check(**options: Any) -> int:
     """Check a saved run again: etcd.run.jsonl, or the cluster.run.jsonl of `kchaos run --store etcd`."""
     from kchaos.commands.etcd.command import check as do
-    from kchaos.commands.shared.option_values import EtcdCommandOptions
 
-    return do(**EtcdCommandOptions(**options))
+    return do(**options)
 
 
 etcd.add_command(auth)

@@ -63,7 +63,7 @@ def inputs_of(paths: Sequence[str], options: RbacOptions) -> Inputs:
     found: dict[str, list[str]] = {"manifests": [], "kubeconfig": [], "log": [], "run": []}
     for path in paths:
         found[kind := _kind_of(path)].append(path)
-        if kind in ("log", "run") and "logs" not in options:
+        if kind in ("log", "run") and not options.takes_runs:
             hint = "give manifests or a kubeconfig; `kchaos rbac least-privilege` reads what a run did"
             raise InvalidScenario("it has requests, and no roles", location=Location(path), hint=hint)
     if not paths and not options.logs and options.kubeconfig is None and options.context is None:
@@ -109,7 +109,7 @@ def _client(files: Sequence[Path], options: RbacOptions) -> Client | None:
     except InvalidScenario as error:
         if context is None or not Path(context).exists():
             raise
-        instead = f"write --beside {context}" if "beside" in options else "give it as one more PATH"
+        instead = f"write --beside {context}" if options.takes_runs else "give it as one more PATH"
         text = f"--context names a context of a kubeconfig here, and {context} is a file or folder"
         raise InvalidScenario(text, hint=instead) from error
     return Client(access)

@@ -112,4 +112,4 @@ def least_privilege(paths: tuple[str, ...], **options: Any) -> int:
     from kchaos.commands.rbac.least_privilege import least_privilege as do
     from kchaos.commands.shared.option_values import RbacOptions
 
-    return do(paths, RbacOptions(**options))
+    return do(paths, RbacOptions(takes_runs=True, **options))

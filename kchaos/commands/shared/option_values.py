@@ -183,6 +183,8 @@ class RbacOptions:
     system: bool = False
     subjects: tuple[str, ...] = ()
     verbose: bool = False
+    takes_runs: bool = False
+    """Whether the subcommand reads audit logs and saved runs, and has --beside."""
     logs: tuple[Path, ...] = ()
     install: bool = False
     include_refused: bool = False

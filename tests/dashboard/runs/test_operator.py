@@ -22,6 +22,7 @@ from kchaos.operators.campaign.proof import case_of
 from kchaos.operators.campaign.runners import InProcessRunner
 from kchaos.operators.inputs.read import read_setup
 from kchaos.operators.trial import timeouts
+from kchaos.operators.trial.job import Job
 from kchaos.operators.trial.process import Command
 from kchaos.up.state.replay import boot_replay
 from tests.dashboard.runs.conftest import files_on, kchaos, path_in
@@ -50,7 +51,7 @@ def outcome_of_one_run(monkeypatch):
     crds = [MANIFESTS / "crd.yaml", Path("secrets.yaml")]
     setup = read_setup(COMMAND, crds=crds, samples=[MANIFESTS / "sample.yaml"], warn=print)
     operations = (*setup.operations[:2], next(one for one in setup.operations if one.verb == "delete"))
-    trace = asyncio.run(InProcessRunner(setup, Command(setup.command, setup.folder)).run(job.Job(operations), _never))
+    trace = asyncio.run(InProcessRunner(setup, Command(setup.command, setup.folder)).run(Job(operations), _never))
     problem = Problem(
         id="KC501",
         name="same-end",
