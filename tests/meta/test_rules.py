@@ -137,13 +137,13 @@ def test_modules_are_small() -> None:
 
 def test_no_import_cycles() -> None:
     """Imports inside functions count, those for type checking only in ``strict``. CycleError names a cycle."""
-    served, fleet = "kchaos.up", "kchaos.up.clusters"
-    strict = ("kchaos.dashboard", "kchaos.engine.modes.statemachine", served, fleet)
+    strict = ("kchaos.dashboard", "kchaos.engine.modes.statemachine", "kchaos.up")
     typed = grimp.build_graph("kchaos", cache_dir=None)
     graph = grimp.build_graph("kchaos", exclude_type_checking_imports=True, cache_dir=None)
     imported = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     for package in strict:
         for module in typed.find_descendants(package):
             imported[module] = typed.find_modules_directly_imported_by(module)
-    assert not typed.direct_import_exists(importer=served, imported=fleet, as_packages=True)
+    for part in typed.find_children("kchaos.up") - {"kchaos.up.clusters"}:
+        assert not typed.direct_import_exists(importer=part, imported="kchaos.up.clusters", as_packages=True), part
     assert "kchaos.models.cluster.simulated" in TopologicalSorter(imported).static_order()

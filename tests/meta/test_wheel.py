@@ -15,10 +15,7 @@ from tests.support import ROOT
 
 TOPS = ("kchaos", "models", "properties", "fixtures", "reports")
 BESIDE = {
-    "fixtures/applications/README.md",
-    "fixtures/network/recordings/README.md",
-    "fixtures/operators/README.md",
-    "fixtures/recordings/README.md",
+    *(path.relative_to(ROOT).as_posix() for top in TOPS for path in (ROOT / top).rglob("README.md")),
     *(f"fixtures/operators/go/{path.name}" for path in (ROOT / "fixtures" / "operators" / "go").glob("*")),
 }
 """Files in the packages' folders that the wheel does not need."""
