@@ -6,10 +6,10 @@ It reads the store and not an API server, so it works while they are down. Times
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Unpack
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import Identity, Request
+from kchaos.models.api.request import Identity, Request, RequestOptions
 from kchaos.models.api.tree import Obj
 from kchaos.models.security.attributes import Attributes
 from kchaos.models.security.authentication import ANONYMOUS, Credential
@@ -105,7 +105,13 @@ class Viewer:
         return [namespace for namespace in self.namespaces() if self.may("create", table, namespace)]
 
     async def request(
-        self, verb: str, table: str, key: str = "", subresource: str = "", body: Any = None, **options: Any
+        self,
+        verb: str,
+        table: str,
+        key: str = "",
+        subresource: str = "",
+        body: Any = None,
+        **options: Unpack[RequestOptions],
     ) -> Obj:
         """Send a request to an API server in their name, so that RBAC, admission and audit apply. Raises ApiError."""
         kind = self.kind(table)
@@ -113,7 +119,13 @@ class Viewer:
         namespace, _, name = key.rpartition("/")
         if namespace and not kind.resource.namespaced:  # or a role of that namespace would count
             raise ApiError("NotFound", f"a {kind.resource.kind} is in no namespace")
-        sent = {"api_version": kind.api_version, "query": {}, "user_agent": AGENT, "warnings": [], "reply": {}}
+        sent: RequestOptions = {
+            "api_version": kind.api_version,
+            "query": {},
+            "user_agent": AGENT,
+            "warnings": [],
+            "reply": {},
+        }
         request = Request(verb, table, namespace, name, subresource, body, sent | options, ANONYMOUS, self._credential)
         backend = self._live.backend
         master = backend.master

@@ -45,8 +45,7 @@ def meter_of(request: Request) -> Meter:
     if request.verb == "deletecollection" and name != request.name:
         meter = Meter(meter.steps)
     reply["meter"] = request.name, meter
-    shared: Meter = meter
-    return shared
+    return meter
 
 
 def warn(request: Request, text: str) -> None:

@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import Any
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast
 
 from kchaos.models.api.tree import Obj
+
+if TYPE_CHECKING:
+    from kchaos.models.api.trail import Trail
+    from kchaos.models.cel.values import Meter
+    from kchaos.models.containers.access import Containers
+    from kchaos.models.security.webhook_calls import Dialogue
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,20 +55,63 @@ USER = Identity("kubernetes-admin", ("system:masters", "system:authenticated"), 
 
 AS_CONNECTED: Any = "as connected"
 
+PatchType = Literal["merge", "strategic", "json", "apply"]
+
+
+class ReplyNotes(TypedDict, total=False):
+    """What the server notes beside its answer. All copies of a request share it."""
+
+    code: int  # the HTTP status of a success, if not 200
+    meter: tuple[str, Meter]  # an object's name, and what admission policies may still spend
+    containers: Containers  # those of the member cluster that runs the pod
+
+
+RequestOptions = TypedDict(  # not a class, because ``continue`` is a keyword
+    "RequestOptions",
+    {
+        # From a client inside the cluster. By HTTP, most of these are in the query or the body instead.
+        "resource_version": str,  # of a read; "0" may be stale
+        "label_selector": str,
+        "field_selector": str,
+        "limit": int,
+        "continue": str,
+        "patch_type": PatchType,
+        "field_manager": str,
+        "force": bool,
+        "dry_run": bool,
+        "propagation_policy": str | None,
+        "grace_period_seconds": int | None,
+        "preconditions": dict[str, str],  # uid, resourceVersion
+        "reserved": Container[object],  # in a simulation: addresses and ports that a new Service is not to get
+        # By HTTP.
+        "api_version": str,  # every such request has it, and no other
+        "query": dict[str, list[str]],
+        "user_agent": str,
+        "raw": bytes,  # the body as it was sent
+        "duplicates": list[str],  # keys that the body repeats
+        "warnings": list[str],  # the server adds to them
+        "reply": ReplyNotes,
+        "authorise_only": bool,  # check who asks and whether they may, and do nothing
+        "group": str,  # with authorise_only: the API group in the path
+        "path": str,  # with authorise_only: a path that is not that of a resource
+        "to_kubelet": bool,  # a request to nodes/proxy that kchaos answers for the kubelet
+        # Added on the way through the server.
+        "trail": "Trail",  # while an audit log is written
+        "own_trail": bool,  # the API server ends the trail, as no HTTP server does
+        "dialogue": "Dialogue",  # the calls of webhooks so far
+        "delete_options": Obj,  # as admission sees them
+        "of_collection": bool,  # one deletion of a deletecollection
+    },
+    total=False,
+)
+
 
 @dataclass(slots=True)  # not frozen: that makes it several times as slow to create, and every heartbeat needs one
 class Request:
     """One API request, shared by client and server: never change one. Watches are opened separately.
 
-    ``verb`` is get, list, create, update, patch, delete or deletecollection.
-
-    ``options`` may hold propagation_policy, grace_period_seconds, preconditions {uid, resourceVersion},
-    resource_version (for reads; "0" may be stale), label_selector, field_selector, limit, continue and patch_type
-    (merge|strategic|json); in a simulation also reserved (addresses and ports that a new Service is not to get).
-
-    A request that came by HTTP has api_version and the raw query instead, and may have user_agent, duplicates, raw,
-    warnings and reply (which the server adds to), authorise_only and path. Its body is unchecked, or an ApiError.
-    While an audit log is written, every request has a trail (kchaos.models.api.trail).
+    ``verb`` is get, list, create, update, patch, delete or deletecollection. The body of a request that came by HTTP
+    is unchecked, or an ApiError.
 
     ``identity`` was authenticated when the connection was opened. A ``credential``
     (kchaos.models.security.authentication) overrides it, and a credential of None means anonymous.
@@ -73,7 +123,7 @@ class Request:
     name: str = ""
     subresource: str = ""
     body: Any = None
-    options: Obj = field(default_factory=dict)
+    options: RequestOptions = field(default_factory=cast("type[RequestOptions]", dict))  # calling the TypedDict is slower
     identity: Identity = USER
     credential: Any = AS_CONNECTED
     impersonate: Impersonation | None = None

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from kchaos.models.api.request import Identity, Request
+from kchaos.models.api.request import Identity, ReplyNotes, Request
 from kchaos.models.api.trail import VALIDATION_FAILURE
 from kchaos.models.api.tree import Obj, drop
 from kchaos.models.audit.policy import (
@@ -72,7 +72,7 @@ class Events:
         self._fields: Obj = {}
         self._annotations: dict[str, str] = {}
         self._finished = False
-        self.reply: Obj = {}
+        self.reply: ReplyNotes = {}
         """The option ``reply`` of a request from inside, whose client learns only whether it has succeeded."""
 
     def authenticated(self, user: Identity) -> None:

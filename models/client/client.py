@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import AS_CONNECTED, USER, Identity, Request
+from kchaos.models.api.request import AS_CONNECTED, USER, Identity, PatchType, Request, RequestOptions
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.watchcache import Change
 from kchaos.runtime import Disconnected, Gate, Runtime
@@ -345,7 +345,7 @@ class Session:
 
     async def get(self, resource: str, namespace: str, name: str, *, cached: bool = False) -> Obj:
         """Return one object; ``cached`` reads at resourceVersion 0, which may be stale."""
-        options: Obj = {"resource_version": "0"} if cached else {}
+        options: RequestOptions = {"resource_version": "0"} if cached else {}
         return await self.client.request(
             Request("get", resource, namespace, name, options=options, identity=self.identity)
         )
@@ -354,7 +354,7 @@ class Session:
         self, resource: str, namespace: str = "", *, cached: bool = False, labels: str = "", fields: str = ""
     ) -> Obj:
         """Return a list object with ``items``."""
-        options: Obj = {"label_selector": labels, "field_selector": fields}
+        options: RequestOptions = {"label_selector": labels, "field_selector": fields}
         if cached:
             options["resource_version"] = "0"
         return await self.client.request(Request("list", resource, namespace, options=options, identity=self.identity))
@@ -379,11 +379,11 @@ class Session:
         name: str,
         body: Any,
         *,
-        patch_type: str = "strategic",
+        patch_type: PatchType = "strategic",
         subresource: str = "",
     ) -> Obj:
         """Patch an object. ``patch_type`` is merge, strategic or json."""
-        options: Obj = {"patch_type": patch_type}
+        options: RequestOptions = {"patch_type": patch_type}
         return await self.client.request(
             Request("patch", resource, namespace, name, subresource, body, options, self.identity)
         )
@@ -401,7 +401,7 @@ class Session:
     ) -> Obj:
         """Delete an object. ``uid`` and ``resource_version`` are preconditions."""
         conditions = {k: v for k, v in (("uid", uid), ("resourceVersion", resource_version)) if v}
-        options: Obj = {"preconditions": conditions, "grace_period_seconds": grace_period_seconds}
+        options: RequestOptions = {"preconditions": conditions, "grace_period_seconds": grace_period_seconds}
         if propagation_policy:
             options["propagation_policy"] = propagation_policy
         return await self.client.request(

@@ -7,10 +7,9 @@ ended watch resumes from the last version seen. After a 410, the informer lists 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from typing import Any
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import Identity, Request
+from kchaos.models.api.request import Identity, Request, RequestOptions
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Key, key_of
 from kchaos.models.apiserver.watchcache import Change
@@ -107,7 +106,7 @@ class Informer:
         if self._stopped:
             return
         namespace, labels, fields = self._scope
-        options: dict[str, Any] = {"resource_version": "0", "label_selector": labels, "field_selector": fields}
+        options: RequestOptions = {"resource_version": "0", "label_selector": labels, "field_selector": fields}
         self._client.call(
             Request("list", self.resource, namespace, options=options, identity=self._identity), self._listed
         )

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import name, set_condition, terminating
-from kchaos.models.api.request import Request
+from kchaos.models.api.request import Request, RequestOptions
 from kchaos.models.api.resources import RESOURCES
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj, get, put
@@ -124,7 +124,7 @@ class NamespaceController(Controller):
     async def _delete_all(self, kind: str, space: str, remaining: dict[str, int], finalizers: dict[str, int]) -> int:
         """Delete all objects of a kind, count those that remain, and estimate the seconds until they are gone."""
         estimate = await self._grace(space) if kind == "pods" else 0
-        options: Obj = {"propagation_policy": "Background"}
+        options: RequestOptions = {"propagation_policy": "Background"}
         await self.api.client.request(
             Request("deletecollection", kind, space, options=options, identity=self.api.identity)
         )

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import Request
+from kchaos.models.api.request import Request, RequestOptions
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.client import Client
@@ -108,7 +108,7 @@ class PodCalls:
 
     def _request(self, caller: _Caller, call: ApiCall) -> Request:
         space = call.space(caller.token.namespace)
-        options: Obj = {} if call.verb in READS else {"dry_run": True}
+        options: RequestOptions = {} if call.verb in READS else {"dry_run": True}
         name = call.name
         # A field selector narrows the call to one object, which a role may allow.
         if name and call.verb in (

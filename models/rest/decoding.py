@@ -159,7 +159,7 @@ def decoded_body(call: Call) -> Obj:
 
 
 def _typed(call: Call, body: Any, expected: Type) -> Obj:
-    raw: bytes = call.request.options.get("raw") or b""
+    raw = call.request.options.get("raw") or b""
     try:
         obj, unknown = decode(call, body, raw.decode(errors="replace") if is_custom(call) else "")
         if unknown or call.request.options.get("duplicates"):

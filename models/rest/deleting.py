@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
 from kchaos.models.api.errors import conflict, forbidden
+from kchaos.models.api.request import RequestOptions
 from kchaos.models.api.times import parse, stamp
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.apiserver.deletion import gc_finalizers, pod_grace_s
@@ -31,7 +32,7 @@ _JOB_WARNING = (
 
 def begin_deletion(call: Call, options: DeleteOptions) -> None:
     """Go on with the options of a deletion, which admission may read too."""
-    known = {"propagation_policy": options.policy, "grace_period_seconds": options.grace_s}
+    known: RequestOptions = {"propagation_policy": options.policy, "grace_period_seconds": options.grace_s}
     call.request = replace(call.request, options={**call.request.options, **known})
     call.use(WriteOptions(dry_run=options.dry_run))
     if call.kind.table == "jobs" and options.policy is None and options.orphan is None:

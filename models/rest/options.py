@@ -252,8 +252,8 @@ def list_options(request: Request) -> ListOptions:
     """Return the options of a list, a watch or the deletion of a collection. Raises 400."""
     options = request.options
     if "api_version" not in options:
-        texts = (options.get(name) or "" for name in ("label_selector", "field_selector", "resource_version"))
-        labels, fields, version = texts
+        labels, fields = options.get("label_selector") or "", options.get("field_selector") or ""
+        version = options.get("resource_version") or ""
         return ListOptions(labels, fields, version, "", options.get("limit") or 0, options.get("continue") or "")
     query: Query = options.get("query") or {}
     return ListOptions(

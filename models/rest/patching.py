@@ -35,7 +35,7 @@ _CUSTOM_TYPES = "application/json-patch+json, application/merge-patch+json, appl
 
 def patch_type(call: Call) -> str:
     """Return json, merge, strategic or apply. Raises 415 for one that the kind does not take."""
-    found: str = call.request.options.get("patch_type", "strategic")
+    found = call.request.options.get("patch_type", "strategic")
     if isinstance(body := call.request.body, ApiError) and body.code in (413, 415):
         raise body
     if found == "strategic" and call.kind.definition is not None:

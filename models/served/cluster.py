@@ -7,7 +7,7 @@ from functools import partial
 
 from kchaos.models.admission.type_checking import PolicyStatus
 from kchaos.models.api.pods import is_true, name
-from kchaos.models.api.request import USER, Request
+from kchaos.models.api.request import USER, Request, RequestOptions
 from kchaos.models.api.storage_classes import DEFAULT_CLASS
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.admission import newest_default_class
@@ -108,7 +108,7 @@ class ServedCluster:
             stored = store.get(table, f"{space}/{name(obj)}".lstrip("/"))
             if stored is None or (space and any(stored.get(field) != obj.get(field) for field in ("subsets", "ports"))):
                 verb, named = ("create", "") if stored is None else ("update", name(obj))
-                options = {"field_manager": "kchaos"}
+                options: RequestOptions = {"field_manager": "kchaos"}
                 await self._installer.request(Request(verb, table, space, named, "", obj, options, USER))
 
     @property

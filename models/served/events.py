@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import Request, component
+from kchaos.models.api.request import Request, RequestOptions, component
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.client import Client
@@ -98,7 +98,8 @@ class EventWriter:
         series = self._queue.pop(next(iter(self._queue)))
         event, meta = series.event, series.event["metadata"]
         source = event["source"]["component"]
-        options = {"field_manager": SCHEDULER if source in NEW_API else KUBELET if source == KUBELET else MANAGER}
+        manager = SCHEDULER if source in NEW_API else KUBELET if source == KUBELET else MANAGER
+        options: RequestOptions = {"field_manager": manager}
         if series.stored:
             patch = {field: event[field] for field in ("count", "lastTimestamp", "message")}
             options["patch_type"] = "merge"

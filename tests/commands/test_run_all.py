@@ -47,7 +47,7 @@ def test_each_application_is_run_as_if_alone(tmp_path: Path, cli: Cli) -> None:
             f | {"replay": ""} for f in one["result"]["findings"]
         ]
         assert Path(one["folder"], "result.json").is_file()
-    assert "each application has a result.json of its own" in cli("report", ".kchaos/apps/result.json")[2]
+    assert "3 applications: 1 failed, 1 broken, 1 passed" in cli("report", ".kchaos/apps/result.json")[1]
 
 
 def test_a_folder_without_an_application_is_named(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from kchaos.history.operator.trace import HOUSEKEEPING
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import Request
+from kchaos.models.api.request import Request, RequestOptions
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.apiserver.watchcache import Change
@@ -184,5 +184,5 @@ def watch_from(request: Request, revision: int) -> Request:
     return replace(request, options=_with_query(request, {**query, "resourceVersion": [str(revision)]}))
 
 
-def _with_query(request: Request, query: dict[str, list[str]]) -> Obj:
+def _with_query(request: Request, query: dict[str, list[str]]) -> RequestOptions:
     return {**request.options, "query": query, "resource_version": query["resourceVersion"][0]}

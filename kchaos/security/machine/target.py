@@ -220,8 +220,8 @@ class Target:
     def authorises_inside(self, call: Call, user: User) -> bool:
         """Return whether a client inside a simulation may make a request. Its authorisation takes a shorter way."""
         security = self._control.apis[self._control.hosts[call.server]].parts[2]
-        verb, options = call.verb.replace("apply", "patch"), {"field_selector": call.selector}
-        request = Request(verb, call.plural, call.space, call.name, call.sub, None, options)
+        verb = call.verb.replace("apply", "patch")
+        request = Request(verb, call.plural, call.space, call.name, call.sub, None, {"field_selector": call.selector})
         try:
             security.authorise(Identity(user.name, user.groups), request)
         except ApiError:

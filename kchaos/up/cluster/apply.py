@@ -11,7 +11,7 @@ from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import annotations_of, is_true
-from kchaos.models.api.request import Request
+from kchaos.models.api.request import PatchType, Request, RequestOptions
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.manifests.redact import LAST_APPLIED
@@ -128,13 +128,13 @@ class Applier:
         return kind, space, str(meta.get("name") or "")
 
     async def send(
-        self, verb: str, obj: Obj, namespace: str, body: Obj, patch_type: str = "", subresource: str = ""
+        self, verb: str, obj: Obj, namespace: str, body: Obj, patch_type: PatchType | None = None, subresource: str = ""
     ) -> Obj:
         """Make a request about an object as the user's kubectl, and pass on its warnings. Raises ApiError."""
         kind, space, name = await self.place(obj, namespace)
         warnings: list[str] = []
         query = {"fieldManager": ["kubectl"]} if verb != "delete" else {}
-        options: Obj = {"api_version": kind.api_version, "query": query, "warnings": warnings, "reply": {}}
+        options: RequestOptions = {"api_version": kind.api_version, "query": query, "warnings": warnings, "reply": {}}
         if patch_type:
             options["patch_type"] = patch_type
         if patch_type == "apply":

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from kchaos.models.api.errors import ApiError, bad_request
 from kchaos.models.api.ids import object_id
-from kchaos.models.api.request import Request
+from kchaos.models.api.request import Request, RequestOptions
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.apiserver.watchcache import Change
@@ -89,7 +89,8 @@ class EntranceBackend:
     async def _write_policy(self, request: Request) -> Obj:
         """Refuse a policy as Karmada's webhook would, or warn. Only the API server knows the result of a patch."""
         options = request.options
-        tried = {**options, "query": {**options["query"], "dryRun": ["All"]}, "warnings": [], "reply": {}}
+        query = {**options["query"], "dryRun": ["All"]}
+        tried: RequestOptions = {**options, "query": query, "warnings": [], "reply": {}}
         options["warnings"] += self._policies.check(await self._own.request(replace(request, options=tried)))
         stored = await self._own.request(request)
         if "dryRun" not in options["query"]:

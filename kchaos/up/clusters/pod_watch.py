@@ -8,7 +8,7 @@ from functools import partial
 
 from kchaos.models.api.errors import ApiError, bad_request
 from kchaos.models.api.pods import annotations_of
-from kchaos.models.api.request import AS_CONNECTED, Request
+from kchaos.models.api.request import AS_CONNECTED, Request, RequestOptions
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.apiserver.watchcache import Change
 from kchaos.models.clusters.hub.copies import HUB
@@ -30,7 +30,8 @@ def marked(obj: Obj, cluster: str) -> Obj:
 def for_member(request: Request, version: str, own: bool = False) -> Request:
     """Return a client's request as the hub's, or with ``own`` still as the client's, from a resourceVersion on."""
     query = {name: one for name, one in request.options["query"].items() if name not in _OF_ONE_STORE}
-    options = {name: one for name, one in request.options.items() if name != "resource_version"} | {"query": query}
+    options: RequestOptions = {**request.options, "query": query}
+    options.pop("resource_version", None)
     if version:
         query["resourceVersion"], options["resource_version"] = [version], version
     if own:

@@ -13,13 +13,14 @@ from typing import Any
 import msgspec
 
 from kchaos.models.api.errors import ApiError
+from kchaos.models.api.request import PatchType, RequestOptions
 from kchaos.models.api.tree import Obj
 from kchaos.up.http.exchange import Exchange
 from kchaos.up.http.json_reader import NumberError, ReadError, is_too_deep, read_json, read_plain, too_deep
 from kchaos.up.http.limits import BODY_BYTES
 from kchaos.up.http.negotiation import JSON, MEDIA_TYPES, PROTOBUF
 
-PATCH_TYPES = {
+PATCH_TYPES: dict[str, PatchType] = {
     "application/json-patch+json": "json",
     "application/merge-patch+json": "merge",
     "application/strategic-merge-patch+json": "strategic",
@@ -43,7 +44,9 @@ def _not_whole(text: str) -> float:
 _JSON_AS_YAML = msgspec.json.Decoder(float_hook=_not_whole)
 
 
-def read_object(exchange: Exchange, api_version: str, kind: str, custom: bool, options: Obj) -> Obj | ApiError:
+def read_object(
+    exchange: Exchange, api_version: str, kind: str, custom: bool, options: RequestOptions
+) -> Obj | ApiError:
     """Return the body of a create or update. Repeated keys are noted in ``options``."""
     media_type = _media_type(exchange)
     if isinstance(media_type, ApiError):
@@ -84,7 +87,7 @@ def read_delete_options(exchange: Exchange) -> Obj | ApiError | None:
         return ApiError("", str(error), code=500)
 
 
-def read_patch(exchange: Exchange, custom: bool, options: Obj) -> Any:
+def read_patch(exchange: Exchange, custom: bool, options: RequestOptions) -> Any:
     """Return a patch or an ApiError. Its type and its repeated keys are noted in ``options``."""
     patch_type = PATCH_TYPES.get(exchange.headers.get("content-type", "").partition(";")[0].strip())
     if patch_type is None or (custom and patch_type == "strategic"):
@@ -105,7 +108,7 @@ def read_patch(exchange: Exchange, custom: bool, options: Obj) -> Any:
     return patch
 
 
-def _read_apply(data: bytes, options: Obj) -> Obj | ApiError:
+def _read_apply(data: bytes, options: RequestOptions) -> Obj | ApiError:
     try:
         tree = _read_yaml(data, options)
     except ReadError as error:
@@ -126,7 +129,7 @@ def _media_type(exchange: Exchange) -> str | ApiError:
     return _too_large() if exchange.too_large else media_type
 
 
-def _decode(media_type: str, data: bytes, custom: bool, options: Obj) -> Obj:
+def _decode(media_type: str, data: bytes, custom: bool, options: RequestOptions) -> Obj:
     if media_type == JSON:
         try:
             tree, duplicates = read_json(data, merge=not custom)
@@ -162,7 +165,7 @@ def _read_protobuf(data: bytes, api_version: str, kind: str) -> Obj | ApiError:
     return ApiError("BadRequest", str(too_deep())) if is_too_deep(tree) else tree
 
 
-def _read_yaml(data: bytes, options: Obj) -> Any:
+def _read_yaml(data: bytes, options: RequestOptions) -> Any:
     tree = read_plain(data, _JSON_AS_YAML)  # what client-go sends as YAML is JSON
     if tree is None:
         from kchaos.up.http.yaml_text import read_yaml

@@ -9,8 +9,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import Identity, Impersonation, Request
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.request import Identity, Impersonation, Request, RequestOptions
 from kchaos.models.security.authentication import ANONYMOUS, Credential
 from kchaos.models.security.tokens import credential_of
 from kchaos.up.http.answers import TextError
@@ -39,7 +38,7 @@ class Caller:
         self.impersonation = _named(repeatable, "impersonate-") if repeatable else None
 
     def request(
-        self, verb: str, resource: str, namespace: str, name: str, subresource: str, body: Any, options: Obj
+        self, verb: str, resource: str, namespace: str, name: str, subresource: str, body: Any, options: RequestOptions
     ) -> Request:
         """Return a request in the caller's name."""
         if self.exchange.trail is not None:
@@ -51,7 +50,7 @@ class Caller:
     async def authorise_path(self) -> None:
         """Raise 401 or 403 unless the caller may use the path, which is not that of a resource."""
         exchange = self.exchange
-        options = {
+        options: RequestOptions = {
             "authorise_only": True,
             "path": exchange.path,
             "api_version": "",

@@ -6,7 +6,7 @@ import asyncio
 from typing import Any
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.request import RequestOptions
 from kchaos.models.openapi.builtin import gate_warnings, metrics_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.up.http.answers import add_warnings, send_list, send_object
@@ -36,7 +36,6 @@ from kchaos.up.http.watches import Watches
 _STREAMS = frozenset({"log", "exec", "attach", "portforward"})
 _WRITES = frozenset({"create", "update", "patch", "delete", "deletecollection"})
 _OF_LISTS = (*MEDIA_TYPES, *STREAM_TYPES)
-_COPIED = {"fieldSelector": "field_selector", "labelSelector": "label_selector", "resourceVersion": "resource_version"}
 _READ_AT_ONCE_BYTES = 64 * 1024
 """A larger body is read in a thread: if it is YAML or broken, that can take seconds."""
 
@@ -121,7 +120,7 @@ class Resources:
                 return kind if self._backend.containers.has_metrics else None
         return None
 
-    async def _authorise(self, caller: Caller, route: Route, options: Obj) -> None:
+    async def _authorise(self, caller: Caller, route: Route, options: RequestOptions) -> None:
         """Raise 401 or 403 for a request that the registry is not to answer."""
         options = {**options, "authorise_only": True, "group": route.group}
         await self._backend.request(
@@ -129,9 +128,9 @@ class Resources:
         )
 
 
-def _options(exchange: Exchange, route: Route) -> Obj:
+def _options(exchange: Exchange, route: Route) -> RequestOptions:
     query = exchange.query
-    options = {
+    options: RequestOptions = {
         "api_version": f"{route.group}/{route.version}" if route.group else route.version,
         "query": query,
         "user_agent": exchange.headers.get("user-agent", ""),
@@ -139,8 +138,12 @@ def _options(exchange: Exchange, route: Route) -> Obj:
         "warnings": [],
         "reply": {},
     }
-    if query:
-        options.update((option, query[name][0]) for name, option in _COPIED.items() if name in query)
+    if "fieldSelector" in query:
+        options["field_selector"] = query["fieldSelector"][0]
+    if "labelSelector" in query:
+        options["label_selector"] = query["labelSelector"][0]
+    if "resourceVersion" in query:
+        options["resource_version"] = query["resourceVersion"][0]
     return options
 
 
@@ -162,7 +165,7 @@ def _form(exchange: Exchange, route: Route, kind: Kind, measured: bool) -> Form 
     return (name_refusal(route.name) if route.name else None) or form
 
 
-def _body(exchange: Exchange, route: Route, kind: Kind, options: Obj) -> Any:
+def _body(exchange: Exchange, route: Route, kind: Kind, options: RequestOptions) -> Any:
     custom = kind.definition is not None
     if route.verb == "patch":
         return read_patch(exchange, custom, options)

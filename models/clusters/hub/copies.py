@@ -13,7 +13,7 @@ from typing import Any, Literal, NamedTuple
 from kchaos.models.api.defaults import POD_SPECS, default_object
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.pods import labels, terminating
-from kchaos.models.api.request import USER, Identity, Request
+from kchaos.models.api.request import USER, Identity, Request, RequestOptions
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.api.workloads import SCALED
@@ -201,7 +201,7 @@ def _is_in_place(copy: Copy, store: Tables) -> bool:
 
 
 def _request(copy: Copy, place: _Place, store: Tables) -> Request:
-    options: Obj = {}
+    options: RequestOptions = {}
     verb, body = "delete", None
     if not copy.wanted:
         options["propagation_policy"] = "Background"

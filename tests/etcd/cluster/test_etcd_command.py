@@ -265,7 +265,8 @@ def test_two_runs_do_not_share_a_folder(place: Path, capfd: pytest.CaptureFixtur
         process.send_signal(signal.SIGINT)
         process.communicate(timeout=60)
     assert process.returncode == 130
-    assert [one.name for one in (place / ".kchaos" / "etcd").iterdir()] == ["etcd.run.jsonl"]
+    saved = {file.name for file in (place / ".kchaos" / "etcd").iterdir()}
+    assert saved == {"etcd.run.jsonl", "report.html", "result.json"}
     assert run_cli(["etcd", "--members", "1", "--faults", "none", "--budget", "1s", "-q"]) == 0
     assert left(place) == []
 

@@ -147,7 +147,7 @@ def third(entry):
         (TWO + "hub: {cluster: pariss}\n", 4, "unknown cluster", "paris?"),
         (TWO + "hub: {cluster: paris, region: us}\n", 4, "not in us", "keep"),
         (TWO + "hub: {sync_mode: push}\n", 4, "not a valid choice", "Push?"),
-        (TWO + "hub: {toleration_s: -1}\n", 4, "0 or more", "failover.md"),
+        (TWO + "hub: {toleration_s: -1}\n", 4, "0 or more", "karmada.md"),
         (TWO + "dns: {ttl: 5}\n", 4, "unknown setting ttl", "ttl_s?"),
         (TWO + "dns: {ttl_s: 60s}\n", 4, "must be a number", "ttl_s: 30"),
         (TWO + "dns: {failures: 0}\n", 4, "1 to 10", "default is 3"),
