@@ -10,6 +10,7 @@ from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import controller_of
 from kchaos.models.api.tree import get
 from kchaos.models.faults.jobs import RUN
+from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.properties.advice import lost_requests_advice, only_sidecars_exit, workload_object
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.causes import Obstacle, because, foreign_to, shared_disk, stops_all_pods
@@ -67,8 +68,8 @@ class _LostRequests(UnderFaults):
         return next(filter(None, (check(self.context, one) for check in checks for one in found)), None)
 
     def finish(self, t: float) -> Iterable[Violation]:
-        if not self.planned or self.multiple_faults:
-            return
+        if not self.planned or self.multiple_faults or any(one["name"] == UPGRADE for one in self.faults):
+            return  # an upgrade has rules of its own
         for service, table in self._lost.items():
             total = sum(table.values())
             backing = self.context.settings.get("backing", {}).get(service, ())

@@ -12,7 +12,7 @@ from kchaos.models.api.pods import condition, controller_of, ended, is_true, rea
 from kchaos.models.api.resources import plural_of, plurals
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.models.api.workloads import SCALED
+from kchaos.models.api.workloads import SCALED, unfinished_rollout
 from kchaos.properties.advice import (
     rejection_advice,
     rollout_advice,
@@ -118,7 +118,7 @@ class _Rollouts(UnderFaults):
             found = self.context.view.get(plural, f"{space}/{owner}")
             if found is None or terminating(found):
                 continue
-            why = _unfinished(found)
+            why = unfinished_rollout(found)
             if why is None:
                 yield from lucky_rollout(self.context, found, begun) if what == "rollout" else ()
                 continue
@@ -140,31 +140,6 @@ class _Rollouts(UnderFaults):
                     advice=self._advice(target, cause, found),
                 )
                 yield because(blocked, violation)
-
-
-def _unfinished(obj: Obj) -> str | None:
-    """Describe what a workload's rollout still waits for; None if it is complete."""
-    status, want = obj.get("status") or {}, obj["spec"].get("replicas", 1)
-    if obj["kind"] == "DaemonSet":
-        want = status.get("desiredNumberScheduled", 0)
-        have, up = status.get("updatedNumberScheduled", 0), status.get("numberAvailable", 0)
-    else:
-        have, up = status.get("updatedReplicas", 0), status.get("availableReplicas", 0)
-        if obj["kind"] == "Deployment" and have >= want and status.get("replicas", 0) > have:
-            return f"{status['replicas'] - have} of the old pods can't be stopped before a new one is ready"
-        if obj["kind"] == "StatefulSet" and status.get("currentRevision") == status.get("updateRevision"):
-            have = status.get("currentReplicas", 0)
-    if get(obj, "spec", "updateStrategy", "type") == "OnDelete":
-        return None  # pods are updated only when a user deletes them
-    generation = int(obj["metadata"].get("generation", 0))
-    if obj["kind"] == "Deployment" and int(status.get("observedGeneration", generation)) < generation:
-        return "no ReplicaSet is created for the new template"
-    # Pods below a StatefulSet's partition are meant to keep the old template.
-    if have < want - get(obj, "spec", "updateStrategy", "rollingUpdate", "partition", default=0):
-        return f"{have} of {want} pods use the new template"
-    if up < want:
-        return f"{up} of {want} pods are available"
-    return None
 
 
 class _Placed(UnderFaults):

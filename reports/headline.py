@@ -130,8 +130,8 @@ def application_name(result: Result) -> str:
 
     Only the result is used, not the current folder, so that a saved result gives the same report anywhere.
     """
-    if result.applications:
-        return plural(len(result.applications), "application")
+    if result.applications or (result.upgrade and result.upgrade.unchanged):
+        return plural(len(result.applications), "changed application" if result.upgrade else "application")
     flags = read(result.again)
     paths = result.clusters.paths if result.clusters else flags.get("--app") or flags.get(WITH) or ()
     names = [name for path in paths if (name := _name_in_path(path))]
@@ -240,7 +240,7 @@ def headline(result: Result) -> str:
             f"({plural(etcd.members, 'member')}, {etcd.backend}); "
             f"{plural(result.store.faults_bit, 'fault')} had an effect"
         )
-    elif result.examples.level1 <= 1 and result.examples.run <= 1 and not result.examples.corpus:
+    elif result.examples.level1 <= 1 and result.examples.run <= 1 and not (result.examples.corpus or result.upgrade):
         found += ", and no fault was tried"
     reason = ""
     if result.applications:
@@ -257,11 +257,11 @@ def headline(result: Result) -> str:
 def _count_findings(result: Result) -> str:
     """Return ``2 errors and 1 warning``, or with a baseline ``no new finding (1 known, 0 fixed)``."""
     levels = [one.worst.severity.value for one in entries(open_findings(result))]
-    new = "" if result.baseline is None else "new "
+    new = "" if result.baseline is None and result.upgrade is None else "new "
     counts = [plural(levels.count(level), new + level) for level in ("error", "warning") if level in levels]
     text = " and ".join(counts) or f"no {new}finding"
     if result.baseline is None:
-        return text
+        return text + (f" ({known} known)" if (known := sum(one.known for one in result.findings)) else "")
     return f"{text} ({result.baseline.known} known, {len(result.baseline.mended)} fixed)"
 
 

@@ -18,7 +18,7 @@ from kchaos.engine.results.result import Result
 from kchaos.harness.replay_command import replay_command
 from kchaos.reports.etcd.cluster_summary import SCOPE, UNSETTLED, violated_in_kubernetes
 from kchaos.reports.headline import consequences, replay_label, with_clusters
-from kchaos.reports.rules import ON_ETCD, of_clusters, of_store
+from kchaos.reports.rules import ON_ETCD, of_clusters, of_store, of_upgrades
 
 NAME = 250
 """Maximum characters of a test case's name."""
@@ -49,7 +49,7 @@ def junit(result: Result, fail_on: Severity = Severity.ERROR) -> bytes:
             else [],
             finding.id in unchecked,
         )
-    known = {**of_store(result), **of_clusters(result)} if result.store is None else ON_ETCD
+    known = {**of_store(result), **of_clusters(result), **of_upgrades(result)} if result.store is None else ON_ETCD
     rules = {**{ident: prop.name for ident, prop in known.items()}, **{one.id: one.name for one in result.properties}}
     for ident in sorted(rules.keys() - {one.id for one in with_consequences(findings)}):
         case = add_case(suite, f"{ident} {rules[ident]}")

@@ -7,14 +7,16 @@ markup, a link, a mention or a reference. Source: https://github.github.com/gfm/
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import alerts, change, load
+from kchaos.reports import alerts, change, load, upgrade
 from kchaos.reports.etcd import cluster_summary
 from kchaos.reports.headline import (
     entries,
@@ -52,7 +54,11 @@ _BREAKS = (("@", "@\u200b"), ("://", ":\u200b//"), ("www.", "www\u200b."), ("WWW
 
 def markdown(result: Result) -> str:
     """Return the document, under ``LIMIT`` characters."""
-    parts = [f"### {ICONS[tone(result)]} {_sentence(headline(result))}", ""]
+    parts = [
+        *upgrade_lines(result.upgrade, result.findings),
+        f"### {ICONS[tone(result)]} {_sentence(headline(result))}",
+        "",
+    ]
     if result.verdict != "pass" and result.reasons:
         parts += [*(f"- {_sentence(one)}" for one in result.reasons[:REASONS]), ""]
     judged = [f for f in result.findings if not f.please_report]
@@ -74,12 +80,24 @@ def markdown(result: Result) -> str:
     parts += _clusters(result, LIMIT - len("\n".join(parts)) - 4 * SENTENCE)
     parts += _load(result, LIMIT - len("\n".join(parts)) - 4 * SENTENCE)
     parts += _alerts(result, LIMIT - len("\n".join(parts)) - 4 * SENTENCE)
+    parts += upgrade_remarks(result.upgrade)
     footer = [f"{_sentence(what_ran(result))}.\n", *([f"Command: {code(result.command)}\n"] if result.command else [])]
     first = next((f for f in findings if f.story), None)
     if first is not None:
         # Reserve room for the story's title and its replay command.
         parts += _story(first, result, LIMIT - len("\n".join(parts + footer)) - 2 * SENTENCE)
     return "\n".join(parts + footer)
+
+
+def upgrade_lines(found: UpgradeResult | None, findings: Sequence[Finding]) -> list[str]:
+    """Return the three lines that the report of an upgrade begins with."""
+    lines = upgrade.three_lines(found, findings) if found is not None else []
+    return [*(f"- **{title}:** {_sentence(words)}" for title, words in lines), ""] if lines else []
+
+
+def upgrade_remarks(found: UpgradeResult | None) -> list[str]:
+    """Return what was assumed about an upgrade, and what was not run."""
+    return [f"Note: {prose(line)}.\n" for line in upgrade.remarks(found)[:REASONS]] if found is not None else []
 
 
 def change_section(fix: ChangeResult | None, room: int) -> list[str]:
@@ -159,11 +177,10 @@ def _store(result: Result) -> list[str]:
 
 def _baseline(result: Result) -> list[str]:
     """Return collapsed lists of the baseline's known and fixed findings."""
-    if result.baseline is None:
-        return []
     out: list[str] = []
     known = [one for one in result.findings if one.known and not one.accepted and not one.please_report]
-    for title, found in (("known (in the baseline)", known), ("fixed", result.baseline.mended)):
+    where = "the old version had them too" if result.baseline is None else "in the baseline"
+    for title, found in ((f"known ({where})", known), ("fixed", result.baseline.mended if result.baseline else ())):
         if found:
             lines = [f"- {prose(one.id)} {prose(object_label(one))}: {prose(one.summary)}" for one in found[:LISTED]]
             more = [f"- … {len(found) - LISTED} more"] if len(found) > LISTED else []

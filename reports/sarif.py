@@ -25,7 +25,7 @@ from kchaos.models.manifests.notes import BY_ID, Rule
 from kchaos.models.manifests.source import RENDERED
 from kchaos.reports.etcd.cluster_summary import LISTED, SCOPE
 from kchaos.reports.headline import consequences, gaps, headline, replay_label, with_clusters
-from kchaos.reports.rules import ON_ETCD, of_clusters, of_store
+from kchaos.reports.rules import ON_ETCD, of_clusters, of_store, of_upgrades
 from kchaos.reports.source_locations import STDIN, Locator, SourceLine
 
 SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
@@ -57,6 +57,7 @@ def sarif(result: Result, folder: Path, root: Path) -> bytes:
         **of_store(result),
         **(ON_ETCD if result.store is not None else {}),
         **of_clusters(result),
+        **of_upgrades(result),
         **BY_ID,
         **{one.id: one for one in result.properties},
     }

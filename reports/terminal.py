@@ -19,11 +19,12 @@ from kchaos.engine.findings.order import commonness
 from kchaos.engine.lint.large_clusters import NO_REQUESTS
 from kchaos.engine.results.repository import outages_only
 from kchaos.engine.results.result import Result, WorkloadResult
+from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import alerts, change, darkness, load
+from kchaos.reports import alerts, change, darkness, load, upgrade
 from kchaos.reports import headline as summary
 from kchaos.reports.workload_table import CLUSTER_LOST, columns_of, pods, ranked, text, worst
 
@@ -63,11 +64,19 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     console.print(Text(summary.headline(result), style=f"bold {STYLE[summary.tone(result)]}"), soft_wrap=True)
     if quiet:
         return
+    if result.upgrade is not None:
+        show_upgrade(result.upgrade, result.findings, console)
     if result.applications:
         _applications(result, console, verbose)
     else:
         _reasons(result, console)
-        _findings(result, console)
+        brief = result.upgrade is not None and not verbose
+        _findings(
+            msgspec.structs.replace(result, findings=tuple(f for f in result.findings if not (brief and f.known))),
+            console,
+        )
+        if brief and (known := [f"{one.id} {summary.object_label(one)}" for one in result.findings if one.known]):
+            _say(console, [f"known   the old version had these too: {summary.first_few(known)} (-v shows them)"], "dim")
         if result.change is not None:
             change.show(result.change, diff, console)
     if verbose or not result.applications:
@@ -93,6 +102,13 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
         console.print(
             ("\n" if verbose or result.alerts else "") + f"Report: {escape(folder)}", highlight=False, soft_wrap=True
         )
+
+
+def show_upgrade(found: UpgradeResult, findings: Sequence[Finding], console: Console) -> None:
+    """Print what an upgrade changes, costs and breaks."""
+    for title, words in upgrade.three_lines(found, findings):
+        console.print(Text.assemble((f"  {title + ':':<9}", "bold"), replace_controls(words)), soft_wrap=True)
+    _say(console, [f"  note: {replace_controls(line)}" for line in upgrade.remarks(found)], "dim", LISTED)
 
 
 def _say(console: Console, lines: Sequence[str], style: str = "", most: int | None = None) -> None:
@@ -330,7 +346,7 @@ def _entry(entry: summary.Entry, label: str = "") -> Text:
     for line in (*entry.below, *(f"→ {advice}" for advice in entry.advice)):
         out.append(f"\n        {line}")
     if finding.known:
-        out.append("\n        known: in the baseline", style="green")
+        out.append("\n        known: in the baseline or the old version", style="green")
     if finding.accepted:
         out.append(f"\n        accepted: {finding.accepted}", style="green")
     return out

@@ -6,7 +6,7 @@ import msgspec
 
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.inputs.settings.read import load_settings
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.models.load.history import LoadHistory
 from kchaos.models.manifests.load import Text

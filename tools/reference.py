@@ -38,6 +38,7 @@ from kchaos.properties.etcd import ETCD
 from kchaos.properties.etcd.auth import GRANTED
 from kchaos.properties.operator.declared import ORACLES
 from kchaos.properties.raft.alone import SIMULATED
+from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
 from kchaos.scenario import Scenario
 from kchaos.sim.noise import Deviations, Seeded
 
@@ -151,6 +152,7 @@ def _properties() -> Iterator[str]:
     of_etcd = {GRANTED.id: GRANTED, **ETCD}
     groups = {
         "Kubernetes": CATALOG,
+        "Upgrades": OF_UPGRADES,
         "Several clusters": OF_CLUSTERS,
         "Real etcd": of_etcd,
         "Kubernetes on etcd": on_etcd,

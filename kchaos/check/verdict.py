@@ -89,7 +89,7 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
     accepted: str = ""
     """Why kchaos.yaml accepts the finding; empty if it does not."""
     known: bool = False
-    """Whether it is in the baseline, and so does not affect the verdict."""
+    """Whether it is in the baseline, or the version of ``--from`` had it too, and so does not affect the verdict."""
     please_report: bool = False
     """Whether it is a bug in kchaos rather than in the application. If so, it does not affect the verdict."""
     cause: str = ""

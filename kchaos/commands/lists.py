@@ -25,6 +25,7 @@ from kchaos.properties.catalog import CATALOG
 from kchaos.properties.clusters.declared import PROPERTIES as OF_THE_WHOLE
 from kchaos.properties.etcd.auth import GRANTED
 from kchaos.properties.operator.declared import ORACLES
+from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
 from kchaos.properties.user.declared import Declared, property_of
 from kchaos.reports.rules import ON_ETCD
 
@@ -78,7 +79,8 @@ def properties(as_json: bool, config: Path | None = None) -> int:
     from kchaos.properties.raft.alone import SIMULATED
 
     declared = user_properties(config)
-    built_in = [*CATALOG.values(), *OF_THE_WHOLE, GRANTED, *ON_ETCD.values(), *SIMULATED.values(), *ORACLES.values()]
+    built_in = [*CATALOG.values(), *OF_UPGRADES.values(), *OF_THE_WHOLE, GRANTED, *ON_ETCD.values()]
+    built_in += [*SIMULATED.values(), *ORACLES.values()]
     known = [*(property_of(one) for one in declared), *built_in]
     if as_json:
         rows = [

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from functools import partial
 from typing import Any, NamedTuple
 
 import msgspec
@@ -12,7 +11,6 @@ import msgspec
 from kchaos.check.property import Property
 from kchaos.check.verdict import Verdict, known_from
 from kchaos.engine.campaign.examples import Example, Variants
-from kchaos.engine.campaign.jobs import jobs_hit_by_faults
 from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
 from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
@@ -33,22 +31,11 @@ from kchaos.engine.findings.refused_budgets import naming_refused_budgets
 from kchaos.engine.findings.replays import MAX_STORIES, SUFFIX, Stories, build_stories, name_of, named
 from kchaos.engine.findings.sensitivity import SHARE, Flips, flips, tries_of
 from kchaos.engine.findings.weights import weights
-from kchaos.engine.inputs.property_rules import merge_properties
-from kchaos.engine.inputs.settings.read import Settings
-from kchaos.engine.inputs.size_limit import refuse_too_many, refuse_too_much_load
-from kchaos.engine.lint.idle import idle_notes
-from kchaos.engine.lint.jobs import job_notes
 from kchaos.engine.lint.large_clusters import left_out_by_size
-from kchaos.engine.lint.load import load_notes
-from kchaos.engine.lint.manifests import manifest_notes, not_modelled
-from kchaos.engine.lint.placement import placement_notes
-from kchaos.engine.lint.programs import program_notes
-from kchaos.engine.lint.routes import route_notes
-from kchaos.engine.lint.settings import mismatched_settings, unknown_namespaces, unknown_workloads
-from kchaos.engine.lint.user_properties import refuse_unknown_keys
-from kchaos.engine.lint.webhooks import mismatched_webhooks
+from kchaos.engine.lint.manifests import not_modelled
+from kchaos.engine.preparation import InputNotes, prepare
 from kchaos.engine.request import Listener, PartialResult, Prepared, RunOutput, RunRequest
-from kchaos.engine.results.baseline import apply_baseline, decide_verdict
+from kchaos.engine.results.baseline import apply_baseline, decide_verdict, with_known
 from kchaos.engine.results.corpus import CorpusEntry, cases, entries_from_result, replay_summary
 from kchaos.engine.results.inputs import about_inputs
 from kchaos.engine.results.load import load_of_findings, load_results
@@ -57,20 +44,16 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.summary import assumptions, counts, coverage, faults, note_results, workloads
 from kchaos.engine.results.timelines import timelines
 from kchaos.engine.results.unknown import unknown_reasons
-from kchaos.engine.results.user_properties import never_exercised, undecided_in, user_property_results
-from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.results.user_properties import undecided_in, user_property_results
+from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.judging import built_in
-from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.engine.upgrade.rehearsal import Rehearsed, known_in_old, rehearse
 from kchaos.errors import InvalidScenario
 from kchaos.harness.shrink import TRIES
 from kchaos.harness.system.signals import Terminated
-from kchaos.models.api.ids import object_id
-from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.load import DAY, SPIKE, load_targets
-from kchaos.models.load.plan import fully_grown, plan_of
-from kchaos.models.manifests.load import Loaded, load
 from kchaos.models.manifests.notes import Note
 from kchaos.nemesis.fault import Catalog
 from kchaos.scenario import Scenario
@@ -92,48 +75,7 @@ class CampaignOutput(NamedTuple):
     began: float
     weights: dict[str, int] | None = None
     """How much each workload matters."""
-
-
-def prepare(request: RunRequest, listener: Listener | None = None, even_empty: bool = False) -> Prepared:
-    """Load and boot the input. Raises InvalidScenario if nothing can be run; then its ``notes`` say why."""
-    loaded = load(request.texts, request.namespace, request.kubernetes, request.settings.custom_resources)
-    context = load(request.context, request.namespace, request.kubernetes, stand_ins=loaded.stand_ins)
-    if not (loaded.manifests or loaded.custom or even_empty):
-        raise NothingToRun(loaded.notes, [text.name for text in request.texts])
-    prepared = assemble(request, loaded, context, listener)
-    refuse_unknown_keys(merge_properties(request.settings.declared(), request.properties), prepared.booted)
-    return prepared
-
-
-def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Listener | None = None) -> Prepared:
-    """Choose nodes for the loaded objects and boot them. Raises InvalidScenario."""
-    listener = listener or Listener()
-    objects = [one.obj for one in loaded.manifests]
-    custom = [one.obj for one in [*loaded.custom, *context.custom]]
-    generated = keda_autoscalers(custom)
-    manifests = [*loaded.manifests, *context.manifests]
-    refuse_too_many(manifests)
-    around = [one.obj for one in context.manifests]
-    plan = plan_of({"objects": objects, "context": around, "custom": custom, "load": request.settings.load})
-    refuse_too_much_load(plan, [*objects, *generated], request.settings)
-    nodes = request.cluster_nodes(fully_grown([*objects, *generated], plan))
-    refuse_too_many(manifests, nodes.topology.nodes)
-    beside = [*nodes.objects, *generated, *around]
-    names = {one.id for one in loaded.manifests}
-    declared = merge_properties(request.settings.declared(), request.properties)
-    inputs = inputs_of(
-        objects,
-        [one for one in beside if object_id(one) not in names],
-        request.settings,
-        request.kubernetes,
-        declared,
-        custom,
-        request.members,
-    )
-    topology: dict[str, Any] = msgspec.to_builtins(nodes.topology)
-    system = build(topology, inputs)
-    listener.loaded(loaded, nodes)
-    return Prepared(loaded, context, nodes, system, boot(system, request.seed))
+    rehearsed: Rehearsed = Rehearsed()
 
 
 def execute(request: RunRequest, listener: Listener | None = None) -> RunOutput:
@@ -174,16 +116,25 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
         prepared.cluster_nodes.by_default,
     )
     notes, weighed = InputNotes(request, prepared), weights(system, booted)
+    tell = listener.found if request.upgrade.old is None else lambda _: None  # the old version may have had it too
     for finding in early.of_notes(notes.at_once):
+        tell(finding)
+    once = request.shard.number == 1 and not request.only_corpus
+    rehearsed = rehearse(request, prepared, notes.at_once) if once else Rehearsed()
+    for finding in [
+        *early.of_notes(rehearsed.notes),
+        *early.add([FindingWithExample(one, None) for one in rehearsed.findings]),
+    ]:
         listener.found(finding)
 
     def ran(one: Example) -> None:
         listener.ran(one)
         for finding in early.of_example(one):
-            listener.found(finding)
+            tell(finding)
 
     def found(done: CampaignRun) -> CampaignOutput:
-        return CampaignOutput(done, notes.after(done), replay_summary(replayed, skipped, done.examples), began, weighed)
+        corpus = replay_summary(replayed, skipped, done.examples)
+        return CampaignOutput(done, [*notes.after(done), *rehearsed.notes], corpus, began, weighed, rehearsed)
 
     done = campaign(
         system,
@@ -219,47 +170,6 @@ def baseline_failures(request: RunRequest, kinds: Catalog[Any]) -> list[CorpusEn
     return entries_from_result(*request.baseline, chosen, [one.fingerprint for one in request.corpus])
 
 
-class InputNotes:
-    """The notes about the input, from the loader and from lint. Most are known before the first example."""
-
-    def __init__(self, request: RunRequest, prepared: Prepared) -> None:
-        loaded, context, _, system, booted = self._prepared = prepared
-        settings = self._settings = request.settings
-        around = [one.obj for one in context.manifests]
-        self._first = [*loaded.notes, *context.notes, *manifest_notes(loaded, booted, around, settings.webhooks)]
-        woken = [key for key, one in system.load.targets.items() if one.autoscaled and key not in booted.workloads]
-        self._later = [
-            *program_notes(loaded, around, settings),
-            *placement_notes(loaded, prepared.cluster_nodes, booted),
-            *route_notes(loaded, system, booted),
-            *(one for one in idle_notes(loaded, booted) if one.level != "info" or one.object not in woken),
-            *mismatched_webhooks(settings, [*loaded.manifests, *context.manifests]),
-            *unknown_workloads(settings, booted, loaded),
-            *load_notes(settings, system, booted),
-            *unknown_namespaces(settings, [*system.objects, *system.context]),
-        ]
-        self._own = partial(request.own_notes, booted=booted)
-        self.at_once = self._own([*self._first, *self._later])
-
-    def with_jobs(self, done: CampaignRun) -> list[Note]:
-        """Return those known at once, and those about Jobs."""
-        loaded, _, _, _, booted = self._prepared
-        return [*self._first, *job_notes(loaded, booted, jobs_hit_by_faults(done.examples), self._later), *self._later]
-
-    def after(self, done: CampaignRun) -> list[Note]:
-        """Return all notes."""
-        return self._own([*self.with_jobs(done), *unused_settings(self._settings, self._prepared, done)])
-
-
-def unused_settings(settings: Settings, prepared: Prepared, done: CampaignRun) -> list[Note]:
-    """Return notes on what never applied. A campaign that stopped at its first finding says nothing about that."""
-    if done.stopped_early:
-        return []
-    violated = (name for one in done.examples for _, v in one.violations for name in (v.object, v.root))
-    notes = mismatched_settings(settings, prepared.loaded, dict.fromkeys(violated))
-    return [*notes, *never_exercised(prepared.system.properties, done.examples)]
-
-
 def plan_campaign(request: RunRequest, system: System, booted: Boot) -> tuple[Sweep, SearchSpace | None]:
     """Return the sweep and the space of random scenarios."""
     kinds = catalog(system.members)
@@ -280,18 +190,6 @@ def plan_campaign(request: RunRequest, system: System, booted: Boot) -> tuple[Sw
     return plan, search_space(system, booted, drawn, request.seed)
 
 
-class NothingToRun(InvalidScenario):
-    """No object could be read; ``notes`` say why."""
-
-    def __init__(self, notes: Sequence[Note], names: Sequence[str]) -> None:
-        self.notes = tuple(notes)
-        where = names[0] if len(names) == 1 else f"{len(names)} files"
-        super().__init__(
-            f"nothing to run: no Kubernetes object in {where}",
-            hint="give YAML or JSON manifests, a chart or a kustomization",
-        )
-
-
 def _conclude(
     request: RunRequest, prepared: Prepared, found: CampaignOutput, variants: Variants, listener: Listener
 ) -> RunOutput:
@@ -308,9 +206,16 @@ def _conclude(
     findings = naming_refused_budgets(stories.findings, prepared.loaded, prepared.booted)
     result = msgspec.structs.replace(result, findings=findings, scenarios=bare_scenarios(stories))
     stopped = stopped or stories.stopped
+    of_the_way = {one.fingerprint: found.rehearsed.replays.get(one.fingerprint) for one in findings}
+    replays = stories.replays | {key: replay for key, replay in of_the_way.items() if replay is not None}
     try:
+        if stopped is None and not done.interrupted and result.upgrade is not None:
+            known = known_in_old(request, found.rehearsed, findings, done.examples)
+            result = with_known(
+                msgspec.structs.replace(result, upgrade=msgspec.structs.replace(result.upgrade, known=tuple(known)))
+            )
         rates = prepared.system.settings.get("rates", {})
-        result = msgspec.structs.replace(result, timelines=timelines(stories.findings, stories.replays, rates))
+        result = msgspec.structs.replace(result, timelines=timelines(result.findings, replays, rates))
         result = msgspec.structs.replace(result, load_of_findings=load_of_findings(stories.findings, stories.replays))
         if stopped is None and request.members:
             from kchaos.engine.results.raft_views import raft_views  # a run in memory need not load it
@@ -327,7 +232,7 @@ def _conclude(
     result = with_baseline(request, result)
     return RunOutput(
         result,
-        stories.replays,
+        replays,
         stories.corpus,
         prepared,
         done,
@@ -353,6 +258,7 @@ def build_result(
     shown = [
         *findings_from_examples(done, manifests, accepts, [*usual, *own], found.weights),
         *findings_from_notes(notes, accepts),
+        *(FindingWithExample(one, None) for one in found.rehearsed.findings),
     ]
     findings = naming_refused_budgets(
         (hedged(one.finding, manifests, nodes.by_default) for one in shown), loaded, booted
@@ -395,6 +301,7 @@ def build_result(
         corpus=found.corpus,
         matrix=matrix(done.examples, {kind.name: kind.klass for kind in kinds}, [*own, *usual]),
         members=system.members,
+        upgrade=found.rehearsed.result,
         properties=user_property_results(system.properties, done.examples),
     )
 
@@ -466,9 +373,12 @@ def explain(
 
 
 def _flips(request: RunRequest, variants: Variants, stories: Stories, found: CampaignOutput, verdict: Verdict) -> Flips:
-    """Change one assumption at a time. This may take an extra tenth of the budget, after shrinking."""
+    """Change one assumption at a time. This may take an extra tenth of the budget, after shrinking.
+
+    With an old version it is left out, since the verdict is about the change.
+    """
     budget, done = request.budget, found.done
-    if done.interrupted or done.stopped_early:
+    if done.interrupted or done.stopped_early or found.rehearsed.result is not None:
         return Flips()
     until = found.began + budget.seconds * (1 + SHRINKING + SHARE) if budget.seconds is not None else None
     return flips(

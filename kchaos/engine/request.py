@@ -12,6 +12,7 @@ from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import Replay
+from kchaos.engine.inputs.deploy.units import Upgrading
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.result import Result
@@ -41,6 +42,29 @@ class Part(NamedTuple):
     """Whether it holds what has no pods at hand. Unless it has some after all, it is only read."""
     unused: list[Note]
     """Receives the notes on settings that name what it lacks, since another application may have that."""
+
+
+class OldVersion(NamedTuple):
+    """The version that is upgraded from. It has no texts if the application is new."""
+
+    label: str
+    texts: Sequence[Text]
+    shown: Callable[[str], str] = str
+    """Returns a text with the paths of the old files replaced by those of the new ones."""
+    remarks: Sequence[str] = ()
+
+
+class UpgradeOptions(NamedTuple):
+    """How the input is deployed, and over what."""
+
+    old: OldVersion | None = None
+    render: Callable[[Upgrading], list[Text]] | None = None
+    """Reads the input again, with its charts rendered for an upgrade."""
+    deployer: str = ""
+    """Empty to recognise it from the files."""
+    prune: bool = False
+    wait: bool = False
+    fail_on_known: bool = False
 
 
 class RunRequest(NamedTuple):
@@ -86,6 +110,7 @@ class RunRequest(NamedTuple):
     members: int = 0
     """The size of the simulated etcd that is the store; 0 for memory."""
     part: Part | None = None
+    upgrade: UpgradeOptions = UpgradeOptions()
 
     def only_reads(self, booted: Boot) -> bool:
         """Return whether nothing but the reading of the input is judged."""

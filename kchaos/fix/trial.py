@@ -20,7 +20,7 @@ from kchaos.engine.campaign.runners import Runner
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, sweep
 from kchaos.engine.findings.grouping import accepted, findings_from_examples, findings_from_notes
 from kchaos.engine.findings.order import order
-from kchaos.engine.pipeline import InputNotes, assemble
+from kchaos.engine.preparation import InputNotes, assemble
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.simulation.boot import Boot
 from kchaos.fix.files import Draft

@@ -19,7 +19,8 @@ from kchaos.engine.findings.replays import name_of
 from kchaos.engine.inputs.chart_values import hidden_sets
 from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace
 from kchaos.engine.modes.statemachine.stores import store_of
-from kchaos.engine.pipeline import NothingToRun, execute, prepare
+from kchaos.engine.pipeline import execute
+from kchaos.engine.preparation import NothingToRun, prepare
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.corpus import read as read_corpus

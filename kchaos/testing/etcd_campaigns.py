@@ -20,7 +20,7 @@ from kchaos.engine.modes.statemachine.etcd_store import EtcdStore, Histories
 from kchaos.engine.modes.statemachine.memory_store import Store
 from kchaos.engine.modes.statemachine.report import step_lines
 from kchaos.engine.modes.statemachine.stores import RERUNS
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.result import Result

@@ -8,11 +8,11 @@ from functools import lru_cache
 
 import msgspec
 
-from kchaos.engine.simulation.boot import install_order
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
+from kchaos.models.manifests.hooks import install_order
 from kchaos.models.manifests.load import Text, load
 from kchaos.models.node.topology import Topology
 from kchaos.testing.files import Files, ObjectSource, texts_of

@@ -31,3 +31,8 @@ def given_namespace(obj: Obj) -> str:
 def label(obj: Obj) -> str:
     """Return kind and name, for a message."""
     return f"{obj['kind']} {given_name(obj) or get(obj, 'metadata', 'generateName', default='(no name)')}"
+
+
+def named(ident: str) -> str:
+    """Return ``Secret db`` for ``Secret/shop/db``."""
+    return f"{ident.partition('/')[0]} {ident.rpartition('/')[2]}"

@@ -41,3 +41,28 @@ def selector_of(workload: Obj) -> Predicate:
     """Return the test for the labels of a stored workload's pods."""
     selector = workload["spec"].get("selector")
     return from_map(selector or {}) if workload["kind"] == "ReplicationController" else compile_selector(selector)
+
+
+def unfinished_rollout(obj: Obj) -> str | None:
+    """Describe what a workload's rollout still waits for; None if it is complete."""
+    status, want = obj.get("status") or {}, obj["spec"].get("replicas", 1)
+    if obj["kind"] == "DaemonSet":
+        want = status.get("desiredNumberScheduled", 0)
+        have, up = status.get("updatedNumberScheduled", 0), status.get("numberAvailable", 0)
+    else:
+        have, up = status.get("updatedReplicas", 0), status.get("availableReplicas", 0)
+        if obj["kind"] == "Deployment" and have >= want and status.get("replicas", 0) > have:
+            return f"{status['replicas'] - have} of the old pods can't be stopped before a new one is ready"
+        if obj["kind"] == "StatefulSet" and status.get("currentRevision") == status.get("updateRevision"):
+            have = status.get("currentReplicas", 0)
+    if get(obj, "spec", "updateStrategy", "type") == "OnDelete":
+        return None  # pods are updated only when a user deletes them
+    generation = int(obj["metadata"].get("generation", 0))
+    if obj["kind"] == "Deployment" and int(status.get("observedGeneration", generation)) < generation:
+        return "no ReplicaSet is created for the new template"
+    # Pods below a StatefulSet's partition are meant to keep the old template.
+    if have < want - get(obj, "spec", "updateStrategy", "rollingUpdate", "partition", default=0):
+        return f"{have} of {want} pods use the new template"
+    if up < want:
+        return f"{up} of {want} pods are available"
+    return None

@@ -23,6 +23,7 @@ from kchaos.models.faults import (
     requests,
     rollouts,
     scaling,
+    upgrade,
     watches,
     webhooks,
 )
@@ -60,6 +61,7 @@ def catalog(members: int = 0) -> Catalog[Cluster]:
         corruption,
         load,
         certificates,
+        upgrade,
     ):
         for kind in module.KINDS:
             out.add(kind)

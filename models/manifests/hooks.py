@@ -1,11 +1,52 @@
-"""The hooks of helm and Argo CD, and which of them an install runs."""
+"""The order in which helm installs objects, the hooks of helm and Argo CD, and which of them an install runs."""
 
 from __future__ import annotations
+
+from collections.abc import Sequence
 
 from kchaos.models.api.tree import Obj, as_mapping, get
 
 INSTALL_HOOKS = ("pre-install", "post-install", "crd-install")
 _NOT_SYNCED = frozenset({"PreDelete", "PostDelete", "SyncFail", "Skip"})
+INSTALL_ORDER = (
+    "Namespace",
+    "NetworkPolicy",
+    "ResourceQuota",
+    "LimitRange",
+    "PodDisruptionBudget",
+    "ServiceAccount",
+    "Secret",
+    "ConfigMap",
+    "StorageClass",
+    "PersistentVolume",
+    "PersistentVolumeClaim",
+    "CustomResourceDefinition",
+    "ClusterRole",
+    "ClusterRoleBinding",
+    "Role",
+    "RoleBinding",
+    "PriorityClass",
+    "Service",
+    "DaemonSet",
+    "Pod",
+    "ReplicationController",
+    "ReplicaSet",
+    "Deployment",
+    "HorizontalPodAutoscaler",
+    "StatefulSet",
+    "Job",
+    "CronJob",
+    "IngressClass",
+    "Ingress",
+    "APIService",
+)
+"""The order in which helm installs kinds (helm.sh/helm/v3/pkg/releaseutil/kind_sorter.go)."""
+
+
+def install_order(objects: Sequence[Obj]) -> list[Obj]:
+    """Return objects in the order in which to apply them; equal kinds stay in file order."""
+    rank = {kind: index for index, kind in enumerate(INSTALL_ORDER)}
+    return sorted(objects, key=lambda obj: rank.get(obj["kind"], len(rank)))
 
 
 def hook_of(obj: Obj) -> str:

@@ -198,6 +198,12 @@ RULES: tuple[Rule, ...] = (
     ),
     Rule("KC336", "sidecars-end", "No ordinary container keeps a Job from ending.", "docs/applications/programs.md"),
     Rule(
+        "KC337",
+        "renders-alike",
+        "A chart draws no new password or setting at each upgrade.",
+        "https://helm.sh/docs/chart_template_guide/functions_and_pipelines/#using-the-lookup-function",
+    ),
+    Rule(
         "KC340",
         "policy-selects",
         "Every Karmada policy selects an object of the input, and a cluster for it.",

@@ -23,6 +23,8 @@ class Deployed(NamedTuple):
     wave: int = 0
     parent: str = ""
     """The name of the one that applies its object."""
+    options: tuple[str, ...] = ()
+    """Argo CD's sync options, and in the same form whether it prunes, waits and forces: ``Prune=true``."""
 
     @property
     def managed(self) -> bool:

@@ -25,6 +25,8 @@ LONG_S = 600.0
 """Runs do not wait for longer work: it has no other effects, and whether it ends in time is known in advance."""
 SANDBOX_S, NOTICE_S = 1.0, 0.5
 """No container starts sooner after its pod's admission; and the kubelet sees that one runs this much later."""
+RETRY_S = 5.0
+"""How often the kubelet looks for an object that a pod lacks."""
 LEAST_GRACE_S = 2.0
 """SIGKILL never follows SIGTERM sooner."""
 SIGTERMED = 143
@@ -63,6 +65,8 @@ class ContainerRuntime:
         self._images: dict[str, None] = {}
         self.slow_starts: list[tuple[Matches, float]] = []
         self.bad_images: list[Matches] = []
+        self.waits: list[Callable[[Obj], str]] = []
+        """Each returns the reason for which a pod's containers can't be created yet, or an empty string."""
         self.epoch_s = rt.wall() - rt.now()
         """The wall clock at time 0, from which the times in a pod's status are computed."""
         self.evidence: dict[str, int] = {}
@@ -76,7 +80,7 @@ class ContainerRuntime:
     def inherit(self, before: ContainerRuntime) -> None:
         """Carry over the active faults and their evidence from the runtime before a reboot."""
         self.slow_starts, self.bad_images, self.evidence = before.slow_starts, before.bad_images, before.evidence
-        self.unattended = before.unattended
+        self.unattended, self.waits = before.unattended, before.waits
 
     def attend(self, states: Iterable[PodState]) -> None:
         """Start the pods that wait for a manual start."""
@@ -165,6 +169,12 @@ class ContainerRuntime:
 
     def _pull(self, state: PodState, c: Container) -> None:
         if c.reason == "Pulling":
+            return
+        if self.waits and (reason := next(filter(None, (waits(state.pod) for waits in self.waits)), "")):
+            if c.reason != reason:
+                c.reason = reason
+                self._changed(state)
+            self._rt.call_later(RETRY_S, self._pull_again, state, c, c.epoch, background=True)
             return
         if any(matches(state.pod) for matches in self.bad_images) or (
             c.image not in self._images and not self._rt.free_disk_share()

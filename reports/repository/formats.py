@@ -108,8 +108,9 @@ def _sarif(result: RepositoryResult) -> bytes:
 def _markdown(result: RepositoryResult) -> bytes:
     """Return a table of the applications, then their findings, as far as they fit into a comment."""
     prose = markdown.prose
-    parts = [f"### {markdown.ICONS[result.verdict]} {prose(words.headline(result))}", ""]
-    parts += ["| | Application | Result |", "|---|---|---|"]
+    parts = markdown.upgrade_lines(result.upgrade, words.all_findings(result))
+    parts += [f"### {markdown.ICONS[result.verdict]} {prose(words.headline(result))}", ""]
+    parts += ["| | Application | Result |", "|---|---|---|"] if result.applications else []
     rows = [
         f"| {markdown.ICONS[words.tone_of(one)]} {one.status} | {prose(one.name)} | {prose(words.outcome(one))} |"
         for one in result.applications
@@ -129,6 +130,7 @@ def _markdown(result: RepositoryResult) -> bytes:
         parts.append(f"The findings of {len(sections) - len(shown)} more are in their own reports.\n")
     if result.left_out:
         parts.append(f"{prose(words.left_out(result, 5))}.\n")
+    parts += markdown.upgrade_remarks(result.upgrade)
     parts += [f"{words.what_ran(result)}.\n", f"Command: {markdown.code(result.command)}\n"]
     return "\n".join(parts).encode("utf-8")
 

@@ -8,8 +8,8 @@ from rich.text import Text
 from kchaos.engine.results.repository import NOT_RUN, ApplicationResult, RepositoryResult
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.reports.headline import entries, first_few, object_label, open_findings, unfetched
-from kchaos.reports.repository.words import headline, left_out, outcome, tone_of, what_ran
-from kchaos.reports.terminal import STYLE
+from kchaos.reports.repository.words import all_findings, headline, left_out, outcome, tone_of, what_ran
+from kchaos.reports.terminal import STYLE, show_upgrade
 
 FINDINGS = 3
 """Most causes that are shown for an application that fails."""
@@ -34,6 +34,8 @@ def show(result: RepositoryResult, console: Console, where: str = "", quiet: boo
     say(headline(result), STYLE[result.verdict])
     if quiet:
         return
+    if result.upgrade is not None:
+        show_upgrade(result.upgrade, all_findings(result), console)
     console.print()
     for one in result.applications:
         if one.status != NOT_RUN:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
 from kchaos.engine.results.repository import BROKEN, NOT_RUN, STATUSES, ApplicationResult, RepositoryResult
 from kchaos.reports.headline import first_few, long_outage, overload, plural, tone
 
@@ -15,8 +16,14 @@ def headline(result: RepositoryResult) -> str:
     """Return one line such as ``FAIL: 5 applications: 2 failed, 3 passed``."""
     counts = Counter(one.status for one in result.applications)
     parts = ", ".join(f"{counts[status]} {_COUNTED[status]}" for status in STATUSES if counts[status])
-    text = f"{result.verdict.upper()}: {plural(len(result.applications), 'application')}: {parts}"
+    noun = "application" if result.upgrade is None else "changed application"
+    text = f"{result.verdict.upper()}: {plural(len(result.applications), noun)}" + (f": {parts}" if parts else "")
     return f"{text}; {result.stopped}" if result.stopped else text
+
+
+def all_findings(result: RepositoryResult) -> list[Finding]:
+    """Return the findings of all applications."""
+    return [finding for one in result.applications if one.result is not None for finding in one.result.findings]
 
 
 def tone_of(one: ApplicationResult) -> str:
@@ -31,7 +38,7 @@ def outcome(one: ApplicationResult) -> str:
         return one.error.partition("\n")[0] or "the run ended before its turn"
     levels = (Severity.ERROR, Severity.WARNING)
     found = " and ".join(plural(one.count(level), level.value) for level in levels if one.count(level))
-    parts = [found or ("no finding" if result.baseline is None else "no new finding")]
+    parts = [found or ("no finding" if result.baseline is None and result.upgrade is None else "no new finding")]
     if result.baseline is not None:
         parts[0] += f" ({result.baseline.known} known, {len(result.baseline.mended)} fixed)"
     parts.append(long_outage(result) or overload(result))

@@ -6,7 +6,8 @@ import sys
 import pytest
 
 from kchaos.engine.inputs.settings.read import load_settings
-from kchaos.engine.pipeline import execute_verdict_only, prepare
+from kchaos.engine.pipeline import execute_verdict_only
+from kchaos.engine.preparation import prepare
 from kchaos.errors import InvalidScenario
 from tests.properties.test_load import FIXED, INGRESS
 from tests.under_load import SAMPLES, WEB, request

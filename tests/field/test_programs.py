@@ -5,7 +5,7 @@ import pytest
 
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.lint.programs import program_notes
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import Listener
 from kchaos.engine.simulation.system import build
 from kchaos.models.manifests.load import load

@@ -11,7 +11,8 @@ import pytest
 from kchaos.check.property import Severity
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings.read import Accept, Settings
-from kchaos.engine.pipeline import execute, prepare
+from kchaos.engine.pipeline import execute
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.fix.edits import Edit, Op

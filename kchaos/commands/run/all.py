@@ -14,12 +14,14 @@ from multiprocessing.connection import wait
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+import msgspec
 from rich.console import Console
 from rich.text import Text
 
 from kchaos.check.verdict import Finding
-from kchaos.commands.run.all_plan import Planned, plan_all
+from kchaos.commands.run.all_plan import Plan, Planned, plan_all
 from kchaos.commands.run.files import check_writable
+from kchaos.commands.run.old_side import old_side
 from kchaos.commands.run.one import Saved, output_folder, pool_of, read_job, save, search, with_news
 from kchaos.commands.run.process import Failure, RunProcess, Send
 from kchaos.commands.shared.application import reading_of
@@ -38,6 +40,7 @@ from kchaos.engine.results.repository import (
     packed,
     together,
 )
+from kchaos.engine.upgrade.sides import is_unchanged
 from kchaos.errors import ExitCode
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.cpu_count import processors
@@ -52,6 +55,8 @@ if TYPE_CHECKING:
 
 WAIT_S = 0.1
 """How often the first process looks whether a signal has come."""
+UNCHANGED = "unchanged"
+"""What the process of an application sends if --from has the same objects."""
 LEAST_S = 0.1
 """The smallest share of a time budget."""
 
@@ -71,12 +76,13 @@ Conclude = Callable[[RepositoryResult, Mapping[str, Done]], tuple[int, Path | No
 def run_all(options: RunOptions) -> int:
     """Run every application below the folders and return the exit code."""
     out = output_folder(options)
-    planned, left_out = plan_all(options, out)
-    return run_each(options, planned, partial(_conclude, options, out), left_out)
+    with old_side(options) as old:
+        return run_each(options, plan_all(options, out, old), partial(_conclude, options, out))
 
 
-def run_each(options: RunOptions, planned: Sequence[Planned], conclude: Conclude, left_out: Sequence[str] = ()) -> int:
+def run_each(options: RunOptions, plan: Plan, conclude: Conclude) -> int:
     """Run the applications side by side and return the exit code."""
+    planned, left_out, upgrade = plan
     began, errors, out = time.monotonic(), Console(stderr=True), output_folder(options)
     check_writable(out, errors)
     interrupts: list[KeyboardInterrupt] = []
@@ -92,7 +98,8 @@ def run_each(options: RunOptions, planned: Sequence[Planned], conclude: Conclude
         runs = _Runs(planned, options, errors, news)
         with closing(runs):
             runs.finish(interrupts)
-        result = together(runs.results(), command, left_out, runs.stopped, time.monotonic() - began)
+        upgrade = upgrade and msgspec.structs.replace(upgrade, unchanged=tuple(sorted(runs.unchanged)))
+        result = together(runs.results(), command, left_out, runs.stopped, time.monotonic() - began, upgrade)
         code, folder, problems = conclude(result, runs.sent)
         for problem in problems:
             warn(errors, problem)
@@ -119,6 +126,7 @@ class _Runs:
         self._waiting.appendleft(small)
         self._seconds = None if options.repository else BudgetOption.of(options.budget).seconds
         self._until = time.monotonic() + (self._seconds or math.inf) * (1 + SHRINKING)
+        self.unchanged: set[str] = set()
         self.sent: dict[str, Done] = {}
         self._running: dict[RunProcess, Planned] = {}
         self._done: dict[str, ApplicationResult] = {}
@@ -162,6 +170,9 @@ class _Runs:
         process.begin(options)
 
     def _take(self, one: Planned, message: object) -> None:
+        if message == UNCHANGED:
+            self.unchanged.add(one.name)
+            return
         if isinstance(message, Done):
             self.sent[one.name] = message
             result, folder = message.saved.result, str(message.saved.folder or "")
@@ -176,7 +187,7 @@ class _Runs:
         if self._news is not None:
             self._news.ended(done)
         if not self._options.quiet:
-            tell(self._errors, Text(f"[{len(self._done)}/{len(self._planned)}] ") + line(done))
+            tell(self._errors, Text(f"[{len(self._done) + len(self.unchanged)}/{len(self._planned)}] ") + line(done))
         if self._options.fail_fast and done.exit_code == ExitCode.VIOLATION:
             self._stop(f"--fail-fast stopped the run at a finding in {one.name}: the rest was not tried")
         elif self._options.workers and done.exit_code == ExitCode.HARNESS:
@@ -195,8 +206,9 @@ class _Runs:
             self._running.popitem()[0].close()
 
     def results(self) -> list[ApplicationResult]:
-        """Return an entry for each application."""
-        return [self._done.get(one.name) or _entry(one, NOT_RUN, int(ExitCode.UNKNOWN)) for one in self._planned]
+        """Return an entry for each application that is not known to be unchanged."""
+        changed = (one for one in self._planned if one.name not in self.unchanged)
+        return [self._done.get(one.name) or _entry(one, NOT_RUN, int(ExitCode.UNKNOWN)) for one in changed]
 
 
 def _entry(one: Planned, status: str, exit_code: int, **more: Any) -> ApplicationResult:
@@ -210,7 +222,9 @@ def _run(one: Planned, run: str, options: RunOptions, send: Send) -> None:
         reading = reading_of(options)
         if not (one.nested and (reading.settings.kubernetes or reading.settings.exclude)):
             reading = reading._replace(texts=one.texts)
-        job = read_job(options, pool, reading)
+        job = read_job(options, pool, reading, one.old() if one.old is not None and reading.texts else None)
+        if is_unchanged(job.question):
+            return send(UNCHANGED)
         corpus = list({entry.file: entry for entry in (*job.question.corpus, *one.corpus)}.values())
         runs = next(objects(job.question.texts, (*WORKLOADS, "Template")), None)
         part = one.part and one.part._replace(rest=runs is None)  # before rendering, that was an estimate

@@ -13,19 +13,22 @@ from typing import NamedTuple
 
 import click
 
-from kchaos.commands.run.one import named_after, output_folder
+from kchaos.commands.run.old_side import OldSide, own_name
+from kchaos.commands.run.one import named_after, own_files
 from kchaos.commands.shared.application import reading_of
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.commands.shared.printing import encodable
 from kchaos.engine.inputs.applications import Found, find_applications
 from kchaos.engine.inputs.deploy.bounds import real_path
-from kchaos.engine.inputs.deploy.units import Application
+from kchaos.engine.inputs.deploy.units import Application, HelmOptions, Upgrading
+from kchaos.engine.inputs.revisions import GIT
 from kchaos.engine.inputs.settings.read import FILE as SETTINGS
-from kchaos.engine.request import Part
+from kchaos.engine.request import OldVersion, Part
 from kchaos.engine.results.corpus import FOLDER as CORPUS
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.repository import read_results
 from kchaos.engine.results.result import Result
+from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.system.output import output_name
 from kchaos.models.manifests.source import Text
@@ -53,29 +56,35 @@ class Planned(NamedTuple):
     options: RunOptions
     command: str
     workloads: int
-    texts: Callable[[], list[Text]]
+    texts: Callable[[Upgrading | None], list[Text]]
     nested: bool
     """Whether it has a kchaos.yaml below the folder that was searched."""
     baseline: tuple[str, Result] | None = None
     part: Part | None = None
     corpus: Sequence[CorpusEntry] = ()
     """The failures of the whole folder."""
+    old: Callable[[], OldVersion] | None = None
 
 
-def own_files(options: RunOptions) -> list[Path]:
-    """Return what the options name, which is no application."""
-    own = (output_folder(options), options.corpus, options.topology, options.config, *options.beside)
-    return [Path(one) for one in own if one is not None and one != "none"]
+class Plan(NamedTuple):
+    """The applications to run, the folders that are left out, and with --from the applications that are gone."""
+
+    planned: Sequence[Planned]
+    left_out: Sequence[str] = ()
+    upgrade: UpgradeResult | None = None
 
 
-def plan_all(options: RunOptions, out: Path) -> tuple[list[Planned], list[str]]:
-    """Return the applications below the folders, and the folders that are left out. Raises InvalidScenario."""
+def plan_all(options: RunOptions, out: Path, old: OldSide | None) -> Plan:
+    """Return the plan for the applications below the folders. Raises InvalidScenario."""
     roots = _roots(options.paths)
     before = read_results(options.baseline) if options.baseline else {}
     found: dict[str, tuple[Path, Found, Application]] = {}
     left_out: list[str] = []
+    readings: dict[Path, HelmOptions] = {}
     for root in roots:
-        helm = reading_of(replace(options, paths=(str(root),), config=options.config or _settings(root, root))).helm
+        helm = readings[root] = reading_of(
+            replace(options, paths=(str(root),), config=options.config or _settings(root, root))
+        ).helm
         below = find_applications(root, helm, own_files(options), variants=True)
         base = root if len(roots) == 1 else Path()
         for one in below.applications:
@@ -89,7 +98,31 @@ def plan_all(options: RunOptions, out: Path) -> tuple[list[Planned], list[str]]:
             hint="give the folder that holds the applications",
         )
     baselines = {name: (str(options.baseline), one) for name, one in before.items()}
-    return [one._replace(baseline=baselines.get(one.name)) for one in plan(found, options, out)], left_out
+    planned = [one._replace(baseline=baselines.get(one.name)) for one in plan(found, options, out)]
+    return with_old(Plan(planned, left_out), found, old, readings, options)
+
+
+def with_old(
+    new: Plan,
+    found: Mapping[str, tuple[Path, Found, Application]],
+    old: OldSide | None,
+    roots: Mapping[Path, HelmOptions],
+    options: RunOptions,
+) -> Plan:
+    """Give each application its old version."""
+    if old is None:
+        return new
+    readers = {
+        (root, name): read
+        for root, helm in roots.items()
+        for name, read in old.applications(
+            Path(old.moved(str(root))), helm, own_files(options), options.repository
+        ).items()
+    }
+    keys = {name: (root, own_name(one, root)) for name, (root, _, one) in found.items()}
+    planned = [one._replace(old=readers.pop(keys[one.name], old.none)) for one in new.planned]
+    remarks = (f"the application {name} is gone; its removal is not rehearsed" for _, name in readers)
+    return new._replace(planned=planned, upgrade=UpgradeResult(old=old.label, remarks=tuple(map(encodable, remarks))))
 
 
 def plan(
@@ -106,6 +139,8 @@ def plan(
         mine = replace(mine, config=config if nested else usual or config)
         if options.corpus != "none" and folders[name] != output_name(arguments[name]):
             mine = replace(mine, corpus=Path(options.corpus or CORPUS, folders[name]).as_posix())
+        if options.old is not None and not options.old.startswith(GIT):
+            mine = replace(mine, old=Path(options.old, os.path.relpath(one.paths[0], root)).as_posix())
         command = encodable(shlex.join(["kchaos", "run", *one.paths, *_words(mine)]))
         planned.append(Planned(name, mine, command, one.workloads, partial(below.texts, one), nested))
     return planned

@@ -16,9 +16,10 @@ from kchaos.models.api.versions import DEFAULT, constants
 from kchaos.models.faults.catalog import catalog
 from kchaos.reports.formats import parse
 
-_FLAGS = {"repository": "--all", "as_json": "--json", "sets": "--set"}
+_FLAGS = {"repository": "--all", "as_json": "--json", "sets": "--set", "old": "--from", "old_values": "--from-values"}
 """Options whose flag does not follow from their name."""
 _ONE_CHART = "it is for one chart"
+_OF_THE_UPGRADE = ("old", "old_values", "deployer", "prune", "wait")
 _CONFLICTS = (
     ("verbose", "quiet", "that prints the verdict only"),
     ("verbose", "repository", "the details of each application are in its report"),
@@ -40,6 +41,10 @@ _CONFLICTS = (
     ("repository", "values", _ONE_CHART),
     ("repository", "sets", _ONE_CHART),
     ("repository", "release_name", _ONE_CHART),
+    ("repository", "old_values", _ONE_CHART),
+    *((old, "shard", "no shard knows what the others find") for old in ("old", "old_values")),
+    *((old, "fail_fast", "only the whole run shows what the old version had too") for old in ("old", "old_values")),
+    *((name, "clusters", "a deployer is rehearsed on one cluster") for name in _OF_THE_UPGRADE),
 )
 _ONE_RUN = (
     "app",
@@ -48,13 +53,14 @@ _ONE_RUN = (
     "clusters",
     "python",
     "values",
+    "old_values",
     "sets",
     "release_name",
     "nodes",
     "topology",
     "autoscale",
 )
-_NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository", "rules")
+_NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository", "rules", *_OF_THE_UPGRADE)
 
 
 def check_options(options: RunOptions) -> None:
@@ -69,6 +75,9 @@ def check_options(options: RunOptions) -> None:
                 f"{_flag(one)} can't be used with {_flag(other)}: {why}", hint=f"run it without {_flag(other)}"
             )
     _check_sweep_options(options)
+    for name in ("prune", "fail_on_known"):
+        if _given(options, name) and options.old is None and not options.old_values:
+            raise InvalidScenario(f"{_flag(name)} is for an upgrade", hint="add --from OLD, or leave it out")
     if options.workers is not None:
         from kchaos.harness.pools.dask.connection import check_address
 

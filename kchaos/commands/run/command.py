@@ -7,10 +7,9 @@ from pathlib import Path
 
 from rich.console import Console
 
-from kchaos.commands.run.all_plan import own_files
 from kchaos.commands.run.checks import check_options, needs_one_run
 from kchaos.commands.run.files import check_writable
-from kchaos.commands.run.one import Job, Stopped, pool_of, read_job, save, search, show, with_news
+from kchaos.commands.run.one import Job, Stopped, own_files, pool_of, read_job, save, search, show, with_news
 from kchaos.commands.shared.application import reading_of
 from kchaos.commands.shared.dashboard import published
 from kchaos.commands.shared.option_values import RunOptions

@@ -15,9 +15,10 @@ from rich.text import Text
 
 from kchaos.check.verdict import Finding, Verdict
 from kchaos.commands.run.all import Done, run_each
-from kchaos.commands.run.all_plan import Planned, plan
+from kchaos.commands.run.all_plan import Plan, Planned, plan, with_old
 from kchaos.commands.run.checks import check_values, simulated_members
 from kchaos.commands.run.files import corpus_folder
+from kchaos.commands.run.old_side import old_side
 from kchaos.commands.run.one import not_replayed, output_folder, print_next_step
 from kchaos.commands.saved.report import read_result
 from kchaos.commands.shared.application import Reading, node_options
@@ -68,7 +69,9 @@ def run_folder(options: RunOptions, reading: Reading, found: Found) -> int:
         tell(errors, Text(terminal_safe(encodable(line))))
     for problem in problems:
         warn(errors, problem)
-    return run_each(options, planned, _Report(options, reading, planned, notes, before).conclude)
+    with old_side(options) as old:
+        whole = with_old(Plan(planned), named, old, {Path(options.paths[0]): reading.helm}, options)
+        return run_each(options, whole, _Report(options, reading, planned, notes, before).conclude)
 
 
 def _found(found: Found) -> str:
@@ -136,6 +139,7 @@ class _Report(NamedTuple):
             corpus=merge_corpus(replayed, {one.file for one in self.planned[0].corpus}),
             members=simulated_members(self.options),
             applications=tuple(self._part(one) for one in ran.applications if not _is_idle_rest(one)),
+            upgrade=ran.upgrade,
             duration_s=ran.duration_s,
         )
 

@@ -18,13 +18,13 @@ from kchaos.commands.run.checks import simulated_members
 from kchaos.commands.run.files import add_to_corpus, check_writable, corpus_folder, write_result
 from kchaos.commands.run.progress import ProgressListener
 from kchaos.commands.saved.file_types import refuse_case
-from kchaos.commands.shared.application import Reading, application, node_options
+from kchaos.commands.shared.application import Reading, application, node_options, reading_of
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.commands.shared.printing import print_result, warn
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.inputs.applications import REST
 from kchaos.engine.pipeline import execute
-from kchaos.engine.request import Part, PartialResult, RunOutput, RunRequest
+from kchaos.engine.request import OldVersion, Part, PartialResult, RunOutput, RunRequest
 from kchaos.engine.results.baseline import baseline_for
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.result import Result
@@ -95,6 +95,12 @@ def output_folder(options: RunOptions) -> Path:
     return options.out or Path(FOLDER) / output_name(named_after(options.paths, options.app))
 
 
+def own_files(options: RunOptions) -> list[Path]:
+    """Return what the options name, which is no application."""
+    own = (output_folder(options), options.corpus, options.topology, options.config, *options.beside)
+    return [Path(one) for one in own if one is not None and one != "none"]
+
+
 def pool_of(options: RunOptions, errors: Console) -> AbstractContextManager[Pool]:
     """Return the workers that the options ask for. Leaving it raises HarnessError if a cluster of them was lost."""
     if options.workers is None:
@@ -104,9 +110,15 @@ def pool_of(options: RunOptions, errors: Console) -> AbstractContextManager[Pool
     return connected(options.workers, partial(warn, errors))
 
 
-def read_job(options: RunOptions, pool: Pool, reading: Reading | None = None) -> Job:
-    """Read the application, its corpus and its baseline. Raises InvalidScenario."""
+def read_job(options: RunOptions, pool: Pool, reading: Reading | None = None, old: OldVersion | None = None) -> Job:
+    """Read the application, its corpus, its baseline and, unless given, its old version. Raises InvalidScenario."""
     refuse_case(options.paths)
+    if old is None and (options.old is not None or options.old_values):
+        from kchaos.commands.run.old_side import old_side
+
+        with old_side(options) as side:
+            reading = reading or reading_of(options)
+            old = side.read(reading.helm, own_files(options)) if side is not None else None
     asked = application(options, reading)
     corpus = corpus_folder(options.corpus, named_after(options.paths, options.app))
     kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
@@ -123,6 +135,13 @@ def read_job(options: RunOptions, pool: Pool, reading: Reading | None = None) ->
         triggers=options.sweep == "triggers",
         members=simulated_members(options),
         shard=Shard.parse(options.shard),
+        upgrade=asked.upgrade._replace(
+            old=old,
+            deployer=options.deployer or "",
+            prune=options.prune,
+            wait=options.wait,
+            fail_on_known=options.fail_on_known,
+        ),
         baseline=_baseline(options.baseline, options.app) if options.baseline else None,
         part=Part("", options.app == REST, []) if options.app not in (None, "", ".") else None,
     )

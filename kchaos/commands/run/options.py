@@ -22,6 +22,7 @@ formats_option = click.option(
 
 HEADINGS = {
     "Everyday options": "--faults --budget --fix --watch --all --config --quiet --verbose --help",
+    "The upgrade": "--from --from-values --deployer --prune --wait --fail-on-known",
     "Charts and other inputs": "--values --set --release-name --api-versions --fetch --app --namespace --context",
     "The cluster": "--kubernetes --nodes --zones --node-size --autoscale --node-delay --topology --clusters",
     "Reports and CI": "--output --out --json --dashboard --fail-on --fail-fast --baseline --corpus",
@@ -77,6 +78,23 @@ class _GroupedHelp(click.Command):
 @click.option(
     "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: its findings do not fail this run."
 )
+@click.option(
+    "--from",
+    "old",
+    metavar="PATH|git:REV",
+    help="Install this old version first, and rehearse the upgrade. git:origin/main... is the merge base.",
+)
+@click.option(
+    "--from-values", "old_values", multiple=True, metavar="FILE", help="The old values of a chart. Repeatable."
+)
+@click.option(
+    "--deployer",
+    type=click.Choice(["helm3", "helm4", "argo-cd", "flux", "kubectl"]),
+    help="Who applies the files. Default: recognised from them.",
+)
+@click.option("--prune", is_flag=True, help="The deployer deletes what the new version leaves out.")
+@click.option("--wait", is_flag=True, help="helm or Flux waits until all is ready before it goes on.")
+@click.option("--fail-on-known", is_flag=True, help="With --from: findings that the old version had too also fail.")
 @click.option(
     "--rules",
     multiple=True,

@@ -13,7 +13,7 @@ from kchaos.commands.shared.progress import ProgressLine
 from kchaos.engine.modes.alerts.campaign import Rehearsal
 from kchaos.engine.modes.alerts.promtool import promtool
 from kchaos.engine.modes.alerts.rule_files import Rule, read_rules, rule_texts
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.harness.pools.pool import Pool
 from kchaos.harness.words import counted

@@ -19,7 +19,7 @@ from kchaos.engine.campaign.stale_sweep import stale, with_masters
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.campaign.write_sweep import CaseResult, Disturb, crash, operations, sweep_writes
 from kchaos.engine.environment.nodes import ClusterNodes
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.errors import ExitCode
 from kchaos.models.api.tree import Obj

@@ -41,7 +41,7 @@ from kchaos.engine.modes.on_etcd.causes import Clocks
 from kchaos.engine.modes.on_etcd.options import SYSTEM
 from kchaos.engine.modes.on_etcd.story import events_before
 from kchaos.engine.modes.statemachine.definition import accepted_by
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.corpus import CorpusEntry, cases
 from kchaos.engine.simulation.boot import Boot, System, boot
@@ -65,6 +65,7 @@ from kchaos.properties.etcd import ETCD
 from kchaos.properties.etcd.auth import GRANTED
 from kchaos.properties.model_checks import OF_SIMULATED_ETCD, downgrade_model_bugs
 from kchaos.properties.operator.declared import ORACLES
+from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
 from kchaos.properties.user.declared import property_of, undecided
 from kchaos.reports.rules import ON_ETCD
 from kchaos.reports.terminal import show
@@ -468,13 +469,14 @@ def _print_property(prop: Property) -> None:
     kind += f"; guaranteed {prop.guarantee.value}" if not prop.file else ""
     kind = "checked by `kchaos operator`" if prop.id in ORACLES else kind
     kind = "checked by `kchaos run --clusters`" if prop.id in OF_CLUSTERS else kind
+    kind = "checked in an install or an upgrade, as by `kchaos run --from`" if prop.id in OF_UPGRADES else kind
     click.echo(terminal_safe(f"{prop.id} {prop.name}\n\n{prop.claim}\n\n{kind}\nsource: {prop.source}"))
 
 
 def _rule(ident: str) -> int:
     from kchaos.properties.raft.alone import SIMULATED
 
-    prop = {GRANTED.id: GRANTED, **SIMULATED, **OF_CLUSTERS, **ORACLES, **ON_ETCD, **CATALOG}.get(ident)
+    prop = {GRANTED.id: GRANTED, **SIMULATED, **OF_CLUSTERS, **OF_UPGRADES, **ORACLES, **ON_ETCD, **CATALOG}.get(ident)
     if prop is not None:
         _print_property(prop)
         return 0

@@ -21,7 +21,7 @@ from kchaos.engine.modes.clusters.session.boot import BootedClusters, boot_all, 
 from kchaos.engine.modes.clusters.session.boot_systems import BESIDE
 from kchaos.engine.modes.clusters.session.session import ClustersOutcome
 from kchaos.engine.modes.clusters.timeline import story
-from kchaos.engine.pipeline import NothingToRun
+from kchaos.engine.preparation import NothingToRun
 from kchaos.engine.story.sentences import story as story_of_one
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import did_you_mean

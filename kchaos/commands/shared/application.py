@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from kchaos.commands.shared.option_values import ApplicationOptions
@@ -11,6 +12,7 @@ from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.inputs.chart_values import hidden_sets
 from kchaos.engine.inputs.decorators import declared_in
+from kchaos.engine.inputs.deploy.units import Upgrading
 from kchaos.engine.inputs.files import (
     HelmOptions,
     check_chart_options,
@@ -19,7 +21,7 @@ from kchaos.engine.inputs.files import (
     reject_special_file,
 )
 from kchaos.engine.inputs.settings.read import Settings, settings_for
-from kchaos.engine.request import RunRequest
+from kchaos.engine.request import RunRequest, UpgradeOptions
 from kchaos.errors import InvalidScenario
 from kchaos.harness.replay_command import replay_options
 from kchaos.harness.system.output import command_line
@@ -33,7 +35,7 @@ class Reading(NamedTuple):
 
     settings: Settings
     helm: HelmOptions
-    texts: Callable[[], list[Text]] | None = None
+    texts: Callable[[Upgrading | None], list[Text]] | None = None
 
 
 def reading_of(options: ApplicationOptions) -> Reading:
@@ -67,7 +69,12 @@ def reading_of(options: ApplicationOptions) -> Reading:
 def application(options: ApplicationOptions, reading: Reading | None = None) -> RunRequest:
     """Read the application that the options describe. Raises InvalidScenario for invalid options."""
     settings, helm, found = reading or reading_of(options)
-    texts = found() if found else read_paths(options.paths, helm)
+
+    def render(upgrading: Upgrading | None) -> list[Text]:
+        return found(upgrading) if found else read_paths(options.paths, helm._replace(upgrading=upgrading))
+
+    texts = render(None)
+    read_again = all(Path(path).is_dir() or Path(path).is_file() for path in (*options.paths, *options.values))
     context = read_paths(options.beside, helm._replace(app=""))
     sets = hidden_sets(helm.sets, [*texts, *context])
     return RunRequest(
@@ -80,6 +87,7 @@ def application(options: ApplicationOptions, reading: Reading | None = None) -> 
         properties=[one for file in options.python for one in declared_in(str(file))],
         again=encodable(replay_options(options.paths, {**vars(options), "sets": tuple(sets.values())})),
         command=encodable(command_line(sets)),
+        upgrade=UpgradeOptions(render=render if read_again else None),
     )
 
 

@@ -57,6 +57,12 @@ class RunOptions(_WithEtcd):
     budget: str | None
     corpus: str | None
     baseline: Path | None
+    old: str | None
+    old_values: tuple[str, ...]
+    deployer: str | None
+    prune: bool
+    wait: bool
+    fail_on_known: bool
     rules: tuple[str, ...]
     store: str
     members: int | None

@@ -11,7 +11,20 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.findings.grouping import FindingWithExample
 from kchaos.properties.load import FAILURE, GROWTH, OPERATION, PEAK
 
-CLEAREST = ("KC327", "KC208", "KC201", "KC206", "KC204", "KC209", "KC069", "KC203", "KC202", "KC214", "KC205")
+CLEAREST = (
+    *("KC250", "KC251", "KC253", "KC337", "KC255", "KC252"),
+    "KC327",
+    "KC208",
+    "KC201",
+    "KC206",
+    "KC204",
+    "KC209",
+    "KC069",
+    "KC203",
+    "KC202",
+    "KC214",
+    "KC205",
+)
 """The rules that one cause often breaks together, the closest to the cause first."""
 UNBOUND = ("unbound immediate PersistentVolumeClaims", "bound to non-existent persistentvolume")
 """Parts of the scheduler's message for a pod whose PVCs have no volumes."""

@@ -51,7 +51,7 @@ class EarlyFindings:
 
     def of_notes(self, notes: Sequence[Note]) -> list[Finding]:
         """Return the new findings among notes about the input."""
-        return self._add(findings_from_notes(notes, self._accepts))
+        return self.add(findings_from_notes(notes, self._accepts))
 
     def of_example(self, one: Example) -> list[Finding]:
         """Return the new findings of an example."""
@@ -67,9 +67,10 @@ class EarlyFindings:
             return []
         examples = tuple(example for forms in changed.values() for example in forms.values())
         done = CampaignRun(examples, (0, 0), (0, 0), interrupted=False)
-        return self._add(findings_from_examples(done, self._manifests, self._accepts, self._properties))
+        return self.add(findings_from_examples(done, self._manifests, self._accepts, self._properties))
 
-    def _add(self, found: Sequence[FindingWithExample]) -> list[Finding]:
+    def add(self, found: Sequence[FindingWithExample]) -> list[Finding]:
+        """Return the new ones among findings."""
         found = [one._replace(finding=hedged(one.finding, self._manifests, self._default_nodes)) for one in found]
         self._findings.update((one.finding.fingerprint, one) for one in found)
         standing = [

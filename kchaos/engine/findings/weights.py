@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from kchaos.engine.lint.references import pods_of
 from kchaos.engine.lint.service_names import hashed_addresses, named_services
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.models.api.ids import given_namespace
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.manifests.pod_templates import pods_of
 
 ENTRANCE = 1000
 """The weight of a Service that is reached from outside. Any other has 1, and 1 more for each workload that names it."""

@@ -19,7 +19,7 @@ from kchaos.engine.inputs.deploy.neighbours import has_foreign_budget, neighbour
 from kchaos.engine.inputs.deploy.plain import PARTS
 from kchaos.engine.inputs.deploy.render import own_texts, read_files, with_deployed
 from kchaos.engine.inputs.deploy.repository import Repository, top_of
-from kchaos.engine.inputs.deploy.units import Application, Build, Chart, Files, HelmOptions
+from kchaos.engine.inputs.deploy.units import Application, Build, Chart, Files, HelmOptions, Upgrading
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.source import RENDERED, Deployed, Text
 
@@ -143,8 +143,16 @@ class Found:
             piece = self._finder.part(part.unit._replace(sources=(Files(tuple(paths), place),)))
             yield piece._replace(unit=part.unit._replace(sources=tuple(texts), variables=None))
 
-    def texts(self, application: Application | None) -> list[Text]:
+    def texts(self, application: Application | None, upgrading: Upgrading | None = None) -> list[Text]:
         """Render one application, or the whole folder as one. Raises InvalidScenario."""
+        options = self._repository.options
+        self._repository.options = options._replace(upgrading=upgrading or options.upgrading)
+        try:
+            return self._texts(application)
+        finally:
+            self._repository.options = options
+
+    def _texts(self, application: Application | None) -> list[Text]:
         repository, followed = self._repository, self._finder.followed
         if application is None:
             return self._whole()

@@ -14,7 +14,7 @@ from kchaos.models.manifests.redact import hashed
 from kchaos.models.security.rbac import Rbac
 
 if TYPE_CHECKING:
-    from kchaos.engine.lint.references import Need, Pods
+    from kchaos.models.manifests.pod_templates import Need, Pods
 
 _CERTIFICATE = re.compile(r"\b(tls|ssl|ca|certs?|certificates?|webhooks?)\b")
 _WEBHOOK = re.compile(r"webhook|admission")

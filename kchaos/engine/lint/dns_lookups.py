@@ -10,8 +10,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from kchaos.engine.lint.references import Pods
 from kchaos.models.api.tree import get
+from kchaos.models.manifests.pod_templates import Pods
 
 _NAME = r"[A-Za-z0-9](?:[-A-Za-z0-9]*[A-Za-z0-9])?"
 _URL = re.compile(rf"(?P<scheme>[a-z][a-z0-9+]*)://(?:[^/@\s]*@)?(?P<host>{_NAME}(?:\.{_NAME})*)(?=[:/?,\s'\"]|$)")

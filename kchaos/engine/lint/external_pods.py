@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.lint.references import pods_of
 from kchaos.models.api.request import Identity
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.custom_resources import may_create_pods, pod_creator
 from kchaos.models.manifests.load import Loaded
+from kchaos.models.manifests.pod_templates import pods_of
 from kchaos.models.security.rbac import Rbac
 
 POD_RESOURCES = (

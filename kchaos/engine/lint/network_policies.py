@@ -11,13 +11,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.engine.lint.dns_lookups import lookups
-from kchaos.engine.lint.references import Pods, pods_of, serving_ports
 from kchaos.engine.lint.service_names import ServiceRef, hashed_addresses, named_services
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.pod_templates import Pods, pods_of, serving_ports
 from kchaos.models.network.admits import (
     DNS_SPACE,
     NAME,

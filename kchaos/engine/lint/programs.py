@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator, Sequence
 
 from kchaos.engine.inputs.settings.read import Settings
-from kchaos.engine.lint.references import Pods, pods_of
 from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.programs.catalogue import own_programs
 from kchaos.models.programs.containers import (
     SHELLS,

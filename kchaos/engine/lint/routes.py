@@ -7,7 +7,6 @@ from collections.abc import Iterator, Sequence
 
 from kchaos.engine.lint.network_policies import RULE as POLICIES
 from kchaos.engine.lint.network_policies import service_ports_of, with_verb
-from kchaos.engine.lint.references import Pods, pods_of
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.hints import closest
 from kchaos.models.api.ids import given_namespace, object_id
@@ -23,6 +22,7 @@ from kchaos.models.entrance.routes import ANY_HOST, DEFAULT, EXACT, PATTERN, Pro
 from kchaos.models.entrance.routing import Routing
 from kchaos.models.manifests.load import Loaded
 from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.network.admits import admits, blocks, selecting_policies
 from kchaos.models.network.policy import Subject
 

@@ -11,8 +11,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from kchaos.engine.lint.references import Pods
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.manifests.pod_templates import Pods
 from kchaos.models.manifests.redact import hashed
 
 _HOST = re.compile(

@@ -21,7 +21,11 @@ def apply_baseline(result: Result, before: Result, file: str, only: str = "") ->
     application can be gone.
     """
     known = known_by_application(result, before)
-    marked = [msgspec.structs.replace(one, known=one.among(known[one.application])) for one in result.findings]
+    in_old = result.upgrade.known if result.upgrade is not None else ()
+    marked = [
+        msgspec.structs.replace(one, known=one.among(known[one.application]) or (one.known and one.among(in_old)))
+        for one in result.findings
+    ]
     findings = tuple(sorted(marked, key=lambda one: (bool(one.accepted), one.known)))
     gone = [one for one in gone_since(result, before) if only in ("", one.application)]
     fixed = tuple(one for one in gone if was_retried(one, before, result))
@@ -35,6 +39,15 @@ def apply_baseline(result: Result, before: Result, file: str, only: str = "") ->
     return msgspec.structs.replace(
         result, findings=findings, verdict=verdict.value, exit_code=int(verdict.exit_code), baseline=baseline
     )
+
+
+def with_known(result: Result) -> Result:
+    """Return the result of an upgrade with what the old version had too marked as known, and sorted last."""
+    known = result.upgrade.known if result.upgrade is not None else ()
+    marked = (msgspec.structs.replace(one, known=one.fingerprint in known) for one in result.findings)
+    findings = tuple(sorted(marked, key=lambda one: (bool(one.accepted), one.known)))
+    verdict = decide_verdict(findings, Severity(result.fail_on), unknown=bool(result.reasons))
+    return msgspec.structs.replace(result, findings=findings, verdict=verdict.value, exit_code=int(verdict.exit_code))
 
 
 def baseline_for(name: str, names: Collection[str], before: Result) -> Result:

@@ -21,10 +21,11 @@ def merge(total: Result, applications: Iterable[tuple[str, Result]]) -> Result:
     """Add named results to what is known of the folder itself. Diagrams and flips stay in each one's own."""
     for name, one in applications:
         total = _add(total, name, one)
-    if not total.examples.run and not total.reasons:
+    if not (total.examples.run or total.reasons or (total.upgrade and total.upgrade.unchanged)):
         total = replace(total, reasons=("no application creates pods, so faults have nothing to act on",))
     findings = sorted(
-        total.findings, key=lambda one: (bool(one.accepted), one.please_report, one.severity.rank, commonness(one))
+        total.findings,
+        key=lambda one: (bool(one.accepted), one.please_report, one.known, one.severity.rank, commonness(one)),
     )
     verdict = decide_verdict(findings, Severity(total.fail_on), bool(total.reasons))
     return replace(total, findings=tuple(findings), verdict=verdict.value, exit_code=int(verdict.exit_code))

@@ -13,6 +13,7 @@ from kchaos import __version__
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict, compose
 from kchaos.engine.results.result import Result, WorkloadResult
+from kchaos.engine.results.upgrade import UpgradeResult, merge_upgrades
 from kchaos.errors import ExitCode, InvalidScenario, Location, worst
 
 FORMAT = "kchaos-repository"
@@ -23,6 +24,7 @@ STATUSES = ("fail", BROKEN, "unknown", NOT_RUN, "pass")
 _BRIEF = (
     *("verdict", "exit_code", "reasons", "fail_on", "seed", "digest", "kubernetes", "topology", "examples", "objects"),
     *("findings", "inputs", "again", "properties", "baseline", "change", "members", "unfetched", "corpus"),
+    "upgrade",
 )
 
 
@@ -69,6 +71,8 @@ class RepositoryResult(msgspec.Struct, frozen=True, kw_only=True):
     """The worst first."""
     left_out: tuple[str, ...] = ()
     """Folders with Kubernetes objects that belong to no application, and given folders that have none."""
+    upgrade: UpgradeResult | None = None
+    """With ``--from``: the upgrades of all applications together."""
     stopped: str = ""
     """Why the run ended early; empty if it did not."""
     duration_s: float = 0.0
@@ -109,9 +113,14 @@ def json_pieces(result: RepositoryResult, whole: Mapping[str, bytes]) -> Iterato
 
 
 def together(
-    applications: Iterable[ApplicationResult], command: str, left_out: Iterable[str], stopped: str, duration_s: float
+    applications: Iterable[ApplicationResult],
+    command: str,
+    left_out: Iterable[str],
+    stopped: str,
+    duration_s: float,
+    upgrade: UpgradeResult | None = None,
 ) -> RepositoryResult:
-    """Return the result of a repository, with its verdict."""
+    """Return the result of a repository, with its verdict. ``upgrade`` tells of what was not run."""
     ranked = sorted(
         applications,
         key=lambda one: (
@@ -121,8 +130,10 @@ def together(
             one.name,
         ),
     )
+    verdicts = [Verdict(one.result.verdict) if one.result else Verdict.UNKNOWN for one in ranked]
     return RepositoryResult(
-        verdict=compose(Verdict(one.result.verdict) if one.result else Verdict.UNKNOWN for one in ranked).value,
+        verdict=compose([*verdicts, *(Verdict.PASS for _ in (upgrade.unchanged if upgrade else ()))]).value,
+        upgrade=merge_upgrades([upgrade, *(one.result.upgrade for one in ranked if one.result)]),
         exit_code=int(worst(ExitCode(one.exit_code) for one in ranked)),
         command=command,
         applications=tuple(ranked),

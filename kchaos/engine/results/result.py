@@ -21,6 +21,7 @@ from kchaos.engine.results.matrix import Matrix
 from kchaos.engine.results.recovery import Recovery
 from kchaos.engine.results.store import StoreResult
 from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.engine.story.load.figures import LoadFigures
 from kchaos.engine.story.timeline import Timeline
 from kchaos.etcd_campaigns.simulated.raft_view import RaftView
@@ -288,6 +289,8 @@ class DeployedResult(msgspec.Struct, frozen=True, kw_only=True):
     """Its sync wave."""
     parent: str = ""
     """Name of the one that applies its object."""
+    options: tuple[str, ...] = ()
+    """Argo CD's sync options, and in the same form whether it prunes, waits and forces: ``Prune=true``."""
 
 
 class PartResult(msgspec.Struct, frozen=True, kw_only=True):
@@ -388,6 +391,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """How the findings depend on the assumptions."""
     baseline: BaselineResult | None = None
     """With ``--baseline``: known and fixed findings."""
+    upgrade: UpgradeResult | None = None
+    """With ``--from``: what changes, and what that costs."""
     comparison: Comparison | None = None
     """With ``kchaos report --before``: differences from the earlier result."""
     change: ChangeResult | None = None

@@ -26,6 +26,7 @@ from kchaos.models.cluster.simulated import AssumptionTable, Cluster, Image
 from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.entrance.routing import controller_workloads
 from kchaos.models.load.plan import Plan
+from kchaos.models.manifests.hooks import install_order
 from kchaos.models.node.static_pods import is_static, mirror
 from kchaos.models.node.topology import Topology
 from kchaos.models.security.webhooks import WebhookTable, webhook_address
@@ -42,39 +43,6 @@ BACKENDS_S = 300.0
 WEBHOOK_KINDS = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
 SERVING_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Pod")
 WORKLOAD_KINDS = (*SERVING_KINDS, "Job", "CronJob")
-INSTALL_ORDER = (
-    "Namespace",
-    "NetworkPolicy",
-    "ResourceQuota",
-    "LimitRange",
-    "PodDisruptionBudget",
-    "ServiceAccount",
-    "Secret",
-    "ConfigMap",
-    "StorageClass",
-    "PersistentVolume",
-    "PersistentVolumeClaim",
-    "CustomResourceDefinition",
-    "ClusterRole",
-    "ClusterRoleBinding",
-    "Role",
-    "RoleBinding",
-    "PriorityClass",
-    "Service",
-    "DaemonSet",
-    "Pod",
-    "ReplicationController",
-    "ReplicaSet",
-    "Deployment",
-    "HorizontalPodAutoscaler",
-    "StatefulSet",
-    "Job",
-    "CronJob",
-    "IngressClass",
-    "Ingress",
-    "APIService",
-)
-"""The order in which helm installs kinds (helm.sh/helm/v3/pkg/releaseutil/kind_sorter.go)."""
 
 
 class Refusal(NamedTuple):
@@ -135,12 +103,6 @@ class Boot(NamedTuple):
     """What runs from this image share; without it, each starts its components itself."""
     refused_pods: Mapping[str, str] = {}
     """Job -> why the API server last refused one of its pods."""
-
-
-def install_order(objects: Sequence[Obj]) -> list[Obj]:
-    """Return objects in the order in which to apply them; equal kinds stay in file order."""
-    rank = {kind: index for index, kind in enumerate(INSTALL_ORDER)}
-    return sorted(objects, key=lambda obj: rank.get(obj["kind"], len(rank)))
 
 
 def install_stages(objects: Sequence[Obj]) -> tuple[list[Obj], list[Obj], list[Obj]]:

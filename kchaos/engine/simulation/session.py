@@ -32,6 +32,7 @@ from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.jobs import job_of, rerunnable_jobs
 from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.faults.objects import ObjectOperation
+from kchaos.models.faults.upgrade import UPGRADE, Upgrade
 from kchaos.models.load.addon import UnderLoad
 from kchaos.nemesis.fault import Catalog, Evidence, Trait
 from kchaos.nemesis.schedule import Nemesis, timetable
@@ -129,6 +130,10 @@ class Session:
         """Set by a caller that does nothing with the cluster after :meth:`finish`."""
         if late:
             self._attach_late(late)
+        self._judges_upgrades = properties is not None and not any(usual.get(one.id) is one for one in properties)
+        """True too if the caller wants no built-in property."""
+        for step in scenario.steps:
+            self._prepare(step)
         self._nemesis: Nemesis[Cluster] = Nemesis(
             self.cluster,
             self._catalog(),
@@ -207,6 +212,14 @@ class Session:
             monitors.feed(entry)
         self._monitors.join(monitors)
 
+    def _prepare(self, step: Step) -> None:
+        """Add the properties of upgrades before the first one."""
+        if step.do == UPGRADE and not self._judges_upgrades:
+            from kchaos.properties.upgrades.declared import BY_ID  # most runs need not load them
+
+            self._judges_upgrades = True
+            self._attach_late(list(BY_ID.values()))
+
     def _begin(self) -> None:
         cluster = self.cluster
         start_traffic(cluster, self._booted, self._system.settings)
@@ -276,6 +289,7 @@ class Session:
         A time in ``step.when`` is replaced by the current time. A step that waits for an event must be added before any
         other step and before time passes.
         """
+        self._prepare(step)
         if isinstance(step.when, Nth):
             if self.t > 0:
                 raise HarnessError(
@@ -302,7 +316,8 @@ class Session:
 
     def answered(self, index: int) -> bool:
         """Return whether the API server has responded to all user requests of a step."""
-        return all(one.answered for one in self._nemesis.injected(index) if isinstance(one, ObjectOperation))
+        injected = self._nemesis.injected(index)
+        return all(one.answered for one in injected if isinstance(one, ObjectOperation | Upgrade))
 
     def follow(self) -> None:
         """Inject and undo the scenario's timed steps when they are due, up to the time limit for chaos."""
@@ -387,7 +402,9 @@ class Session:
 
     def _resized(self) -> tuple[str, ...]:
         """Return the workloads whose pods were taken away by users or by the load, and so not by a fault."""
-        by_users = self._targets(*faults_with(Trait.RESIZES))
+        injected = (one for index in range(len(self._nemesis.steps)) for one in self._nemesis.injected(index))
+        upgraded = (ident for one in injected if isinstance(one, Upgrade) for ident in one.changed)
+        by_users = (*self._targets(*faults_with(Trait.RESIZES)), *upgraded)
         if self._load is None:
             return by_users
         scaled = [key for key, one in self._load.plan.targets.items() if one.autoscaled and self._targets(DAY, SPIKE)]

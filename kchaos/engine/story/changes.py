@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from kchaos.history.record import Write
+from kchaos.models.api.ids import named
 from kchaos.models.api.pods import condition, ready, terminating
 from kchaos.models.api.tree import Obj, get
 
@@ -25,6 +26,13 @@ CALLS = {
     "unauthorized": "is unauthorized",
     "refused": "is refused at admission",
     "missing": "finds nothing",
+}
+_DEPLOYED = {
+    "created": "creates",
+    "changed": "changes",
+    "pruned": "prunes",
+    "replaced": "deletes, to create it anew,",
+    "removed": "cleans up",
 }
 _WHO = {
     AUTOSCALER: "the node autoscaler",
@@ -136,6 +144,21 @@ def operation(data: Mapping[str, Any]) -> str:
     if state == "reverted":
         return f"the template of {display_name(target)} is restored"
     return f"the {what} of {target} is refused: {data['why']}" if state == "refused" else ""
+
+
+def deployment(data: Mapping[str, Any]) -> Iterator[str]:
+    """Describe a ``deploy`` mark, if it has news. What follows a ``|`` may be merged with its like."""
+    state, by, what = data["state"], data.get("by"), named(data.get("object", ""))
+    if state in _DEPLOYED:
+        yield f"{by} {_DEPLOYED[state]}|{what}"
+    elif state in ("refused", "kept"):
+        yield f"{by} is refused {what}: {data['why'].rpartition(' is invalid: ')[2][:160]}"
+    elif state == "stuck":
+        yield f"{by} waits in vain for {what.strip() or data['needs']}: {data['why']}"
+    elif state == "stopped":
+        yield "the deployer is killed"
+    elif state == "begun" and data["way"] == "rollback":
+        yield "the rollback begins"
 
 
 def corruption(data: Mapping[str, Any]) -> str:

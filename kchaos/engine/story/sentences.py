@@ -184,6 +184,8 @@ class _StoryBuilder:
         elif mark.what == "operation":
             if text := changes.operation(data):
                 yield Sentence(t, text)
+        elif mark.what == "deploy":
+            yield from (Sentence(t, text, text.partition("|")[0]) for text in changes.deployment(data))
         elif mark.what == "members" and self._each_pod:
             workload, count = data["workload"], int(data["serving"])
             before = self._serving.get(workload)

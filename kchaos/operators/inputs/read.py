@@ -8,13 +8,14 @@ from itertools import pairwise
 from pathlib import Path
 
 from kchaos.engine.inputs.files import check_namespace
-from kchaos.engine.simulation.boot import WEBHOOK_KINDS, WORKLOAD_KINDS, install_order
+from kchaos.engine.simulation.boot import WEBHOOK_KINDS, WORKLOAD_KINDS
 from kchaos.errors import InvalidScenario
 from kchaos.harness.words import listed
 from kchaos.hints import did_you_mean
 from kchaos.history.operator.steps import START, Obj, Operation
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import merge
+from kchaos.models.manifests.hooks import install_order
 from kchaos.models.manifests.load import Manifest
 from kchaos.operators.checks.cluster import read_settings
 from kchaos.operators.checks.role import binds, read_rights

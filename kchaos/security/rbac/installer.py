@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from kchaos.engine.simulation.boot import install_order
 from kchaos.harness.words import listed
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.admission import IMMORTAL
+from kchaos.models.manifests.hooks import install_order
 from kchaos.models.manifests.load import Manifest, Text
 from kchaos.models.security.attributes import Attributes
 from kchaos.models.security.rbac import GROUP

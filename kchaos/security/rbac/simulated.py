@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import closing
 
 from kchaos.engine.inputs.settings.read import Settings
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import WORKLOAD_KINDS, deploy
 from kchaos.history.record import Mark

@@ -14,6 +14,7 @@ from kchaos.models.api.pods import annotations_of, is_true
 from kchaos.models.api.request import PatchType, Request, RequestOptions
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.manifests.hooks import install_order
 from kchaos.models.manifests.redact import LAST_APPLIED
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.rest.catalog import DEFINITIONS
@@ -49,7 +50,6 @@ class Applier:
         # A cluster without files needs none of these, and they take long to import.
         from kchaos.engine.simulation.boot import (
             BACKENDS_S,
-            install_order,
             install_stages,
             ready_counts,
             webhook_backends,
@@ -74,7 +74,7 @@ class Applier:
 
     async def store(self, application: Application) -> int:
         """Like :meth:`install`, for an API server on which nothing runs."""
-        from kchaos.engine.simulation.boot import install_order, install_stages
+        from kchaos.engine.simulation.boot import install_stages
 
         self._places = {id(manifest.obj): f"{manifest.file}:{manifest.line}" for manifest in application.manifests}
         first, webhooks, rest = install_stages(install_order([manifest.obj for manifest in application.manifests]))

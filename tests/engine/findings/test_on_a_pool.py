@@ -18,7 +18,8 @@ from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.findings import shrink_system
 from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
-from kchaos.engine.pipeline import execute, prepare
+from kchaos.engine.pipeline import execute
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.session import run
 from kchaos.harness.budget import BudgetOption

@@ -11,7 +11,8 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, with_consequences
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.findings.refused_budgets import naming_refused_budgets
-from kchaos.engine.pipeline import execute, prepare
+from kchaos.engine.pipeline import execute
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.harness.budget import BudgetOption
 from kchaos.models.api.tree import Obj, put

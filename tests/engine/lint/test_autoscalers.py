@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.lint.manifests import manifest_notes, not_modelled
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.models.manifests.load import Text
 from kchaos.models.manifests.notes import Note

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from kchaos.engine.lint.network_policies import policy_notes
-from kchaos.engine.lint.references import pods_of
 from kchaos.engine.lint.service_names import hashed_addresses, named_services
 from kchaos.models.manifests.load import Text, load
 from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.pod_templates import pods_of
 from tests.engine.lint.test_manifests import result_of
 
 APP = """\

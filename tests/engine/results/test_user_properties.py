@@ -354,7 +354,7 @@ STEPS = (
 
 def guestbook() -> tuple[System, Boot]:
     """Return the guest book, booted."""
-    from kchaos.engine.pipeline import prepare
+    from kchaos.engine.preparation import prepare
 
     texts = [Text(file.name, file.read_bytes()) for file in sorted(GUESTBOOK.glob("*.yaml"))]
     prepared = prepare(RunRequest(texts=texts, cluster_nodes=lambda objects: nodes_from_counts(6, 3, objects)))

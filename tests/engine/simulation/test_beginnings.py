@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import FinishedRun, Session, run
 from kchaos.engine.simulation.start_snapshots import KEPT, LARGEST, StartSnapshots

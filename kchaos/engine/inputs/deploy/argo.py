@@ -69,6 +69,9 @@ def units(one: Declared, repository: Repository) -> Iterator[Unit]:
             continue
         wave = word(tree, "metadata", "annotations", "argocd.argoproj.io/sync-wave")
         cluster = word(tree, "spec", "destination", "name") or word(tree, "spec", "destination", "server")
+        policy = get(tree, "spec", "syncPolicy")
+        prunes = ("Prune=true",) if get(policy, "automated", "prune") is True else ()
+        deployed = deployed._replace(options=(*prunes, *map(str, items(policy, "syncOptions"))))
         application = _Application(one._replace(tree=tree), repository)
         yield Unit(
             deployed._replace(name=application.name, wave=int(wave) if re.fullmatch(r"-?\d{1,9}", wave) else 0),

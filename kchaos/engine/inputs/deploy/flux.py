@@ -48,7 +48,7 @@ class FluxObject:
         """Return what it deploys."""
         one, spec = self._one, self._spec
         after = tuple(word(each, "name") for each in items(spec, "dependsOn"))
-        deployed = Deployed("flux", one.name, one.file, one.line, one.id, after)
+        deployed = Deployed("flux", one.name, one.file, one.line, one.id, after, options=self._options())
         try:
             if one.kind == "HelmRelease":
                 return Unit(deployed, tuple(self._release()), command=self._command(then=""))
@@ -61,6 +61,17 @@ class FluxObject:
         except (InvalidScenario, HarnessError) as error:
             field = next((key for key in ("chartRef", "chart", "path") if key in spec), "sourceRef")
             return Unit(deployed, (unknown(error, f"spec.{field}"),))
+
+    def _options(self) -> tuple[str, ...]:
+        spec = self._spec
+        if self._one.kind == "HelmRelease":
+            return () if get(spec, "upgrade", "disableWait") is True else ("Wait=true",)
+        stated = {
+            "Prune": spec.get("prune"),
+            "Wait": spec.get("wait") or spec.get("healthChecks"),
+            "Force": spec.get("force"),
+        }
+        return tuple(f"{name}=true" for name, value in stated.items() if value)
 
     def _find(self, reference: Any) -> Declared | None:
         kind, name, namespace = (word(reference, key) for key in ("kind", "name", "namespace"))

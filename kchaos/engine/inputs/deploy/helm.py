@@ -12,6 +12,7 @@ from tempfile import TemporaryDirectory
 
 from kchaos.engine.inputs.chart_values import hidden_sets, with_variables, without_values
 from kchaos.engine.inputs.deploy import charts, fetch
+from kchaos.engine.inputs.deploy.as_upgrade import copy_for_upgrade
 from kchaos.engine.inputs.deploy.bounds import join, within
 from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, is_file, read
 from kchaos.engine.inputs.deploy.programs import run
@@ -53,6 +54,11 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
     values = [*(_values(one, folder, release.root) for one in release.values if one), *map(_named, named)]
     with TemporaryDirectory(prefix="helm") as work:
         ready = charts.complete(folder, release.root if local else folder, Path(work), options.fetch, release.defaults)
+        if options.upgrading is not None:
+            root = ready.folder if ready.folder != folder or not local else release.root
+            upgrading = options.upgrading._replace(next_version=options.upgrading.next_version and local)
+            copy_for_upgrade(ready.folder, root, Path(work, "upgrade"), upgrading)
+            ready = ready._replace(folder=Path(work, "upgrade"))
         try:
             texts = split_sources(_template(release, folder, ready, values, options, Path(work)), folder)
         except InvalidScenario as error:
@@ -121,6 +127,7 @@ def _template(
     served = release.api_versions or (*(f"{one.api_version}/{one.resource.kind}" for one in builtin_kinds()), *crds)
     command += [f"--api-versions={one}" for one in dict.fromkeys((*served, *options.api_versions))]
     command += [] if release.hooks else ["--no-hooks"]
+    command += ["--is-upgrade"] if options.upgrading is not None and options.upgrading.by_helm else []
     command += [*options.flags, *(["--skip-schema-validation"] if ready.remote_schema else [])]
 
     def hide(error: str) -> str:

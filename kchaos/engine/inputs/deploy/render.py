@@ -88,7 +88,10 @@ def _rendered(source: Build | Chart, unit: Unit, repository: Repository) -> list
         texts = kustomize.build(source, repository.options, repository.wanted, unit.variables is not None)
         changed = unit.command and (source.edits or unit.variables is not None)
         return [text._replace(commands=(unit.command,)) if changed and text.sources else text for text in texts]
-    texts, hooks = helm.render(source, repository.options), list[Text]()
+    options = repository.options
+    if options.upgrading is not None and unit.deployed.tool == "argo-cd":
+        options = options._replace(upgrading=options.upgrading._replace(by_helm=False))
+    texts, hooks = helm.render(source, options), list[Text]()
     if source.post and unit.deployed.tool == "flux":  # helm 3 gives no hooks to a post-renderer
         texts, hooks = _documents(texts, hooks=False), _documents(texts, hooks=True)
     for edits in source.post:

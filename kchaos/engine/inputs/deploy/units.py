@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -17,6 +17,16 @@ class Asked:
 
     def __init__(self) -> None:
         self.errors: dict[Path, InvalidScenario | None] = {}
+
+
+class Upgrading(NamedTuple):
+    """Asks for a chart as it renders for an upgrade."""
+
+    installed: Callable[[], Sequence[Tree]]
+    """Returns what ``lookup`` finds, with the real values of Secrets."""
+    by_helm: bool = True
+    """False for a deployer that only runs `helm template`."""
+    next_version: bool = False
 
 
 class HelmOptions(NamedTuple):
@@ -39,6 +49,7 @@ class HelmOptions(NamedTuple):
     """The one application of a repository to read."""
     all_files: bool = False
     """Whether examples, ignored files and those of other tools are read too."""
+    upgrading: Upgrading | None = None
 
 
 class RemoteChart(NamedTuple):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping, Sequence
 
-from kchaos.engine.lint.references import needs_of, pods_of
 from kchaos.engine.lint.service_names import hashed_addresses, named_services
 from kchaos.engine.modes.clusters.reach import companions, is_workload
 from kchaos.harness.words import listed
@@ -13,6 +12,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.karmada.policies import PROPAGATION, is_skipped, match, policy_for
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.pod_templates import needs_of, pods_of
 
 _EFFECTS = {
     "Service": "no request reaches its pods there",

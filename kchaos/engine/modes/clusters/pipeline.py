@@ -28,16 +28,14 @@ from kchaos.engine.modes.clusters.session.boot_systems import templates_of
 from kchaos.engine.pipeline import (
     WORTH_KEEPING_S,
     CampaignOutput,
-    InputNotes,
-    NothingToRun,
     bare_scenarios,
     build_result,
     explain,
     partial_result,
     shrinking_budget,
-    unused_settings,
     with_baseline,
 )
+from kchaos.engine.preparation import InputNotes, NothingToRun, unused_settings
 from kchaos.engine.request import Listener, Prepared, RunOutput, RunRequest
 from kchaos.engine.results.clusters import ClusterResult, ClustersResult, Placed
 from kchaos.engine.results.clusters_lanes import Lanes

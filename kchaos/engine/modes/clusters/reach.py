@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from kchaos.engine.lint.references import Pods, pods_of
 from kchaos.models.api.defaults import POD_SPECS
 from kchaos.models.api.ids import given_name, given_namespace, object_id
 from kchaos.models.api.selectors import compile_selector, from_map
@@ -15,6 +14,7 @@ from kchaos.models.clusters.layout import Layout
 from kchaos.models.karmada.policies import dependencies, goes_everywhere, policy_for, takes_dependencies
 from kchaos.models.karmada.schedule import Target, schedule
 from kchaos.models.manifests.custom_resources import is_custom
+from kchaos.models.manifests.pod_templates import Pods, pods_of
 
 _OF_ONE_POD = ("statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index")
 

@@ -12,7 +12,7 @@ from kchaos.engine.modes.on_etcd.options import EtcdOptions
 from kchaos.engine.modes.on_etcd.result import result_of
 from kchaos.engine.modes.on_etcd.rounds import choose_faults, drive, plan
 from kchaos.engine.modes.on_etcd.session import EtcdSession
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.result import Result
 from kchaos.errors import HarnessError, InvalidScenario

@@ -25,7 +25,7 @@ from kchaos.engine.modes.on_etcd.saved_run import NOT_COMPARED
 from kchaos.engine.modes.on_etcd.session import EtcdSession
 from kchaos.engine.modes.on_etcd.story import story_of
 from kchaos.engine.modes.on_etcd.timeline import timeline_of
-from kchaos.engine.pipeline import InputNotes
+from kchaos.engine.preparation import InputNotes
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.results.baseline import decide_verdict
 from kchaos.engine.results.inputs import about_inputs

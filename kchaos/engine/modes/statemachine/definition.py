@@ -21,7 +21,7 @@ from kchaos.engine.inputs.settings.read import Accept, Settings, load_settings
 from kchaos.engine.modes.statemachine.failure import Broken
 from kchaos.engine.modes.statemachine.memory_store import Store
 from kchaos.engine.modes.statemachine.stores import CHOICES, RERUNS, Choice, store_of
-from kchaos.engine.pipeline import prepare
+from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.cluster_view import ClusterView

@@ -1,0 +1,130 @@
+"""Loads the input of a run, boots it, and gathers the notes on it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from typing import Any
+
+import msgspec
+
+from kchaos.engine.campaign.jobs import jobs_hit_by_faults
+from kchaos.engine.campaign.rounds import CampaignRun
+from kchaos.engine.inputs.property_rules import merge_properties
+from kchaos.engine.inputs.settings.read import Settings
+from kchaos.engine.inputs.size_limit import refuse_too_many, refuse_too_much_load
+from kchaos.engine.lint.idle import idle_notes
+from kchaos.engine.lint.jobs import job_notes
+from kchaos.engine.lint.load import load_notes
+from kchaos.engine.lint.manifests import manifest_notes
+from kchaos.engine.lint.placement import placement_notes
+from kchaos.engine.lint.programs import program_notes
+from kchaos.engine.lint.routes import route_notes
+from kchaos.engine.lint.settings import mismatched_settings, unknown_namespaces, unknown_workloads
+from kchaos.engine.lint.user_properties import refuse_unknown_keys
+from kchaos.engine.lint.webhooks import mismatched_webhooks
+from kchaos.engine.request import Listener, Prepared, RunRequest
+from kchaos.engine.results.user_properties import never_exercised
+from kchaos.engine.simulation.boot import boot
+from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.errors import InvalidScenario
+from kchaos.models.api.ids import object_id
+from kchaos.models.autoscaling.autoscalers import keda_autoscalers
+from kchaos.models.load.plan import fully_grown, plan_of
+from kchaos.models.manifests.load import Loaded, load
+from kchaos.models.manifests.notes import Note
+
+
+def prepare(request: RunRequest, listener: Listener | None = None, even_empty: bool = False) -> Prepared:
+    """Load and boot the input. Raises InvalidScenario if nothing can be run; then its ``notes`` say why."""
+    loaded = load(request.texts, request.namespace, request.kubernetes, request.settings.custom_resources)
+    context = load(request.context, request.namespace, request.kubernetes, stand_ins=loaded.stand_ins)
+    if not (loaded.manifests or loaded.custom or even_empty):
+        raise NothingToRun(loaded.notes, [text.name for text in request.texts])
+    prepared = assemble(request, loaded, context, listener)
+    refuse_unknown_keys(merge_properties(request.settings.declared(), request.properties), prepared.booted)
+    return prepared
+
+
+def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Listener | None = None) -> Prepared:
+    """Choose nodes for the loaded objects and boot them. Raises InvalidScenario."""
+    listener = listener or Listener()
+    objects = [one.obj for one in loaded.manifests]
+    custom = [one.obj for one in [*loaded.custom, *context.custom]]
+    generated = keda_autoscalers(custom)
+    manifests = [*loaded.manifests, *context.manifests]
+    refuse_too_many(manifests)
+    around = [one.obj for one in context.manifests]
+    plan = plan_of({"objects": objects, "context": around, "custom": custom, "load": request.settings.load})
+    refuse_too_much_load(plan, [*objects, *generated], request.settings)
+    nodes = request.cluster_nodes(fully_grown([*objects, *generated], plan))
+    refuse_too_many(manifests, nodes.topology.nodes)
+    beside = [*nodes.objects, *generated, *around]
+    names = {one.id for one in loaded.manifests}
+    declared = merge_properties(request.settings.declared(), request.properties)
+    inputs = inputs_of(
+        objects,
+        [one for one in beside if object_id(one) not in names],
+        request.settings,
+        request.kubernetes,
+        declared,
+        custom,
+        request.members,
+    )
+    topology: dict[str, Any] = msgspec.to_builtins(nodes.topology)
+    system = build(topology, inputs)
+    listener.loaded(loaded, nodes)
+    return Prepared(loaded, context, nodes, system, boot(system, request.seed))
+
+
+class InputNotes:
+    """The notes about the input, from the loader and from lint. Most are known before the first example."""
+
+    def __init__(self, request: RunRequest, prepared: Prepared) -> None:
+        loaded, context, _, system, booted = self._prepared = prepared
+        settings = self._settings = request.settings
+        around = [one.obj for one in context.manifests]
+        self._first = [*loaded.notes, *context.notes, *manifest_notes(loaded, booted, around, settings.webhooks)]
+        woken = [key for key, one in system.load.targets.items() if one.autoscaled and key not in booted.workloads]
+        self._later = [
+            *program_notes(loaded, around, settings),
+            *placement_notes(loaded, prepared.cluster_nodes, booted),
+            *route_notes(loaded, system, booted),
+            *(one for one in idle_notes(loaded, booted) if one.level != "info" or one.object not in woken),
+            *mismatched_webhooks(settings, [*loaded.manifests, *context.manifests]),
+            *unknown_workloads(settings, booted, loaded),
+            *load_notes(settings, system, booted),
+            *unknown_namespaces(settings, [*system.objects, *system.context]),
+        ]
+        self._own = partial(request.own_notes, booted=booted)
+        self.at_once = self._own([*self._first, *self._later])
+
+    def with_jobs(self, done: CampaignRun) -> list[Note]:
+        """Return those known at once, and those about Jobs."""
+        loaded, _, _, _, booted = self._prepared
+        return [*self._first, *job_notes(loaded, booted, jobs_hit_by_faults(done.examples), self._later), *self._later]
+
+    def after(self, done: CampaignRun) -> list[Note]:
+        """Return all notes."""
+        return self._own([*self.with_jobs(done), *unused_settings(self._settings, self._prepared, done)])
+
+
+def unused_settings(settings: Settings, prepared: Prepared, done: CampaignRun) -> list[Note]:
+    """Return notes on what never applied. A campaign that stopped at its first finding says nothing about that."""
+    if done.stopped_early:
+        return []
+    violated = (name for one in done.examples for _, v in one.violations for name in (v.object, v.root))
+    notes = mismatched_settings(settings, prepared.loaded, dict.fromkeys(violated))
+    return [*notes, *never_exercised(prepared.system.properties, done.examples)]
+
+
+class NothingToRun(InvalidScenario):
+    """No object could be read; ``notes`` say why."""
+
+    def __init__(self, notes: Sequence[Note], names: Sequence[str]) -> None:
+        self.notes = tuple(notes)
+        where = names[0] if len(names) == 1 else f"{len(names)} files"
+        super().__init__(
+            f"nothing to run: no Kubernetes object in {where}",
+            hint="give YAML or JSON manifests, a chart or a kustomization",
+        )

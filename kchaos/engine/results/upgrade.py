@@ -1,0 +1,53 @@
+"""The part of a result that tells of the upgrade from an old version."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import chain
+from typing import Any
+
+import msgspec
+
+
+class UpgradeResult(msgspec.Struct, frozen=True, kw_only=True):
+    """What changes from the old version to the new one, and what that costs without any fault."""
+
+    old: str
+    """Where the old version is from."""
+    deployers: tuple[str, ...] = ()
+    """Who applies the change."""
+    added: tuple[str, ...] = ()
+    """New objects, as ``Kind/namespace/name``."""
+    changed: tuple[str, ...] = ()
+    """Objects whose manifests differ."""
+    removed: tuple[str, ...] = ()
+    """Objects that only the old version has."""
+    pruned: tuple[str, ...] = ()
+    """Objects that the deployer has deleted."""
+    refused: tuple[str, ...] = ()
+    """Objects that it could not apply."""
+    restarted_pods: int = 0
+    """Pods that served before, and were ended."""
+    seconds: float = 0.0
+    """Virtual time until the deployer and the rollouts had ended, or nothing moved any more."""
+    lost_requests: float = 0.0
+    """Requests that were lost, at the assumed rates."""
+    examples: int = 0
+    """Runs of the upgrade: undisturbed, with rollbacks, and with faults in its middle."""
+    known: tuple[str, ...] = ()
+    """Fingerprints of the findings that the old version had too, unless ``--fail-on-known`` is given."""
+    unchanged: tuple[str, ...] = ()
+    """In a folder of several applications: those that were not run, because their objects are the same."""
+    remarks: tuple[str, ...] = ()
+    """What was assumed, or could not be rehearsed."""
+
+
+def merge_upgrades(parts: Iterable[UpgradeResult | None]) -> UpgradeResult | None:
+    """Return the upgrades of several applications as one. They are deployed side by side."""
+    if not (found := [part for part in parts if part is not None]):
+        return None
+    fields: dict[str, Any] = {"old": found[0].old, "seconds": max(part.seconds for part in found)}
+    for name in (name for name in UpgradeResult.__struct_fields__ if name not in fields):
+        values = [getattr(part, name) for part in found]
+        fields[name] = tuple(dict.fromkeys(chain(*values))) if isinstance(values[0], tuple) else sum(values)
+    return UpgradeResult(**fields)

@@ -1,0 +1,1 @@
+"""The way to the state that a campaign tests: the first install, and the upgrade from an old version."""

@@ -1,0 +1,59 @@
+"""Finds the values that a chart draws anew at each rendering, by rendering it twice."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+
+from kchaos.models.api.ids import label
+from kchaos.models.api.tree import leaves
+from kchaos.models.datastores.detect import UNKNOWN, Lifetime, store
+from kchaos.models.deploy.phases import HELM_HOOK
+from kchaos.models.deploy.readiness import needed_id
+from kchaos.models.deploy.release import annotation
+from kchaos.models.manifests.loaded import Loaded, Manifest
+from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.pod_templates import needs_of, pods_of
+
+RULE = "KC337"
+_CERTIFICATE = re.compile(r"(?i)(^|[._-])(tls|ca|crt|cert|pem)([._-]|$)|caBundle")
+
+
+def differences(one: Loaded, other: Loaded) -> dict[str, list[str]]:
+    """Return the paths of the fields that differ, by object. One that only one side has differs as a whole."""
+    ours, theirs = ({each.id: each.obj for each in (*side.manifests, *side.custom)} for side in (one, other))
+    found = {ident: [""] for ident in sorted(ours.keys() ^ theirs.keys())}
+    for ident in (ident for ident in ours if ident in theirs and ours[ident] != theirs[ident]):
+        was, now = dict(leaves(ours[ident])), dict(leaves(theirs[ident]))
+        found[ident] = [path for path in {**was, **now} if was.get(path) != now.get(path)]
+    return found
+
+
+def drawn_notes(loaded: Loaded, drawn: Mapping[str, list[str]], by_helm: bool) -> Iterator[Note]:
+    """Yield a note for each Secret and ConfigMap whose content is drawn. A drawn annotation is on purpose."""
+    for one in loaded.manifests:
+        fields = [path for path in drawn.get(one.id, ()) if path.startswith(("data.", "stringData."))]
+        hook = annotation(one.obj, HELM_HOOK)
+        if not fields or (hook and by_helm and "upgrade" not in hook):
+            continue
+        keys = [path.partition(".")[2] for path in fields]
+        database = next(_databases(loaded, one, keys), "")
+        effect = "what was set up or signed with the old value stops working"
+        effect = f"{database} keeps the first password on its volume, so logins fail" if database else effect
+        level = "error" if database else "info" if _CERTIFICATE.search(" ".join(keys).replace(" ", ".")) else "warning"
+        when = "upgrade" if by_helm else "sync, since Argo CD has no `lookup`"
+        summary = f"{', '.join(keys[:3])} of {label(one.obj)} is drawn anew at each {when}: {effect}"
+        advice = "state the value, or name a Secret that exists" + ("; or keep it with `lookup`" if by_helm else "")
+        part = fields[0].partition(".")[0]
+        yield one.note(RULE, level, f'{part}["{keys[0]}"]', summary, advice)._replace(cause=f"content of {one.id}")
+
+
+def _databases(loaded: Loaded, secret: Manifest, keys: list[str]) -> Iterator[str]:
+    """Yield the databases with a volume that get a password from one of these keys."""
+    passwords = [key for key in keys if re.search(r"(?i)passw", key)]
+    for pods in pods_of((one.obj, one) for one in loaded.manifests) if passwords else ():
+        uses = (need.key in ("", *passwords) for need in needs_of(pods) if needed_id(pods.owner, need) == secret.id)
+        found = store(pods.owner, {}) if any(uses) else None
+        kept = found is not None and found.program is not UNKNOWN and found.lasts is Lifetime.PERSISTENT
+        if found is not None and kept and not re.search(r"(?i)redis|valkey|minio|keydb", found.program.name):
+            yield label(pods.owner)  # those read their password at each start

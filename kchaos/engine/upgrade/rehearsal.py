@@ -1,0 +1,265 @@
+"""Rehearses the first install, and the upgrade: from an old version, or of a chart to itself."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding, with_consequences
+from kchaos.engine.campaign.examples import Example, Variants
+from kchaos.engine.campaign.rounds import CampaignRun
+from kchaos.engine.environment.assumed_objects import objects_to_assume
+from kchaos.engine.findings.grouping import FindingWithExample, findings_from_examples
+from kchaos.engine.findings.replays import Replay, build_stories
+from kchaos.engine.inputs.property_rules import merge_properties
+from kchaos.engine.preparation import InputNotes, assemble
+from kchaos.engine.request import OldVersion, Prepared, RunRequest
+from kchaos.engine.results.upgrade import UpgradeResult
+from kchaos.engine.simulation.boot import System
+from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.engine.upgrade.known import OldFindings
+from kchaos.engine.upgrade.sides import as_upgrade, charts_in, loaded_with, with_hooks
+from kchaos.engine.upgrade.trials import Trials
+from kchaos.engine.upgrade.versions import version_of_files
+from kchaos.errors import InvalidScenario
+from kchaos.models.api.ids import label, object_id
+from kchaos.models.autoscaling.autoscalers import keda_autoscalers
+from kchaos.models.deploy.phases import phases
+from kchaos.models.deploy.release import DEFINITION, Version, definition_of, is_served
+from kchaos.models.manifests.loaded import Loaded, Manifest
+from kchaos.models.manifests.notes import Note
+from kchaos.properties.upgrades import declared as rules
+
+_OF_AN_INSTALL = (rules.ORDER, rules.RESTARTS, rules.REFUSED)
+_OF_A_NEW_NUMBER = (rules.REFUSED, rules.ORDER, rules.DATA, rules.REQUESTS)
+"""What else such runs find, the campaign finds too."""
+NEXT_VERSION = "at the next version of this chart, "
+
+
+class Rehearsed(NamedTuple):
+    """Findings with their stories, their replays by fingerprint, and notes on the rendering."""
+
+    findings: Sequence[Finding] = ()
+    replays: Mapping[str, Replay] = {}
+    notes: Sequence[Note] = ()
+    result: UpgradeResult | None = None
+    """With an old version."""
+    old: Prepared | None = None
+    of_install: Collection[str] = ()
+    """The fingerprints of what the first install has shown."""
+
+    def plus(self, other: Rehearsed) -> Rehearsed:
+        """Return both, without the findings of ``other`` that this has already."""
+        have = {one.fingerprint for one in self.findings}
+        more = [one for one in other.findings if one.fingerprint not in have]
+        return self._replace(
+            findings=[*self.findings, *more],
+            replays={**other.replays, **self.replays},
+            of_install={one.fingerprint for one in more},
+        )
+
+
+def rehearse(request: RunRequest, new: Prepared, notes: Sequence[Note]) -> Rehearsed:
+    """Return what the way to a prepared input shows. ``notes`` are those on the input. Raises InvalidScenario."""
+    whole = with_hooks(request, request.texts, new.loaded)
+    provided = _provided(request, new, notes)
+    if request.upgrade.old is not None:
+        upgraded = _from_old(request, request.upgrade.old, new, whole, provided)
+    else:
+        upgraded = _to_itself(request, new, whole, provided)
+    return upgraded.plus(first_install(request, new, whole, provided))
+
+
+def _provided(request: RunRequest, prepared: Prepared, notes: Sequence[Note]) -> set[str]:
+    """Return what no release is to apply or prune: what others create, and what can't be read or is refused anyway."""
+    borrowed = {text.name for text in request.texts if text.only is not None}
+    return {
+        *(one.id for one in (*prepared.context.manifests, *prepared.context.custom)),
+        *(one.id for one in prepared.loaded.manifests if one.input in borrowed),
+        *(object_id(one.obj) for one in prepared.booted.refused),
+        *(note.object for note in notes if (note.rule, note.level) in _NOT_OURS and note.object),
+    }
+
+
+_NOT_OURS = (("KC319", "info"), ("KC303", "error"), ("KC305", "error"))
+
+
+def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provided: Collection[str]) -> Rehearsed:
+    """Install into an empty cluster in the deployer's order, if it has one."""
+    version = version_of_files(whole, request.upgrade, provided)
+    in_templates = {one.id for one in whole.manifests if "/templates/" in one.input}
+    defines = any(definition_of(obj, version) in in_templates for obj in version.objects.values())
+    if not defines and all(len(phases(one, "install")) == 1 and not one.after for one in version.releases):
+        return Rehearsed()
+    # A rendered chart does not show whether a definition came from crds/, which helm installs first.
+    first = [one.id for one in whole.manifests if one.obj["kind"] == DEFINITION and one.id not in in_templates]
+    if first and any(release.tool.helm for release in version.releases):
+        version = version_of_files(whole, request.upgrade, {*provided, *first})
+    others = [one.obj for one in prepared.loaded.manifests if one.id in provided]
+    context = [obj for obj in (*prepared.system.context, *others) if object_id(obj) not in version.objects]
+    inputs = inputs_of([], context, replace(request.settings, load={}), request.kubernetes, declared=())
+    trials = _trials(request, build(msgspec.to_builtins(prepared.system.topology), inputs), Version(), version)
+    trials.suppose()
+    found = _explained(request, trials, whole.manifests, _OF_AN_INSTALL)
+    # The campaign's own install has shown the other refusals.
+    return found._replace(findings=[one for one in found.findings if one.id != rules.REFUSED or "CRD" in one.advice])
+
+
+def _to_itself(request: RunRequest, new: Prepared, whole: Loaded, provided: Collection[str]) -> Rehearsed:
+    """Upgrade the charts whose sources are at hand to a higher version of themselves."""
+    if request.upgrade.render is None or not any(text.sources for text in charts_in(request.texts)):
+        return Rehearsed()
+    rendered = as_upgrade(request, whole, request.texts, next_version=True)
+    before, after = (version_of_files(side, request.upgrade, provided) for side in (whole, rendered.loaded))
+    if before == after and all(len(phases(release, "upgrade")) == 1 for release in after.releases):
+        return Rehearsed(notes=rendered.notes)
+    variants = Variants(new.system, new.booted, request.seed)
+    trials = Trials(variants, request.seed, new.system.topology.masters, before, after)
+    found = _explained(request, trials, rendered.loaded.manifests, _OF_A_NEW_NUMBER)
+    findings = [replace(one, summary=NEXT_VERSION + one.summary) for one in found.findings]
+    return found._replace(findings=findings, notes=rendered.notes)
+
+
+def _from_old(request: RunRequest, given: OldVersion, new: Prepared, whole: Loaded, provided: set[str]) -> Rehearsed:
+    loaded = loaded_with(request, given.texts, new.loaded.stand_ins, all_hooks=False)
+    remarks = list(given.remarks)
+    if not (loaded.manifests or loaded.custom):
+        _refuse_unread(given, loaded)
+        added = tuple(one.id for one in (*new.loaded.manifests, *new.loaded.custom))
+        remarks.append(f"{given.label} does not have this application, so it is simply installed")
+        result = UpgradeResult(old=given.label, added=added, remarks=tuple(remarks))
+        return _to_itself(request, new, whole, provided)._replace(result=result)
+    try:
+        old = assemble(request._replace(texts=given.texts), loaded, new.context)
+    except InvalidScenario as error:
+        hint = "run it without --from"
+        raise InvalidScenario(
+            f"the old version ({given.label}) does not install: {error.message}", hint=hint
+        ) from error
+    old_whole, rendered = with_hooks(request, given.texts, loaded), as_upgrade(request, whole, given.texts)
+    absent = {object_id(one.obj): one for one in old.booted.refused}
+    borrowed = {text.name for text in given.texts if text.only is not None}
+    provided |= {one.id for one in loaded.manifests if one.input in borrowed}
+    if unread := _unread(new.loaded):
+        provided |= {one.id for one in old_whole.manifests} - {one.id for one in rendered.loaded.manifests}
+        remarks.append(f"nothing is pruned, because a part of the new version is not known ({unread})")
+    if unread := _unread(loaded):
+        remarks.append(f"a part of the old version is not known, so its objects count as new ({given.shown(unread)})")
+    remarks += [f"the old {label(one.obj)} does not install, so it counts as new" for one in list(absent.values())[:3]]
+    services = [one.id for one in loaded.manifests if one.obj["kind"] == "Service"]
+    gone = [ident for ident in services if all(one.id != ident for one in rendered.loaded.manifests)]
+    before = version_of_files(old_whole, request.upgrade, {*absent, *(provided & _ids(whole, new.context))})
+    after = version_of_files(rendered.loaded, request.upgrade, provided, gone)
+    trials = _trials(request, _system(request, old, before, after), before, after)
+    trials.suppose()
+    trials.disturb()
+    found = _explained(
+        request, trials, rendered.loaded.manifests, (*rules.BY_ID, *(one.id for one in new.system.properties))
+    )
+    files = {one.id: given.shown(one.file) for one in old_whole.manifests}
+    findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
+    result = _result(given.label, before, after, trials, remarks)
+    return found._replace(findings=findings, notes=rendered.notes, result=result, old=old)
+
+
+def _ids(*sides: Loaded) -> set[str]:
+    return {one.id for side in sides for one in (*side.manifests, *side.custom)}
+
+
+def _unread(loaded: Loaded) -> str:
+    """Return the first part of the files that may hide objects."""
+    notes = (one for one in loaded.notes if one.level in ("error", "unknown") and not one.object)
+    return next((f"{one.file}: {one.message}" for one in notes), "")
+
+
+def _refuse_unread(given: OldVersion, loaded: Loaded) -> None:
+    if unread := _unread(loaded):
+        message = f"the old version ({given.label}) can't be read: {given.shown(unread)}"
+        raise InvalidScenario(message, hint="give another --from, or run it without")
+
+
+def _system(request: RunRequest, old: Prepared, before: Version, after: Version) -> System:
+    """Return the old version in a cluster that has the nodes and classes for both."""
+    objects = [one.obj for one in old.loaded.manifests]
+    coming = [obj for ident, obj in after.objects.items() if before.objects.get(ident) != obj and is_served(obj)]
+    nodes = request.cluster_nodes([*objects, *coming])
+    custom = [one.obj for one in (*old.loaded.custom, *old.context.custom)]
+    around = [*nodes.objects, *keda_autoscalers(custom), *(one.obj for one in old.context.manifests)]
+    around += objects_to_assume([*objects, *coming], around)
+    context = {object_id(obj): obj for obj in around if object_id(obj) not in _ids(old.loaded)}
+    declared = merge_properties(request.settings.declared(), request.properties)
+    inputs = inputs_of(objects, list(context.values()), request.settings, request.kubernetes, declared, custom)
+    return build(msgspec.to_builtins(nodes.topology), inputs)
+
+
+def _trials(request: RunRequest, system: System, before: Version, after: Version) -> Trials:
+    return Trials(Variants(system, None, request.seed), request.seed, system.topology.masters, before, after)
+
+
+def _explained(request: RunRequest, trials: Trials, manifests: Sequence[Manifest], ids: Collection[str]) -> Rehearsed:
+    """Return the findings of some rules, each with its story, and at the line of its field."""
+    kept = (tuple(pair for pair in one.violations if pair[0] in ids) for one in trials.examples)
+    examples = tuple(one._replace(violations=found) for one, found in zip(trials.examples, kept, strict=True))
+    by_id, own = {one.id: one for one in manifests}, trials.variants.of(examples[0].case)[0].properties
+    done = CampaignRun(examples, (0, 0), (0, 0), interrupted=False)
+    shown = findings_from_examples(done, by_id, request.settings.accept, [*rules.BY_ID.values(), *own])
+    shown = [FindingWithExample(_at_field(finding, by_id), one) for finding, one in shown]
+    stories = build_stories(trials.variants, shown, tries=0, smaller=False)
+    if stories.stopped is not None:
+        raise stories.stopped
+    return Rehearsed(stories.findings, stories.replays)
+
+
+def _at_field(finding: Finding, manifests: Mapping[str, Manifest]) -> Finding:
+    if finding.object not in manifests or not (field := finding.figures.get("field")):
+        return finding
+    place = manifests[finding.object].place(field)
+    return replace(finding, file=place.file, line=place.line, set_by=manifests[finding.object].set_by(field))
+
+
+def _result(old: str, before: Version, after: Version, trials: Trials, remarks: Sequence[str]) -> UpgradeResult:
+    was, now, cost = before.objects, after.objects, trials.cost()
+    guessed = dict.fromkeys(release.tool.name for release in after.releases if release.guessed)
+    guesses = [f"the files do not say who deploys them: {name} is assumed (--deployer)" for name in guessed]
+    return UpgradeResult(
+        old=old,
+        deployers=tuple(dict.fromkeys(release.tool.name for release in after.releases)),
+        added=tuple(ident for ident in now if ident not in was),
+        changed=tuple(ident for ident in now if was.get(ident, now[ident]) != now[ident]),
+        removed=tuple(ident for ident in was if ident not in now and ident not in after.provided),
+        pruned=tuple(trials.objects("pruned")),
+        refused=tuple(trials.objects("refused")),
+        restarted_pods=cost.pods,
+        seconds=cost.seconds,
+        lost_requests=cost.lost_requests,
+        examples=len(trials.examples),
+        remarks=(*guesses, *remarks),
+    )
+
+
+def known_in_old(
+    request: RunRequest, rehearsed: Rehearsed, findings: Sequence[Finding], ran: Sequence[Example]
+) -> list[str]:
+    """Return the fingerprints of the errors and warnings that the old version had too. Those of the way are new."""
+    given, old, result = request.upgrade.old, rehearsed.old, rehearsed.result
+    if given is None or old is None or result is None or request.upgrade.fail_on_known:
+        return []
+    earlier = request._replace(texts=given.texts, part=request.part and request.part._replace(unused=[]))
+    notes = InputNotes(earlier, old).with_jobs(CampaignRun((), (0, 0), (0, 0), interrupted=False))
+    shown = given.shown
+    renamed = [one._replace(file=shown(one.file), input=shown(one.input), message=shown(one.message)) for one in notes]
+    had = OldFindings(Variants(old.system, old.booted, request.seed), renamed)
+    if rehearsed.of_install:
+        whole = with_hooks(earlier, given.texts, old.loaded)
+        had.add(first_install(earlier, old, whole, _provided(earlier, old, notes)).findings)
+    touched = {*result.added, *result.changed}
+    return [
+        finding.fingerprint
+        for finding in findings
+        if finding.severity is not Severity.INFO and not finding.accepted
+        if all(had.had(one, ran, touched) for one in with_consequences([finding]) if one.severity is finding.severity)
+    ]

@@ -1,0 +1,90 @@
+"""Loads the old version of an application, and the new one as its deployer renders it for the upgrade."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import cache
+from typing import NamedTuple
+
+from kchaos.engine.inputs.deploy.units import Upgrading
+from kchaos.engine.request import RunRequest
+from kchaos.engine.upgrade.drawn import differences, drawn_notes
+from kchaos.errors import InvalidScenario
+from kchaos.models.api.tree import Obj
+from kchaos.models.manifests.load import Loaded, Text, load
+from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.stand_ins import StandIns
+
+
+class Rendered(NamedTuple):
+    """The new version with all hooks, and the notes on how it renders."""
+
+    loaded: Loaded
+    notes: Sequence[Note] = ()
+
+
+def loaded_with(request: RunRequest, texts: Sequence[Text], stand_ins: StandIns, all_hooks: bool = True) -> Loaded:
+    """Load one side. Equal values of Secrets get equal stand-ins on all sides."""
+    customs = request.settings.custom_resources
+    return load(texts, request.namespace, request.kubernetes, customs, stand_ins=stand_ins, all_hooks=all_hooks)
+
+
+def with_hooks(request: RunRequest, texts: Sequence[Text], loaded: Loaded) -> Loaded:
+    """Return what was loaded, with the hooks that an install does not run."""
+    return loaded_with(request, texts, loaded.stand_ins) if any(one.rule == "KC313" for one in loaded.notes) else loaded
+
+
+def charts_in(texts: Sequence[Text]) -> list[Text]:
+    """Return the texts that a chart's templates gave."""
+    return [text for text in texts if text.data and "/templates/" in text.name and text.commands]
+
+
+def as_upgrade(request: RunRequest, new: Loaded, old: Sequence[Text], next_version: bool = False) -> Rendered:
+    """Render the new version again over ``old``, and once more if values may be drawn."""
+    charts, render = charts_in(request.texts), request.upgrade.render
+    if not charts or render is None:
+        return Rendered(new)
+    of_argo = all(text.deployed is not None and text.deployed.tool == "argo-cd" for text in charts)
+    by_helm = request.upgrade.deployer not in ("argo-cd", "kubectl") and not of_argo
+
+    @cache
+    def installed() -> Sequence[Obj]:
+        return [one.obj for one in load(old, request.namespace, request.kubernetes, redacted=False).manifests]
+
+    def rendered(render: Callable[[Upgrading], list[Text]]) -> Loaded:
+        texts = render(Upgrading(installed, by_helm, next_version))
+        known = {text.skipped for text in request.texts}
+        if failure := next((text.skipped for text in texts if text.unknown and text.skipped not in known), ""):
+            raise InvalidScenario(failure)
+        return loaded_with(request, texts, new.stand_ins)
+
+    try:
+        first = rendered(render)
+        values = (path for paths in differences(new, first).values() for path in paths)
+        again = any(path.startswith(("data.", "stringData.")) for path in values)
+        drawn = differences(first, rendered(render)) if again else {}
+    except InvalidScenario as error:
+        why = " ".join(error.message.split())[:300]
+        summary = f"the chart does not render for an upgrade, so it is upgraded to what an install renders: {why}"
+        return Rendered(new, [Note("KC308", "info" if next_version else "warning", charts[0].name, 0, summary)])
+    return Rendered(first, list(drawn_notes(new, drawn, by_helm)))
+
+
+def is_unchanged(request: RunRequest) -> bool:
+    """Return whether both versions give the same objects, but for values that differ at each rendering anyway."""
+    old, render, stand_ins = request.upgrade.old, request.upgrade.render, StandIns()
+    if old is None or not old.texts:
+        return False
+    sides = [
+        sorted((text.data, text.unknown, text.namespace, text.home) for text in side)
+        for side in (old.texts, request.texts)
+    ]
+    if sides[0] == sides[1]:
+        return True
+    before, after = (loaded_with(request, texts, stand_ins) for texts in (old.texts, request.texts))
+    if any(note.level in ("error", "unknown") and not note.object for note in (*before.notes, *after.notes)):
+        return False
+    changes, drawn = differences(before, after), dict[str, list[str]]()
+    if changes and render is not None and charts_in(request.texts):
+        drawn = differences(after, loaded_with(request, render(Upgrading(tuple, by_helm=False)), stand_ins))
+    return all(path and path in drawn.get(ident, ()) for ident, paths in changes.items() for path in paths)

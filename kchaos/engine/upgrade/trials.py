@@ -1,0 +1,134 @@
+"""Runs an upgrade, and then its variations: pruning, waiting, the way back, and faults in its middle."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from kchaos.check.property import Severity
+from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants, example
+from kchaos.history.record import Run, Write
+from kchaos.models.api.pods import ready, terminating, uid
+from kchaos.models.api.workloads import ROLLED, workload_id
+from kchaos.models.deploy.phases import hooks_of
+from kchaos.models.deploy.release import Version
+from kchaos.models.faults.upgrade import UPGRADE
+from kchaos.properties.upgrades.declared import BY_ID
+from kchaos.scenario import At, Budget, Scenario, Step
+
+CHAOS_S = 4000.0
+"""Time for two runs of the deployers that both wait in vain."""
+LOST_S = 120.0
+"""How long the node is lost: until it is noticed, and some more."""
+WRITES = ("created", "changed", "pruned", "replaced")
+
+
+class Cost(NamedTuple):
+    """What an undisturbed upgrade takes."""
+
+    pods: int = 0
+    seconds: float = 0.0
+    lost_requests: float = 0.0
+
+
+def upgrade_step(before: Version, after: Version, **more: Any) -> Step:
+    """Return the step from one version to another; from an empty one it is the first install."""
+    sides = {"before": msgspec.to_builtins(before), "after": msgspec.to_builtins(after)}
+    return Step(do=UPGRADE, args=msgspec.json.decode(msgspec.json.encode({"target": "cluster", **sides, **more})))
+
+
+class Trials:
+    """The examples of one upgrade, on the booted old version."""
+
+    def __init__(self, variants: Variants, seed: int, masters: int, before: Version, after: Version) -> None:
+        self.variants, self._seed, self._masters = variants, seed, masters
+        self._before, self._after = before, after
+        self.examples: list[Example] = []
+        self.run = self._try(upgrade_step(before, after))
+        """The undisturbed run."""
+        self._marks = list(self.run.marks("deploy"))
+        self._began_s = self._marks[0].t
+
+    def _try(self, *steps: Step) -> Run:
+        case = Case(
+            CaseKind.LEVEL1, Scenario(seed=self._seed, steps=steps, budget=Budget(chaos_s=CHAOS_S)), self._masters
+        )
+        found, outcome = example(self.variants, len(self.examples), case)
+        self.examples.append(found)
+        return outcome.run
+
+    def objects(self, *states: str) -> list[str]:
+        """Return the objects to which the undisturbed run has done one of these things."""
+        return list(dict.fromkeys(mark.data["object"] for mark in self._marks if mark.data["state"] in states))
+
+    def suppose(self) -> None:
+        """Try what the files leave open, if it can matter: that the deployer prunes, and that helm waits."""
+        before, after = self._before, self._after
+        dropped = before.objects.keys() - after.objects.keys() - {*after.provided, *self.objects("pruned")}
+        if dropped and not all(release.prune for release in after.releases):
+            pruning = tuple(replace(release, prune=True) for release in after.releases)
+            self._try(upgrade_step(before, replace(after, releases=pruning), supposed="prune"))
+        event = "post-upgrade" if before.releases else "post-install"
+        waiting = tuple(
+            replace(release, wait=True)
+            if release.deployer.startswith("helm") and any(event in hooks_of(release, obj) for obj in release.objects)
+            else release
+            for release in after.releases
+        )
+        if waiting != after.releases:
+            self._try(upgrade_step(before, replace(after, releases=waiting), supposed="wait"))
+
+    def disturb(self) -> None:
+        """Try the way back and interruptions, unless the way forward fails already."""
+        failed = (ident in BY_ID and one.severity is Severity.ERROR for ident, one in self.examples[0].violations)
+        writes = [mark for mark in self._marks if mark.data["state"] in WRITES]
+        if any(failed) or not writes or not self._marks[-1].data.get("succeeded"):
+            return
+        before, after = self._before, self._after
+        self._try(upgrade_step(before, after, then="rollback"))
+        if hook := next((mark for mark in writes if mark.data["hook"] and mark.data["state"] == "created"), None):
+            self._try(upgrade_step(before, after, stop_after_s=self._since(hook.t + 0.1), then="again"))
+        elif len(writes) > 1:
+            self._try(
+                upgrade_step(before, after, stop_after_s=self._since(writes[len(writes) // 2 - 1].t), then="again")
+            )
+        replaced = list(self._replaced_pods())
+        if not replaced:
+            return
+        middle_s = self._since(replaced[(len(replaced) - 1) // 2].t + 0.5)
+        self._try(upgrade_step(before, after, stop_after_s=middle_s, then="rollback"))
+        left = Counter(pod.obj["spec"]["nodeName"] for pod in replaced[(len(replaced) + 1) // 2 :])
+        for node, _ in left.most_common(1):
+            for fault, for_s in (("drain", None), ("node-power-loss", LOST_S)):
+                step = Step(do=fault, args={"target": node}, when=At(middle_s), for_s=for_s)
+                self._try(upgrade_step(before, after), step)
+
+    def _since(self, t: float) -> float:
+        return max(0.001, round(t - self._began_s, 3))
+
+    def _replaced_pods(self) -> Iterator[Write]:
+        """Yield the first write that ends each pod that served before."""
+        initial = self.run.header.initial
+        pods = {
+            pod["metadata"]["uid"]
+            for pod in initial.get("pods", {}).values()
+            if ready(pod)
+            and workload_id(pod, lambda resource, key: initial.get(resource, {}).get(key)).startswith(ROLLED)
+        }
+        for entry in (entry for entry in self.run.entries if isinstance(entry, Write)):
+            if uid(entry.obj) in pods and (entry.type == "DELETED" or terminating(entry.obj)):
+                pods.remove(uid(entry.obj))
+                yield entry
+
+    def cost(self) -> Cost:
+        """Return the cost. Where a port does not fit, only its property knows what is lost."""
+        plain = self.examples[0]
+        lost = {f"Service/{service}": count for service, count in plain.figures.lost.items()}
+        for one in (one for ident, one in plain.violations if ident in BY_ID):
+            lost[one.object] = max(lost.get(one.object, 0.0), one.figures.get("lost_requests", 0.0))
+        seconds = self._marks[-1].t - self._began_s
+        return Cost(len(list(self._replaced_pods())), round(seconds, 1), round(sum(lost.values()), 1))

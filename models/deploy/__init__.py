@@ -1,0 +1,1 @@
+"""How helm, Argo CD, Flux and kubectl take a cluster from one version of an application to the next."""

@@ -1,0 +1,69 @@
+"""What pods lack in order to start, and what a deployer waits for. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from kchaos.models.api.pods import is_true, namespace, phase, ready
+from kchaos.models.api.resources import plural_of
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import ROLLED, unfinished_rollout
+from kchaos.models.deploy.release import Version
+from kchaos.models.manifests.pod_templates import CLAIM, Need, needs_of, pods_of
+
+Lookup = Callable[[str, str], Obj | None]
+"""Finds a stored object by resource and key."""
+
+
+def stored(lookup: Lookup, ident: str) -> Obj | None:
+    """Return the stored object of a built-in kind that has an id."""
+    kind, _, key = ident.partition("/")
+    return lookup(plural_of(kind), key.removeprefix("/"))
+
+
+def needed_id(obj: Obj, need: Need) -> str:
+    """Return the id of what a pod or a workload needs."""
+    return f"{need.kind}/{namespace(obj)}/{need.name}"
+
+
+def keys_of(obj: Obj | None) -> Obj:
+    """Return the entries of a ConfigMap or Secret."""
+    return {key: value for part in ("data", "binaryData", "stringData") for key, value in _part(obj, part).items()}
+
+
+def _part(obj: Obj | None, name: str) -> Obj:
+    found: Obj = get(obj, name, default={})
+    return found
+
+
+def lacking(obj: Obj, before: Version, after: Version, lookup: Lookup) -> Iterator[Need]:
+    """Yield what a pod or a workload's pods need, one of the versions has, and the cluster has not.
+
+    What neither version has is taken to exist, as in every other run.
+    """
+    for need in (need for pods in pods_of([(obj, None)]) for need in needs_of(pods)):
+        ident = needed_id(obj, need)
+        declared = [version.objects[ident] for version in (before, after) if ident in version.objects]
+        if not declared or ident in after.provided or need.name == "default":
+            continue
+        found = stored(lookup, ident)
+        if found is None or get(found, "metadata", "deletionTimestamp"):
+            yield need._replace(key="")
+        elif need.key and need.key not in keys_of(found) and any(need.key in keys_of(one) for one in declared):
+            yield need
+
+
+def unhealthy(live: Obj | None, hook: bool = False) -> str:
+    """Return what a deployer still waits for in an object; empty if it is healthy, or has no health."""
+    if live is None:
+        return ""  # a Job that has ended may be deleted at once
+    kind = live["kind"]
+    if kind in ROLLED and not live["spec"].get("paused"):
+        if get(live, "status", "observedGeneration", default=0) < live["metadata"].get("generation", 0):
+            return "its controller has not taken it up"
+        return unfinished_rollout(live) or ""
+    if kind == "Job" and not is_true(live, "Complete") and not live["spec"].get("suspend"):
+        return "it fails" if is_true(live, "Failed") else "it does not complete"
+    if kind == "Pod" and phase(live) != "Succeeded" and (hook or not ready(live)):
+        return "it does not end" if hook else "it is not ready"
+    return "it is not bound" if kind == CLAIM and phase(live) != "Bound" else ""

@@ -1,0 +1,128 @@
+"""Data that an upgrade deletes or leaves behind."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from kchaos.check.property import Context, Violation
+from kchaos.history.record import Mark
+from kchaos.models.api.ids import given_name, given_namespace, named
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.deploy.release import DEFINITION, Release, Version, definition_of
+from kchaos.models.manifests.pod_templates import CLAIM, pods_of
+from kchaos.properties.upgrades.base import DuringUpgrade, some
+
+_KEEP = {
+    "argo-cd": "argocd.argoproj.io/sync-options: Prune=false",
+    "flux": "kustomize.toolkit.fluxcd.io/prune: disabled",
+    "kubectl": "what exempts it from your deployer's pruning",
+}
+
+
+class Data(DuringUpgrade):
+    """Reports claims, Namespaces and CRDs that are deleted, and workloads that go on with an empty claim."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._retained: set[str] = set()
+        """The claims whose volumes outlive them."""
+
+    def step(self, mark: Mark) -> Iterable[Violation]:
+        """Judge the end."""
+        if mark.data["state"] == "begun":
+            for volume in self.context.view.table("persistentvolumes").values():
+                if volume["spec"].get("persistentVolumeReclaimPolicy") == "Retain":
+                    claim = get(volume, "spec", "claimRef", default={})
+                    self._retained.add(f"{CLAIM}/{claim.get('namespace')}/{claim.get('name')}")
+        elif mark.data["state"] == "settled":
+            deleted, moved = self.did("pruned", "replaced"), set[str]()
+            for old, found in self._moved(mark.t, deleted):
+                moved.add(old)
+                yield found
+            for ident in (ident for ident in deleted if ident not in moved and ident in self.before.objects):
+                yield from self._deleted(deleted[ident], self.before.objects[ident])
+
+    def _moved(self, t: float, deleted: dict[str, Mark]) -> Iterator[tuple[str, Violation]]:
+        """Yield each claim in whose place a workload, or its successor under another name, mounts a new one."""
+        written = self.did("created", "changed")
+        for ident, obj in self.before.objects.items():
+            successor = _successor(ident, self.before, self.after) if (mounts := _claims_by_path(obj)) else ""
+            now = _claims_by_path(self.after.objects[successor]) if successor in written else {}
+            for path, (old, _) in mounts.items():
+                new, field = now.get(path, (old, ""))
+                source = get(self.after.objects.get(new), "spec", default={})
+                fresh = new.endswith("-N") or (new in written and not {"volumeName", "dataSource"} & {*source})
+                if new != old and fresh and new not in self.before.objects:
+                    gone = old in deleted and old not in self._retained
+                    fate = "is pruned with its volume" if gone else "keeps the data, but nothing mounts it"
+                    renamed = f"it takes the place of {named(ident)}, and " if successor != ident else ""
+                    summary = f"{renamed}{path} starts empty: it is on the new {named(new)}; {named(old)} {fate}"
+                    advice = f"keep the name of {named(old if successor == ident else ident)}, or copy the data first"
+                    field = field if successor == ident else "metadata.name"
+                    yield old, self.violation(t, successor, summary, advice, True, old, field=field, unbounded=True)
+
+    def _deleted(self, mark: Mark, obj: Obj) -> Iterator[Violation]:
+        ident, kind, release = mark.data["object"], obj["kind"], self.release(mark)
+        how = f"{mark.data['by']} " + ("prunes" if mark.data["state"] == "pruned" else "deletes and recreates")
+        policy = get(obj, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
+        if kind == CLAIM:
+            users = [user for user, one in self.before.objects.items() if ident in dict(_claims_by_path(one).values())]
+            users = [user for user in users if user in self.after.objects]
+            lost = "its volume stays, released" if ident in self._retained else "its volume is deleted with the data"
+        elif kind == "Namespace":
+            users = [user for user, one in self.after.objects.items() if given_namespace(one) == given_name(obj)]
+            lost = "everything in it is deleted, claims too"
+        elif kind == DEFINITION:
+            users = [user for user, one in self.after.objects.items() if definition_of(one, self.before) == ident]
+            lost = f"every {get(obj, 'spec', 'names', 'kind')} in the cluster is deleted"
+        elif kind == "PersistentVolume" or (policy == "Delete" and get(obj, "spec", "volumeClaimTemplates")):
+            users, lost = [], "its claims lose their data"
+        else:
+            return
+        stays = f". The new version still has {some(map(named, users))}" if users else ""
+        certain = bool(users) and ident not in self._retained
+        summary, about = f"{how} {named(ident)}: {lost}{stays}", ident if ident in self.after.objects else ""
+        advice = _advice(release, mark.data["state"])
+        yield self.violation(mark.t, about or next(iter(users), ident), summary, advice, certain, ident, unbounded=True)
+
+
+def _advice(release: Release, state: str) -> str:
+    if state == "replaced":
+        return "make it an ordinary object, without a hook or force"
+    keep = _KEEP.get(release.deployer, "helm.sh/resource-policy: keep")
+    return f"keep it in the files; or first ship a release that annotates it with {keep}"
+
+
+def _successor(ident: str, before: Version, after: Version) -> str:
+    """Return the workload itself if it stays, else a new one in its namespace with the same image, or nothing."""
+    if ident in after.objects:
+        return ident
+    old = before.objects[ident]
+    new = (other for other in after.objects if other not in before.objects)
+    alike = (other for other in new if _image(after.objects[other]) == _image(old))
+    return next((other for other in alike if other.split("/")[1] == given_namespace(old)), "")
+
+
+def _image(obj: Obj) -> str:
+    """Return the last name of the image of a lasting workload's first container."""
+    first: Obj = next(iter(get(obj, "spec", "template", "spec", "containers", default=())), {})
+    return "" if obj["kind"] == "Job" else str(first.get("image", "")).rpartition("/")[2].partition(":")[0]
+
+
+def _claims_by_path(obj: Obj) -> dict[str, tuple[str, str]]:
+    """Return the claim at each mount path, and the field that names it. A template stands for NAME-SET-N."""
+    found = {}
+    for pods in pods_of([(obj, None)]):
+        claims = {
+            volume.get("name"): (claim, f"{pods.path}.volumes[{index}].persistentVolumeClaim.claimName")
+            for index, volume in enumerate(pods.spec.get("volumes") or ())
+            if (claim := get(volume, "persistentVolumeClaim", "claimName"))
+        }
+        for index, template in enumerate(get(obj, "spec", "volumeClaimTemplates", default=())):
+            name = given_name(template)
+            claims[name] = (f"{name}-{given_name(obj)}-N", f"spec.volumeClaimTemplates[{index}].metadata.name")
+        for mount in (mount for _, one in pods.containers() for mount in one.get("volumeMounts") or ()):
+            if mount.get("name") in claims:
+                claim, field = claims[mount["name"]]
+                found[mount.get("mountPath", "")] = (f"{CLAIM}/{pods.space}/{claim}", field)
+    return found

@@ -1,0 +1,83 @@
+"""The properties of an upgrade, by id."""
+
+from __future__ import annotations
+
+from kchaos.check.property import Guarantee, Property
+from kchaos.properties.common import declare
+from kchaos.properties.upgrades.data import Data
+from kchaos.properties.upgrades.progress import Interruptions, Order, Progress, Rollback
+from kchaos.properties.upgrades.refusals import Refusals
+from kchaos.properties.upgrades.requests import Requests
+from kchaos.properties.upgrades.settings import Restarts, Settings
+
+K8S = "https://kubernetes.io/docs/"
+REFUSED, ORDER, ENDS, DATA, REQUESTS, RESTARTS, SETTINGS, ROLLBACK, INTERRUPTED = (f"KC{n}" for n in range(250, 259))
+_CLAIMS = (
+    (
+        REFUSED,
+        "update-accepted",
+        "The API server and the deployer accept every change from the old version to the new one.",
+        K8S + "concepts/workloads/controllers/deployment/#label-selector-updates",
+        Refusals,
+    ),
+    (
+        ORDER,
+        "phases-in-order",
+        "No hook, wave or release waits for something that its deployer applies only after it.",
+        "https://helm.sh/docs/topics/charts_hooks/#hooks-and-the-release-lifecycle",
+        Order,
+    ),
+    (
+        ENDS,
+        "upgrade-ends",
+        "The hooks and rollouts of an upgrade finish.",
+        K8S + "concepts/workloads/controllers/deployment/#failed-deployment",
+        Progress,
+    ),
+    (
+        DATA,
+        "data-outlives-upgrade",
+        "An upgrade deletes no claim, Namespace or CRD, and puts no empty claim in the place of a full one.",
+        K8S + "concepts/storage/persistent-volumes/#reclaiming",
+        Data,
+    ),
+    (
+        REQUESTS,
+        "serves-through-upgrade",
+        "Labels, ports, names and replicas change in an order in which every Service keeps its pods.",
+        K8S + "concepts/services-networking/service/#field-spec-ports",
+        Requests,
+    ),
+    (
+        RESTARTS,
+        "pods-start-again",
+        "During and after an upgrade, what running pods mount and read still exists.",
+        K8S + "tasks/configure-pod-container/configure-pod-configmap/#restrictions",
+        Restarts,
+    ),
+    (
+        SETTINGS,
+        "settings-reach-pods",
+        "Pods are replaced when a ConfigMap or Secret that they read at their start changes.",
+        "https://helm.sh/docs/howto/charts_tips_and_tricks/#automatically-roll-deployments",
+        Settings,
+    ),
+    (
+        ROLLBACK,
+        "rolls-back",
+        "The old version can be put back, after an upgrade and from its middle.",
+        "https://helm.sh/docs/helm/helm_rollback/",
+        Rollback,
+    ),
+    (
+        INTERRUPTED,
+        "survives-interruption",
+        "An upgrade survives a drain, a lost node and a killed deployer.",
+        K8S + "concepts/workloads/pods/disruptions/#pod-disruption-budgets",
+        Interruptions,
+    ),
+)
+BY_ID: dict[str, Property] = {
+    ident: declare(ident, "", name, claim, source, monitor, Guarantee.WITHOUT_FAULTS)
+    for ident, name, claim, source, monitor in _CLAIMS
+}

@@ -1,0 +1,227 @@
+"""Deployers and rollouts that never end: on the way forward, on the way back, and after an interruption."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from kchaos.check.property import Context, Severity, Violation
+from kchaos.history.record import Mark
+from kchaos.models.api.ids import named
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import ROLLED
+from kchaos.models.deploy import phases
+from kchaos.models.deploy.readiness import lacking, needed_id, unhealthy
+from kchaos.models.deploy.release import Release, Version
+from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
+from kchaos.properties.advice import rollout_advice
+from kchaos.properties.causes import obstacle
+from kchaos.properties.disruption import Handlers, describe_faults
+from kchaos.properties.pending_reasons import CreateFailures
+from kchaos.properties.upgrades.base import DuringUpgrade
+from kchaos.properties.upgrades.refusals import explained
+
+
+class Order(DuringUpgrade):
+    """Reports a phase that waits for something of a later one."""
+
+    def step(self, mark: Mark) -> Iterable[Violation]:
+        """Judge a phase that is stuck."""
+        data = mark.data
+        if data["state"] != "stuck":
+            return
+        release, ident, needs = self.release(mark), data["object"], data["needs"]
+        if not ident:
+            summary = f"{release.name} and {needs} wait for each other, so neither is ever applied"
+            yield self.violation(mark.t, release.name, summary, "take one of them out of dependsOn", unbounded=True)
+        elif data["comes"]:
+            obj = self.after.objects[ident]
+            guess = needs in self.after.waits.get(ident, ())
+            verb = "seems to wait for" if guess else "is bound only for" if obj["kind"] == CLAIM else "needs"
+            summary = (
+                f"the {data['way']} by {data['by']} never ends: {named(ident)} in {data['phase']} {verb} "
+                f"{named(needs)}, which comes only with {data['comes']}"
+            )
+            assumed = obj["kind"] == CLAIM and self._class_of(obj) not in self.after.objects
+            summary += " (if its StorageClass waits for the first consumer, as most do)" if assumed else ""
+            fields = (one.path for pods in pods_of([(obj, None)]) for one in needs_of(pods) if one.name in needs)
+            advice, root = self._advice(release, ident, needs, data["comes"]), f"{ident} {needs}"
+            field = next(fields, "metadata.annotations")
+            yield self.violation(mark.t, ident, summary, advice, not assumed, root, field=field, needs=needs)
+
+    @staticmethod
+    def _class_of(claim: Obj) -> str:
+        return f"StorageClass//{get(claim, 'spec', 'storageClassName')}"
+
+    def _advice(self, release: Release, ident: str, needs: str, comes: str) -> str:
+        obj, what = self.after.objects[ident], named(needs)
+        hooks, weight = phases.hooks_of(release, obj), phases.weight(release, obj)
+        if any(one.name == comes for one in self.after.releases):
+            return f"deploy {what} in something that {release.name} depends on, or turn dependsOn round"
+        if obj["kind"] == CLAIM:
+            return f"deploy the claim in the same phase and wave as {what}"
+        if not hooks and release.tool.helm:
+            return f"make {what} an ordinary object, or a pre-install and pre-upgrade hook"
+        if needs.startswith("Service/") and release.tool.helm:
+            return f"run {named(ident)} as a post-install and pre-upgrade hook, or as an init container"
+        if release.tool.helm:
+            return (
+                f"make {what} a {','.join(hooks)} hook too, with a hook-weight below {weight}; "
+                f"or run {named(ident)} after it, as a post- hook"
+            )
+        if "PreSync" in hooks:
+            return f"make {named(ident)} a Sync hook in a wave after {what}, or {what} an earlier PreSync hook"
+        return f"give {what} a sync-wave of {weight} or less, in the same phase"
+
+
+@dataclass
+class _Stall:
+    """Why a workload or a hook does not get on."""
+
+    words: str
+    advice: str = ""
+    cause: str = ""
+    field: str = ""
+
+
+class _Stalls(DuringUpgrade):
+    """Finds the rollouts and hooks that have not ended."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._failures = CreateFailures(context)
+        self._warnings: dict[str, str] = {}
+        self._unhealthy: set[str] = set()
+        """The workloads that were not healthy before, and so prove nothing."""
+
+    def marks(self) -> Handlers:
+        return {**super().marks(), "event": self._event}
+
+    def _event(self, mark: Mark) -> Iterable[Violation]:
+        if (mark.data["kind"], mark.data["reason"]) == ("Job", "FailedCreate"):
+            self._warnings[f"Job/{mark.data['namespace']}/{mark.data['name']}"] = mark.data["message"]
+        return self._failures.event(mark)
+
+    def _deploy(self, mark: Mark) -> Iterable[Violation]:
+        if mark.data["state"] == "begun" and not self.runs:
+            rolled = (ident for ident, obj in self.before.objects.items() if obj["kind"] in ROLLED)
+            self._unhealthy = {ident for ident in rolled if unhealthy(self.live(ident))}
+        return super()._deploy(mark)
+
+    def stalls(self, before: Version, after: Version) -> Iterator[tuple[str, _Stall]]:
+        """Yield what has not ended for another reason than the order of phases."""
+        stuck = self.did("stuck")
+        written = [ident for ident in self.did("created", "changed") if ident.partition("/")[0] in ROLLED]
+        for ident in dict.fromkeys((*written, *filter(None, stuck))):
+            why = stuck[ident].data["why"] if ident in stuck else unhealthy(self.live(ident))
+            ordered = any(mark.data["comes"] for mark in stuck.values())
+            if why and not ordered and ident not in self._unhealthy and (found := self._why(ident, why, before, after)):
+                yield ident, found
+
+    def _why(self, ident: str, why: str, before: Version, after: Version) -> _Stall | None:
+        obj = after.objects[ident]
+        for need in lacking(obj, before, after, self.context.view.get):
+            needs = needed_id(obj, need)
+            words, advice = missing(needs, need.key, after, self.did("pruned", "removed"))
+            return _Stall(f"{why}, because its pods need {words}", advice, f"lacks {needs}", need.path)
+        refusal = self._failures.why(ident) or self._warnings.get(ident, "")
+        if (blocked := obstacle(self.context, ident, refusal)) is not None:
+            message = f"{refusal} {blocked.words}"
+            advice = rollout_advice(message, obj) if ident in before.objects and obj["kind"] in ROLLED else ""
+            advice = blocked.advice if blocked.leads else advice or blocked.advice
+            return _Stall(f"{why}, because {blocked.words}", advice, blocked.cause)
+        if obj["kind"] == CLAIM:
+            advice = "remove the claim if no pod mounts it, or give it a StorageClass that binds at once"
+            return _Stall("no pod mounts it, and most StorageClasses bind a claim only for its first pod", advice)
+        return _Stall(why) if obj["kind"] in ROLLED else None  # nothing says how long a hook takes
+
+
+def missing(ident: str, key: str, after: Version, deleted: Mapping[str, Mark]) -> tuple[str, str]:
+    """Return the words for an object or a key that pods lack, and the advice."""
+    what = named(ident)
+    if key:
+        return f"the key {key} of {what}, which is gone", "keep that key for one more release, or give it a new name"
+    if ident in deleted and deleted[ident].data["state"] == "pruned":
+        return f"{what}, which is pruned", f"keep {what}, or write its new name wherever it is used"
+    if ident in after.objects:
+        advice = f"take hook-succeeded out of the delete policy of {what}, or make it an ordinary object"
+        return f"{what}, a hook that is not there at that time", advice
+    return f"{what}, which is gone", f"keep {what}"
+
+
+class Progress(_Stalls):
+    """Checks that the hooks and rollouts of the way forward end."""
+
+    def step(self, mark: Mark) -> Iterable[Violation]:
+        """Judge the end. After a refusal, that is what counts."""
+        if mark.data["state"] == "settled" and not self.did("refused"):
+            for ident, stall in self.stalls(self.before, self.after):
+                summary, certain = f"the {mark.data['way']} never ends: {stall.words}", not ident.startswith(CLAIM)
+                figures = {"cause": stall.cause, "field": stall.field, "unbounded": True}
+                yield self.violation(mark.t, ident, summary, stall.advice, certain, "", **figures)
+
+
+class Rollback(_Stalls):
+    """Checks that the old version can be put back."""
+
+    def other(self, mark: Mark) -> Iterable[Violation]:
+        """Judge the end of a rollback."""
+        if (mark.data["way"], mark.data["state"]) != ("rollback", "settled"):
+            return
+        when = "a rollback from the middle" if self.args.get("stop_after_s") else "a rollback after this upgrade"
+        for ident, refused in self.did("refused").items():
+            words, _, field = explained(refused, self.after.objects.get(ident), self.before.objects[ident])
+            advice = f"ship the change of {field or named(ident)} in a release of its own, and never go back past that"
+            yield self.violation(refused.t, ident, f"{when} is refused: {words}", advice, False, field=field)
+        for ident, stall in () if self.did("refused") else self.stalls(self.after, self.before):
+            yield self.violation(mark.t, ident, f"{when} never ends: {stall.words}", stall.advice, False)
+
+
+class Interruptions(_Stalls):
+    """Checks that an upgrade survives a killed deployer, a drain and a lost node."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._serving: dict[str, int] = {}
+        self._down_since: dict[str, float] = {}
+        self._down_s: dict[str, float] = {}
+
+    def marks(self) -> Handlers:
+        """Follow the serving pods too."""
+        return {**super().marks(), "members": self._members}
+
+    def _members(self, mark: Mark) -> Iterable[Violation]:
+        workload, count = mark.data["workload"], mark.data["serving"]
+        if not count and self._serving.get(workload) and self.disturbed:
+            self._down_since[workload] = mark.t
+        elif count and workload in self._down_since:
+            self._down_s[workload] = self._down_s.get(workload, 0.0) + mark.t - self._down_since.pop(workload)
+        self._serving[workload] = count
+        return ()
+
+    def other(self, mark: Mark) -> Iterable[Violation]:
+        """Judge the second run after a kill."""
+        if mark.data["state"] == "settled" and self.args.get("then") == "again" and self.runs == 2:
+            for ident, refused in self.did("refused").items():
+                words, advice, _ = explained(refused, None, self.after.objects[ident])
+                summary = f"after {refused.data['by']} was killed, the next run fails: {words}"
+                found = self.violation(refused.t, ident, summary, advice, False, f"again {ident}")
+                policy = ("metadata", "annotations", "helm.sh/hook-delete-policy")
+                as_ever = get(self.before.objects.get(ident), *policy) == get(self.after.objects[ident], *policy)
+                yield replace(found, severity=Severity.INFO) if as_ever else found
+
+    def finish(self, t: float) -> Iterable[Violation]:
+        """Report the outages of replicated workloads. A lost node on top of an upgrade is two faults at once."""
+        if not self.disturbed:
+            return
+        during = f"{describe_faults(self.faults[-1:])} in the middle of the upgrade"
+        for workload in dict.fromkeys((*self._down_s, *self._down_since)):
+            seconds = self._down_s.get(workload, 0.0) + t - self._down_since.get(workload, t)
+            changed = self.after.objects.get(workload) not in (None, self.before.objects.get(workload))
+            if changed and self.ready_before(workload) > 1 and seconds > self.settings_of(workload).get("outage_s", 0):
+                summary = f"none of its pods served for {seconds:.0f} s during {during}"
+                advice = "add a PodDisruptionBudget, spread its pods over nodes, and roll with maxUnavailable: 0"
+                found = self.violation(t, workload, summary, advice, False, outage_s=round(seconds, 1))
+                yield found if self.planned else replace(found, severity=Severity.INFO)

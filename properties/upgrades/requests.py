@@ -1,0 +1,186 @@
+"""Requests that are lost because one side of a Service changes before the other, or because pods are taken away.
+
+What any rollout loses at SIGTERM is left to no-lost-requests, on the new version.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from kchaos.check.property import Context, Violation
+from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import given_namespace, named, object_id
+from kchaos.models.api.pods import labels, namespace, ready
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import ROLLED
+from kchaos.models.autoscaling.autoscalers import autoscaler_of
+from kchaos.models.deploy.release import Version
+from kchaos.models.manifests.pod_templates import Pods, pods_of, serving_ports
+from kchaos.models.network.traffic import RATE
+from kchaos.properties.upgrades.base import DuringUpgrade, some
+
+
+class _Cause(NamedTuple):
+    words: str
+    advice: str
+    field: str
+    unserved: frozenset[object] = frozenset()
+    """The target ports that the pods of only one version declare."""
+
+
+@dataclass
+class _Gap:
+    """How much of a Service's traffic has had no fitting pod, in seconds."""
+
+    cause: _Cause
+    since_s: float
+    share: float = 0.0
+    lost_s: float = 0.0
+
+
+class Requests(DuringUpgrade):
+    """Measures the gap of each Service whose selector, ports or workloads change."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._gaps: dict[str, _Gap] = {}
+
+    def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
+        """Follow pods, Services and the sizes of workloads."""
+        return {"pods": self._written, "services": self._written, "deployments": self._size, "statefulsets": self._size}
+
+    def _written(self, entry: Write) -> Iterable[Violation]:
+        self._measure(entry.t)
+        return ()
+
+    def _measure(self, t: float) -> None:
+        """Add the time since the last write, for which the view holds."""
+        for ident, gap in self._gaps.items():
+            gap.share = self._failing(ident, gap.cause)
+            gap.lost_s, gap.since_s = gap.lost_s + gap.share * (t - gap.since_s), t
+
+    def _failing(self, ident: str, cause: _Cause) -> float:
+        service = self.live(ident)
+        selector = get(service, "spec", "selector")
+        if service is None or not selector:
+            return 0.0
+        pods = (pod for _, pod in self.pods() if ready(pod) and namespace(pod) == namespace(service))
+        selected = list(pods_of((pod, None) for pod in pods if selector.items() <= labels(pod).items()))
+        shares = [float(not selected)]
+        for target in cause.unserved.intersection(_targets(service).values()) if selected else ():
+            unfit = sum(target not in _declared([one]) for one in selected) / len(selected)
+            shares.append(float(unfit == 1) if isinstance(target, str) else unfit)  # without the name it is no endpoint
+        return max(shares)
+
+    def step(self, mark: Mark) -> Iterable[Violation]:
+        """Choose the Services at the beginning, and judge them at the end."""
+        if mark.data["state"] == "begun":
+            causes = {ident: _cause(ident, self.before, self.after) for ident in self.before.objects}
+            self._gaps = {
+                ident: _Gap(cause, mark.t)
+                for ident, cause in causes.items()
+                if cause and not self._failing(ident, cause)
+            }
+        elif mark.data["state"] == "settled":
+            self._measure(mark.t)
+            yield from (
+                self._lost(mark.t, ident, gap) for ident, gap in self._gaps.items() if gap.share or gap.lost_s >= 1
+            )
+            yield from self._names(mark.t)
+            self._gaps = {}
+
+    def _lost(self, t: float, ident: str, gap: _Gap) -> Violation:
+        service, cause = self.before.objects[ident], gap.cause
+        lost = round(gap.lost_s * self.context.settings.get("rates", {}).get(ident.partition("/")[2], RATE), 1)
+        effect = "its requests fail from then on" if gap.share else f"about {lost:.0f} requests are lost"
+        # Where all pods stop at once anyway, the gap adds little. Peers of a headless Service retry.
+        minor = get(service, "spec", "clusterIP") == "None" or all(map(_stops, _behind(service, self.before)))
+        figures = {"field": cause.field, "lost_requests": lost, "unbounded": bool(gap.share)}
+        summary = f"{cause.words}: {effect}"
+        return self.violation(t, ident, summary, cause.advice, bool(gap.share) or not minor, "", **figures)
+
+    def _names(self, t: float) -> Iterator[Violation]:
+        """Report the Services that are pruned while pods call them."""
+        for ident, mark in self.did("pruned").items():
+            old = [caller for caller, services in self.before.calls.items() if ident in services]
+            old = [caller for caller in old if self.ready_before(caller) and caller in self.after.objects]
+            still = [caller for caller in old if ident in self.after.calls.get(caller, ())]
+            if old:
+                callers, when = still or old, "from then on" if still else "until its old pods are replaced"
+                summary = f"{named(ident)} is pruned, but the settings of {some(map(named, callers))} name it"
+                advice = f"keep {named(ident)} beside the new one for one more release"
+                advice = "write the new name there, and " + advice if still else advice
+                yield self.violation(mark.t, callers[0], f"{summary}: calls fail {when}", advice, bool(still), ident)
+
+    def _size(self, entry: Write) -> Iterable[Violation]:
+        """Report a workload that shrinks because ``replicas`` is taken out of its manifest."""
+        ident = object_id(entry.obj)
+        was, now = (get(obj, "spec", "replicas", default=0) for obj in (entry.prev, entry.obj))
+        stated = [get(version.objects.get(ident), "spec", "replicas") for version in (self.before, self.after)]
+        forward = self.runs == 1 and not self.disturbed and entry.actor == "user" and ident in self.after.objects
+        if forward and now < was and stated[0] is not None and stated[1] is None:
+            scalers = (obj for obj in self.after.objects.values() if obj["kind"] == "HorizontalPodAutoscaler")
+            scaler = autoscaler_of(scalers, ident)
+            summary = f"replicas is taken out, so it falls from {was} pods to {now}"
+            summary += ", until its autoscaler raises it again" if scaler else ""
+            advice = (
+                "hand replicas over first: take it out of the last applied manifest (kubectl apply edit-last-applied), "
+                "or let the autoscaler change it under a server-side apply. Else remove it at a quiet hour"
+            )
+            advice = advice if scaler else "keep replicas, or add the autoscaler that is to set it"
+            yield self.violation(entry.t, ident, summary, advice, bool(scaler and scaler.minimum > now), field="spec")
+
+
+def _behind(service: Obj, version: Version) -> list[Pods]:
+    selector = get(service, "spec", "selector") or {}
+    workloads = pods_of((obj, None) for obj in version.objects.values() if obj["kind"] in (*ROLLED, "Pod"))
+    fitting = (pods for pods in workloads if selector and selector.items() <= pods.labels.items())
+    return [pods for pods in fitting if pods.space == given_namespace(service)]
+
+
+def _stops(pods: Pods) -> bool:
+    spec = pods.owner["spec"]
+    alone = pods.owner["kind"] == "StatefulSet" and spec.get("replicas", 1) == 1
+    return bool(alone or get(spec, "strategy", "type") == "Recreate")
+
+
+def _targets(service: Obj) -> dict[int, object]:
+    return {port["port"]: port.get("targetPort") or port["port"] for port in get(service, "spec", "ports", default=())}
+
+
+def _declared(workloads: Iterable[Pods]) -> set[object]:
+    ports = (port for pods in workloads for port in serving_ports(pods))
+    return {value for port in ports for value in (port.get("name"), port.get("containerPort")) if value}
+
+
+def _cause(ident: str, before: Version, after: Version) -> _Cause | None:
+    """Return why a Service may lack fitting pods on the way; None if nothing about it suggests that."""
+    if not ident.startswith("Service/") or ident not in after.objects:
+        return None
+    old, new = before.objects[ident], after.objects[ident]
+    were, are = _behind(old, before), _behind(new, after)
+    selector = get(new, "spec", "selector")
+    if not were or not selector:
+        return None
+    if not _behind(new, before):
+        label = next(f"{key}: {value}" for key, value in selector.items() if were[0].labels.get(key) != value)
+        words = f"its selector changes to {label}, a label that no running pod of {were[0].display_name} has"
+        advice = "put the label on the pods in one release, and into the selector in the next"
+        return _Cause(words, advice, "spec.selector")
+    if not are:
+        words = f"its selector stays, but no new pod has the labels of {were[0].display_name}"
+        return _Cause(words, "keep those labels on the pods, or remove the Service too", "spec.selector")
+    old_ports, new_ports = _declared(were), _declared(are)
+    for index, (port, target) in enumerate(_targets(new).items()):
+        earlier, field = _targets(old).get(port), f"spec.ports[{index}].targetPort"
+        if earlier in old_ports and target in old_ports ^ new_ports:
+            side = "running" if target in new_ports else "new"
+            words = f"port {port} goes to targetPort {target}, which the {side} pods of {were[0].display_name} lack"
+            advice = "name the port alike in old and new pods, and write that name as targetPort, a release ahead"
+            return _Cause(words, advice, field, frozenset([target]))
+    if not any(object_id(pods.owner) in after.objects for pods in were):
+        words = f"{were[0].display_name} is pruned before {are[0].display_name}, which takes its place, is ready"
+        return _Cause(words, "add the new workload in one release, and remove the old one in the next", "spec.selector")
+    return None

@@ -1,0 +1,137 @@
+"""Pods and the ConfigMaps, Secrets and accounts that they were started with."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+
+from msgspec.structs import replace
+
+from kchaos.canonical import encode
+from kchaos.check.property import Context, Severity, Violation
+from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import named
+from kchaos.models.api.pods import uid
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import ROLLED, pod_template
+from kchaos.models.deploy.readiness import keys_of, lacking, needed_id
+from kchaos.models.manifests.pod_templates import CLAIM, Need, Pods, needs_of, pods_of
+from kchaos.properties.upgrades.base import DuringUpgrade, some
+from kchaos.properties.upgrades.progress import missing
+
+_RESTARTS = re.compile(rb"reloader\.stakater\.com|wave\.pusher\.com")
+_RELOADS = re.compile(rb"(?i)reload|watch|k8s-sidecar")
+_LATER = {
+    "argo-cd": "give it the sync option PruneLast=true",
+    "flux": "keep it for one more release",
+    "kubectl": "prune it only after the rollout",
+}
+
+
+class Restarts(DuringUpgrade):
+    """Reports pods that run on, but could not start again."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._exposed: dict[tuple[str, str], tuple[Need, Mark]] = {}
+        """By workload and object: what running pods have lost, and by which step."""
+        self._until_s: dict[str, float] = {}
+        """When the last pod of a workload began to end."""
+
+    def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
+        """Follow pods."""
+        return {"pods": self._pod}
+
+    def _pod(self, entry: Write) -> Iterable[Violation]:
+        if self._exposed and entry.prev is not None and not get(entry.prev, "metadata", "deletionTimestamp"):
+            self._until_s |= {needed_id(entry.prev, need): entry.t for need in self._lacking(entry.prev)}
+        return ()
+
+    def _lacking(self, obj: Obj) -> Iterator[Need]:
+        return (need for need in lacking(obj, self.before, self.after, self.context.view.get) if need.kind != CLAIM)
+
+    def step(self, mark: Mark) -> Iterable[Violation]:
+        """Note what each step takes from running pods, and judge the end."""
+        if mark.data["state"] in ("pruned", "changed") and mark.data["object"].startswith(
+            ("Conf", "Secret", "ServiceA")
+        ):
+            for workload, pod in self.pods():
+                for need in self._lacking(pod) if self.ready_before(workload) else ():
+                    self._exposed.setdefault((workload, needed_id(pod, need)), (need, mark))
+        elif mark.data["state"] == "settled":
+            yield from self._judge(mark.t, mark.data["succeeded"])
+            self._exposed = {}
+
+    def _judge(self, t: float, succeeded: bool) -> Iterator[Violation]:
+        deleted = self.did("pruned", "removed")
+        lasting = {ident: obj for ident, obj in self.after.objects.items() if obj["kind"] in (*ROLLED, "CronJob")}
+        users = [
+            *(lasting.items() if succeeded else ()),
+            *((ident, pod) for ident, pod in self.pods() if self.ready_before(ident)),
+        ]
+        for_good = {
+            (ident, needed_id(obj, need)): need for ident, obj in reversed(users) for need in self._lacking(obj)
+        }
+        for (ident, needs), need in for_good.items():
+            words, advice = missing(needs, need.key, self.after, deleted)
+            summary, root = f"no pod of it can start again: they need {words}", f"{ident} {needs}"
+            figures = {"cause": f"lacks {needs}", "field": need.path, "unbounded": True}
+            yield self.violation(t, ident, summary, advice, ident in lasting, root, **figures)
+        for (ident, needs), (need, mark) in self._exposed.items():
+            if (ident, needs) not in for_good and ident in lasting:
+                words, advice = missing(needs, need.key, self.after, deleted)
+                later = _LATER.get(self.release(mark).deployer, "annotate it with helm.sh/resource-policy: keep first")
+                summary = (
+                    f"until the rollout has replaced them ({self._until_s.get(needs, t) - mark.t:.0f} s here), its old "
+                    f"pods can't start again, nor can `kubectl rollout undo` bring them back: they need {words}"
+                )
+                found = self.violation(mark.t, ident, summary, advice if need.key else later, False, f"old {needs}")
+                yield replace(found, severity=Severity.INFO) if self.args.get("supposed") == "prune" else found
+
+
+class Settings(DuringUpgrade):
+    """Reports pods that go on with the old content of a ConfigMap or Secret."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._old_pods: set[str] = set()
+
+    def step(self, mark: Mark) -> Iterable[Violation]:
+        """Judge the end."""
+        if mark.data["state"] == "begun":
+            self._old_pods = {uid(pod) for _, pod in self.pods()}
+        elif mark.data["state"] == "settled" and mark.data["succeeded"]:
+            changed = self.did("changed", "replaced")
+            for ident in dict.fromkeys(workload for workload, pod in self.pods() if uid(pod) in self._old_pods):
+                old, new = self.before.objects.get(ident), self.after.objects.get(ident)
+                if old and new and new["kind"] in ROLLED and pod_template(old) == pod_template(new):
+                    yield from (found for pods in pods_of([(new, None)]) for found in self._stale(ident, pods, changed))
+
+    def _stale(self, ident: str, pods: Pods, changed: Mapping[str, Mark]) -> Iterator[Violation]:
+        needs = list(needs_of(pods))
+        for need in {needed_id(pods.owner, need): need for need in reversed(needs)}.values():
+            source = needed_id(pods.owner, need)
+            was, now = (keys_of(version.objects.get(source)) for version in (self.before, self.after))
+            used = [one.key for one in needs if (one.kind, one.name) == (need.kind, need.name)]
+            whole = not any(used) or (need.how == "variable" and not all(used))
+            keys = [key for key in {**was, **now} if was.get(key) != now.get(key) and (whole or key in used)]
+            if source not in changed or not keys or _RESTARTS.search(encode([pods.owner, self.after.objects[source]])):
+                continue
+            if need.how == "variable":
+                why = "variables are read when a container starts"
+            elif _by_sub_path(pods, need):
+                why = "a file that is mounted by subPath is never updated"
+            elif _RELOADS.search(encode(pods.spec)):
+                continue
+            else:
+                why = "the files are updated, but most programs read them only when they start"
+            summary = f"{some(keys)} of {named(source)} changes, and nothing restarts its pods: {why}"
+            advice = f"put a checksum of {named(source)} into an annotation of the pod template, or into its name"
+            figures = {"cause": f"content of {source}", "field": need.path}
+            yield self.violation(changed[source].t, ident, summary, advice, False, source, **figures)
+
+
+def _by_sub_path(pods: Pods, need: Need) -> bool:
+    volume = pods.spec["volumes"][int(re.findall(r"volumes\[(\d+)", need.path)[0])]["name"]
+    mounts = (mount for _, container in pods.containers() for mount in container.get("volumeMounts") or ())
+    return any(mount.get("name") == volume and mount.get("subPath") for mount in mounts)
