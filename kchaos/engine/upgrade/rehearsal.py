@@ -104,7 +104,7 @@ def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provid
     inputs = inputs_of([], context, replace(request.settings, load={}), request.kubernetes, declared=())
     trials = _trials(request, build(msgspec.to_builtins(prepared.system.topology), inputs), Version(), version)
     trials.suppose()
-    found = _explained(request, trials, whole.manifests, _OF_AN_INSTALL)
+    found = _explained(request, trials, whole, _OF_AN_INSTALL)
     # The campaign's own install has shown the other refusals.
     return found._replace(findings=[one for one in found.findings if one.id != rules.REFUSED or "CRD" in one.advice])
 
@@ -119,7 +119,7 @@ def _to_itself(request: RunRequest, new: Prepared, whole: Loaded, provided: Coll
         return Rehearsed(notes=rendered.notes)
     variants = Variants(new.system, new.booted, request.seed)
     trials = Trials(variants, request.seed, new.system.topology.masters, before, after)
-    found = _explained(request, trials, rendered.loaded.manifests, _OF_A_NEW_NUMBER)
+    found = _explained(request, trials, rendered.loaded, _OF_A_NEW_NUMBER)
     findings = [replace(one, summary=NEXT_VERSION + one.summary) for one in found.findings]
     return found._replace(findings=findings, notes=rendered.notes)
 
@@ -157,9 +157,7 @@ def _from_old(request: RunRequest, given: OldVersion, new: Prepared, whole: Load
     trials = _trials(request, _system(request, old, before, after), before, after)
     trials.suppose()
     trials.disturb()
-    found = _explained(
-        request, trials, rendered.loaded.manifests, (*rules.BY_ID, *(one.id for one in new.system.properties))
-    )
+    found = _explained(request, trials, rendered.loaded, (*rules.BY_ID, *(one.id for one in new.system.properties)))
     files = {one.id: given.shown(one.file) for one in old_whole.manifests}
     findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
     result = _result(given.label, before, after, trials, remarks)
@@ -200,11 +198,12 @@ def _trials(request: RunRequest, system: System, before: Version, after: Version
     return Trials(Variants(system, None, request.seed), request.seed, system.topology.masters, before, after)
 
 
-def _explained(request: RunRequest, trials: Trials, manifests: Sequence[Manifest], ids: Collection[str]) -> Rehearsed:
+def _explained(request: RunRequest, trials: Trials, loaded: Loaded, ids: Collection[str]) -> Rehearsed:
     """Return the findings of some rules, each with its story, and at the line of its field."""
     kept = (tuple(pair for pair in one.violations if pair[0] in ids) for one in trials.examples)
     examples = tuple(one._replace(violations=found) for one, found in zip(trials.examples, kept, strict=True))
-    by_id, own = {one.id: one for one in manifests}, trials.variants.of(examples[0].case)[0].properties
+    by_id = {one.id: one for one in (*loaded.manifests, *loaded.custom)}
+    own = trials.variants.of(examples[0].case)[0].properties
     done = CampaignRun(examples, (0, 0), (0, 0), interrupted=False)
     shown = findings_from_examples(done, by_id, request.settings.accept, [*rules.BY_ID.values(), *own])
     shown = [FindingWithExample(_at_field(finding, by_id), one) for finding, one in shown]
