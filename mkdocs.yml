@@ -30,6 +30,7 @@ nav:
       - applications/programs.md
       - applications/properties.md
       - applications/campaigns.md
+      - applications/upgrades.md
       - applications/findings.md
       - applications/fix.md
       - applications/load.md
@@ -113,3 +114,4 @@ nav:
           - adr/0021-reference-etcd.md
           - adr/0022-causes.md
           - adr/0023-read-as-deployed.md
+          - adr/0024-upgrade-as-a-step.md

@@ -6,12 +6,22 @@ from kchaos.engine.inputs.settings.read import load_settings
 from kchaos.scenario import load
 from tests.docs.pages import assert_printed, blocks, commands
 from tests.docs.shell import shell
+from tests.engine.upgrade.support import save, service, web
 
 
 @pytest.mark.slow
 def test_the_example_of_nodes_that_grow(project):
     (command,) = commands("docs/applications/autoscalers.md")
     assert "PASS" in shell(f"{command} --faults drain --budget 4", project)
+
+
+@pytest.mark.slow
+def test_the_example_of_an_upgrade(tmp_path):
+    (example,) = blocks("docs/applications/upgrades.md", "console")
+    save(tmp_path / "k8s", [web(), service()])
+    shell("git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm old", tmp_path)
+    save(tmp_path / "k8s", [web(labels={"tier": "front"}), service(app="web", tier="front")])
+    assert_printed(example, shell(example.splitlines()[0].removeprefix("$ "), tmp_path, (1,)))
 
 
 @pytest.mark.slow
