@@ -269,6 +269,12 @@ def rollout_advice(cause: str, obj: Obj) -> str:
     if "Multi-Attach" in cause:
         return remedy("rollout with ReadWriteOnce")
     if advice := scheduling_advice(cause):
+        if obj["kind"] == "DaemonSet" and get(obj, "spec", "updateStrategy", "rollingUpdate", "maxSurge") not in (
+            None,
+            0,
+            "0%",
+        ):
+            return remedy("two daemons on a node")
         return remedy("no room for a surge", advice=advice) if obj["kind"] == "Deployment" else advice
     return rejection_advice(cause)
 

@@ -166,6 +166,10 @@ TABLE: tuple[Remedy, ...] = (
         "raise the ResourceQuota to fit one more pod, or stop an old pod first: maxUnavailable: 1 and maxSurge: 0",
     ),
     Remedy(
+        "two daemons on a node",
+        "the new pod does not fit beside the old one: write maxSurge: 0 and maxUnavailable: 1",
+    ),
+    Remedy(
         "rollout with ReadWriteOnce",
         "a ReadWriteOnce volume can't be on two nodes: use strategy: {{type: Recreate}}, "
         "or a StatefulSet with one PVC per pod",

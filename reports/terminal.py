@@ -75,7 +75,8 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
             msgspec.structs.replace(result, findings=tuple(f for f in result.findings if not (brief and f.known))),
             console,
         )
-        if brief and (known := [f"{one.id} {summary.object_label(one)}" for one in result.findings if one.known]):
+        known = list(dict.fromkeys(f"{one.id} {summary.object_label(one)}" for one in result.findings if one.known))
+        if brief and known:
             _say(console, [f"known   the old version had these too: {summary.first_few(known)} (-v shows them)"], "dim")
         if result.change is not None:
             change.show(result.change, diff, console)

@@ -8,6 +8,7 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.models.api.ids import named
+from kchaos.models.api.workloads import ROLLED
 from kchaos.reports.headline import entries, first_few, object_label, plural
 
 
@@ -18,9 +19,13 @@ def three_lines(upgrade: UpgradeResult, findings: Sequence[Finding]) -> list[tup
 
 def _changes(upgrade: UpgradeResult) -> str:
     groups = {"changed": upgrade.changed, "new": upgrade.added, "left out": upgrade.removed}
-    parts = [f"{first_few([*map(named, ids)])} {what}" for what, ids in groups.items() if ids]
+    parts = [f"{first_few([*map(named, sorted(ids, key=_is_minor))])} {what}" for what, ids in groups.items() if ids]
     by = f", by {' and '.join(upgrade.deployers)}" if upgrade.deployers else ""
     return f"{'; '.join(parts) or 'nothing'} (from {upgrade.old}{by})"
+
+
+def _is_minor(ident: str) -> bool:
+    return ident.partition("/")[0] not in (*ROLLED, "PersistentVolumeClaim")
 
 
 def _costs(upgrade: UpgradeResult) -> str:

@@ -57,8 +57,8 @@ class Data(DuringUpgrade):
                     fate = "is pruned with its volume" if gone else "keeps the data, but nothing mounts it"
                     renamed = f"it takes the place of {named(ident)}, and " if successor != ident else ""
                     summary = f"{renamed}{path} starts empty: it is on the new {named(new)}; {named(old)} {fate}"
-                    advice = f"keep the name of {named(old if successor == ident else ident)}, or copy the data first"
-                    field = field if successor == ident else "metadata.name"
+                    advice = f"keep the name of {named(ident if old.endswith('-N') else old)}, or copy the data first"
+                    field = "metadata.name" if new.endswith("-N") and successor != ident else field
                     yield old, self.violation(t, successor, summary, advice, True, old, field=field, unbounded=True)
 
     def _deleted(self, mark: Mark, obj: Obj) -> Iterator[Violation]:
@@ -73,7 +73,7 @@ class Data(DuringUpgrade):
             users = [user for user, one in self.after.objects.items() if given_namespace(one) == given_name(obj)]
             lost = "everything in it is deleted, claims too"
         elif kind == DEFINITION:
-            users = [user for user, one in self.after.objects.items() if definition_of(one, self.before) == ident]
+            users = [user for user, one in self.after.objects.items() if _uses(one, ident, self.before)]
             lost = f"every {get(obj, 'spec', 'names', 'kind')} in the cluster is deleted"
         elif kind == "PersistentVolume" or (policy == "Delete" and get(obj, "spec", "volumeClaimTemplates")):
             users, lost = [], "its claims lose their data"
@@ -86,11 +86,21 @@ class Data(DuringUpgrade):
         yield self.violation(mark.t, about or next(iter(users), ident), summary, advice, certain, ident, unbounded=True)
 
 
+def _uses(obj: Obj, definition: str, before: Version) -> bool:
+    """Return whether an object is a resource of a definition, or a role that grants rights on those."""
+    plural, _, group = definition.rpartition("/")[2].partition(".")
+    rules = obj.get("rules") or () if obj["kind"] in ("Role", "ClusterRole") else ()
+    grants = any(
+        group in get(rule, "apiGroups", default=()) and plural in get(rule, "resources", default=()) for rule in rules
+    )
+    return grants or definition_of(obj, before) == definition
+
+
 def _advice(release: Release, state: str) -> str:
     if state == "replaced":
         return "make it an ordinary object, without a hook or force"
     keep = _KEEP.get(release.deployer, "helm.sh/resource-policy: keep")
-    return f"keep it in the files; or first ship a release that annotates it with {keep}"
+    return f"keep it among the deployed objects; or first ship a release that annotates it with {keep}"
 
 
 def _successor(ident: str, before: Version, after: Version) -> str:

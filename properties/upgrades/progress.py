@@ -18,6 +18,7 @@ from kchaos.models.deploy.release import Release, Version
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
 from kchaos.properties.advice import rollout_advice
 from kchaos.properties.causes import obstacle
+from kchaos.properties.common import workload_of
 from kchaos.properties.disruption import Handlers, describe_faults
 from kchaos.properties.pending_reasons import CreateFailures
 from kchaos.properties.upgrades.base import DuringUpgrade
@@ -100,8 +101,11 @@ class _Stalls(DuringUpgrade):
         return {**super().marks(), "event": self._event}
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
+        key = f"{mark.data['namespace']}/{mark.data['name']}"
         if (mark.data["kind"], mark.data["reason"]) == ("Job", "FailedCreate"):
-            self._warnings[f"Job/{mark.data['namespace']}/{mark.data['name']}"] = mark.data["message"]
+            self._warnings[f"Job/{key}"] = mark.data["message"]
+        elif mark.data["reason"] == "FailedAttachVolume" and (pod := self.live(f"Pod/{key}")) is not None:
+            self._warnings[workload_of(self.context, pod)] = mark.data["message"]
         return self._failures.event(mark)
 
     def _deploy(self, mark: Mark) -> Iterable[Violation]:
@@ -135,7 +139,9 @@ class _Stalls(DuringUpgrade):
         if obj["kind"] == CLAIM:
             advice = "remove the claim if no pod mounts it, or give it a StorageClass that binds at once"
             return _Stall("no pod mounts it, and most StorageClasses bind a claim only for its first pod", advice)
-        return _Stall(why) if obj["kind"] in ROLLED else None  # nothing says how long a hook takes
+        if obj["kind"] not in ROLLED:
+            return None  # nothing says how long a hook takes
+        return _Stall(f"{why}. {refusal}".removesuffix(". "), rollout_advice(refusal, obj))
 
 
 def missing(ident: str, key: str, after: Version, deleted: Mapping[str, Mark]) -> tuple[str, str]:

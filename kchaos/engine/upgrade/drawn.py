@@ -16,7 +16,8 @@ from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.pod_templates import needs_of, pods_of
 
 RULE = "KC337"
-_CERTIFICATE = re.compile(r"(?i)(^|[._-])(tls|ca|crt|cert|pem)([._-]|$)|caBundle")
+_HARMLESS = re.compile(r"(?i)(^|[._-])(tls|ca|crt|cert|pem|htpasswd|hash|bcrypt)([._-]|$)|caBundle")
+"""Certificates are replaced together with their CA, and a hash with a new salt is of the same password."""
 
 
 def differences(one: Loaded, other: Loaded) -> dict[str, list[str]]:
@@ -40,7 +41,7 @@ def drawn_notes(loaded: Loaded, drawn: Mapping[str, list[str]], by_helm: bool) -
         database = next(_databases(loaded, one, keys), "")
         effect = "what was set up or signed with the old value stops working"
         effect = f"{database} keeps the first password on its volume, so logins fail" if database else effect
-        level = "error" if database else "info" if _CERTIFICATE.search(" ".join(keys).replace(" ", ".")) else "warning"
+        level = "error" if database else "info" if all(map(_HARMLESS.search, keys)) else "warning"
         when = "upgrade" if by_helm else "sync, since Argo CD has no `lookup`"
         summary = f"{', '.join(keys[:3])} of {label(one.obj)} is drawn anew at each {when}: {effect}"
         advice = "state the value, or name a Secret that exists" + ("; or keep it with `lookup`" if by_helm else "")

@@ -158,7 +158,10 @@ def _from_old(request: RunRequest, given: OldVersion, new: Prepared, whole: Load
     trials.suppose()
     trials.disturb()
     found = _explained(request, trials, rendered.loaded, (*rules.BY_ID, *(one.id for one in new.system.properties)))
-    files = {one.id: given.shown(one.file) for one in old_whole.manifests}
+    # What is gone is shown in the old files, unless they are only a copy from git.
+    files = {
+        one.id: one.file if one.file.startswith(given.label) else given.shown(one.file) for one in old_whole.manifests
+    }
     findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
     result = _result(given.label, before, after, trials, remarks)
     return found._replace(findings=findings, notes=rendered.notes, result=result, old=old)

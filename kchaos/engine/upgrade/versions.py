@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
+from typing import get_args
 
 from msgspec.structs import replace
 
@@ -13,8 +14,8 @@ from kchaos.engine.request import UpgradeOptions
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
-from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK
-from kchaos.models.deploy.release import DEFINITION, DEPLOYERS, Release, Version, annotation, is_served
+from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK, phases
+from kchaos.models.deploy.release import DEFINITION, DEPLOYERS, Release, Version, Way, annotation, is_served
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.manifests.source import Deployed
@@ -63,7 +64,7 @@ def _release(
     stated = by.options if by is not None else ()
     waits = "Wait=true" in stated or (deployer == "flux-helm" and not (by and by.managed))
     objects = [_without_bulk(one.obj) for one in manifests]
-    return Release(
+    release = Release(
         deployer=deployer,  # type: ignore[arg-type]  # a key of DEPLOYERS
         name=_name(by),
         objects=(*objects, *keda_autoscalers(one.obj for one in manifests)),
@@ -73,6 +74,8 @@ def _release(
         options=stated,
         guessed=guessed,
     )
+    applied = {id(obj) for way in get_args(Way) for phase in phases(release, way) for obj in phase.apply}
+    return replace(release, objects=tuple(obj for obj in release.objects if id(obj) in applied))  # no test hooks
 
 
 def _recognised(by: Deployed | None, manifests: Sequence[Manifest]) -> tuple[str, bool]:

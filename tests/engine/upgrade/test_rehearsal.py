@@ -56,7 +56,23 @@ def definition(notes=None, version="v1"):
 
 
 RULE = obj("Rule", "one", api="example.com/v1")
+ROLE = obj("ClusterRole", "operator", api="rbac.authorization.k8s.io/v1")
+ROLE["rules"] = [{"apiGroups": ["example.com"], "resources": ["rules"], "verbs": ["list"]}]
+HOST_PORT = [{"containerPort": 80, "hostPort": 80}]
+SURGE = {"updateStrategy": {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}}
+
+
+def daemon(image, spec=None):
+    return web(spec={"replicas": None, **(spec or {})}, kind="DaemonSet", image=image, ports=HOST_PORT)
+
+
+def rolling(image):
+    return web(spec={"replicas": 1}, image=image, volumes=with_claim()["spec"]["template"]["spec"]["volumes"])
+
+
 BROKEN = {
+    "operator's definition": ("helm4", [web(), ROLE, definition()], [web(), ROLE], "error KC253", "ClusterRole"),
+    "one disk": ("helm4", [rolling("a"), claim()], [rolling("b"), claim()], "error KC252", "Multi-Attach"),
     "selector": ("kubectl", [web()], [web(spec=SELECTS_V2, labels=V2)], "error KC250", "matchLabels.v is new"),
     "claim template": ("helm3", [database()], [database(size="2Gi")], "error KC250", "from 1Gi to 2Gi"),
     "job": ("helm4", [job()], [job(image="migrate:2")], "error KC250", "from migrate:1 to migrate:2"),
@@ -263,6 +279,11 @@ def test_a_healthy_change_has_no_finding(cli, name):
     deployer, old, new = HEALTHY[name]
     result = run(cli, old, new, "--deployer", *deployer.split())
     assert of_the_way(result) == [] and result["verdict"] != "fail"
+
+
+def test_a_daemon_that_surges_onto_its_own_port(cli):
+    (found,) = of_the_way(run(cli, [daemon("a")], [daemon("b", SURGE)]))
+    assert "free ports" in found["summary"] and "maxSurge: 0" in found["advice"]
 
 
 def test_a_finding_has_its_line_and_replays(cli):
