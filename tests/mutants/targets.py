@@ -58,7 +58,6 @@ TARGETS = (
     _of("network.services", f"{NETWORK}test_services.py", f"{NETWORK}test_samples.py"),
     _of("network.admits", f"{NETWORK}test_admits.py"),
     _of("network.flows", f"{NETWORK}test_flows.py", count=8),
-    _of("network.ipvs", f"{NETWORK}test_parts.py", count=8),
 )
 
 EQUIVALENT: dict[tuple[str, str, str], str] = {

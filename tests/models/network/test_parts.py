@@ -1,14 +1,9 @@
-"""Resolver, IPVS schedulers, conntrack cleaning, leases."""
+"""Resolver, conntrack cleaning, leases."""
 
 from __future__ import annotations
 
-from collections import Counter
-
-import pytest
-
 from kchaos.models.network.conntrack import Flow, after_sync
 from kchaos.models.network.dns import Answer, Record
-from kchaos.models.network.ipvs import Server, Turn, choose
 from kchaos.models.network.overlay import describe, lease_of, leased, new_lease, peers_of, wrong_peers
 from kchaos.models.network.resolver import candidates, resolve, search_of
 from kchaos.models.network.services import Endpoint, ServicePort
@@ -46,35 +41,6 @@ def test_an_unknown_name_gives_nxdomain() -> None:
     found = resolve("nosuch", "A", search_of("shop"), _ask([], ""))  # type: ignore[arg-type]
     assert found.answer.rcode == "NXDOMAIN"
     assert len(found.asked) == 4
-
-
-@pytest.mark.parametrize(
-    ("scheduler", "servers", "counts"),
-    [
-        ("rr", (Server("a"), Server("b"), Server("c", 0)), {0: 6, 1: 6}),
-        ("wrr", (Server("a", 3), Server("b", 1)), {0: 9, 1: 3}),
-        ("lc", (Server("a", 1, active=2), Server("b", 1, active=1)), {1: 12}),
-        ("wlc", (Server("a", 4, active=2), Server("b", 1, active=1)), {0: 12}),
-        ("sed", (Server("a", 3, active=2), Server("b", 1, active=1)), {0: 12}),
-        ("nq", (Server("a", 9, active=1), Server("b", 1, active=0)), {1: 12}),
-        ("rr", (Server("a", 0),), {None: 12}),
-    ],
-)
-def test_schedulers(scheduler: str, servers: tuple[Server, ...], counts: dict[int | None, int]) -> None:
-    turn, chosen = Turn(), []
-    for _ in range(12):
-        index, turn = choose(scheduler, servers, turn)
-        chosen.append(index)
-    assert Counter(chosen) == counts
-
-
-def test_a_source_stays_with_its_server() -> None:
-    servers = (Server("a"), Server("b"), Server("c"))
-    chosen = {
-        client: {choose("sh", servers, Turn(i), client)[0] for i in range(3)}
-        for client in ("10.0.0.1", "10.0.0.2", "10.9.8.7")
-    }
-    assert all(len(found) == 1 for found in chosen.values())
 
 
 def test_udp_flows_to_endpoints_that_are_gone_are_deleted() -> None:
