@@ -1,17 +1,16 @@
-"""iptables rules as data, with conversion to and from the lines of `iptables-save`.
+"""iptables rules as data, with conversion to the lines of `iptables-save`.
 
 A rule is an ordered list of matches and a target; iptables-extensions(8) names the matches. Options are ordered as in
 `iptables-save` 1.8.9: source, destination, interface, protocol, then the matches as given. Only the options that
-kube-proxy and flannel's ip-masq write are supported; others raise an error.
+kube-proxy and flannel's ip-masq write are supported.
 """
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Mapping
+from typing import NamedTuple
 
-from kchaos.models.network.addresses import Net, net
+from kchaos.models.network.addresses import Net
 
 
 class Match(NamedTuple):
@@ -113,67 +112,6 @@ def _option_text(target: str, option: str) -> str:
     if target == "MASQUERADE":
         return f" {option}" if option else ""
     return f" {words[target]} {option}" if target in words else ""
-
-
-def parse(line: str) -> Rule:
-    """Parse a line as :meth:`Rule.render` writes it. Raises ValueError for unknown options."""
-    words = iter(shlex.split(line))
-    fields: dict[str, Any] = {}
-    matches: list[Match] = []
-    target = option = ""
-    negated = False
-    for word in words:
-        if word == "!":
-            negated = True
-            continue
-        if word in ("-s", "-d"):
-            side = "src" if word == "-s" else "dst"
-            fields[side] = net(next(words))
-            fields[f"not_{side}"] = negated
-        elif word == "-i":
-            fields["interface"], fields["not_interface"] = next(words), negated
-        elif word == "-p":
-            fields["proto"] = next(words)
-        elif word == "-m":
-            matches.extend(_parse_match(next(words), words))
-        elif word == "--dport":
-            matches[-1] = Match("dport", False, matches[-1].a, next(words))
-        elif word == "-j":
-            target = next(words)
-        elif word in ("--to-destination", "--set-xmark", "--reject-with"):
-            option = next(words)
-        elif word == "--random-fully":
-            option = word
-        else:
-            raise ValueError(f"unknown option in a rule: {word} ({line})")
-        negated = False
-    return Rule(target, option, matches=tuple(matches), **fields)
-
-
-def _parse_match(kind: str, words: Iterator[str]) -> Iterable[Match]:
-    if kind in ("tcp", "udp", "sctp"):
-        return [Match("dport", False, kind)]
-    word = next(words)
-    negated = word == "!"
-    if negated:
-        word = next(words)
-    if word in ("--comment", "--ctstate", "--mark"):
-        return [Match(word[2:], negated, next(words))]
-    if word == "--nfacct-name":
-        return [Match("nfacct", False, next(words))]
-    if word in ("--dst-type", "--src-type"):
-        return [Match("addrtype", False, word[2:5], next(words))]
-    if word == "--mode":
-        next(words)
-        next(words)
-        return [Match("random", False, next(words))]
-    if word == "--rcheck":
-        found = [next(words) for _ in range(8)]  # --seconds N --reap --name NAME --mask M --rsource
-        return [Match("recent-check", False, found[4], found[1])]
-    if word == "--set":
-        found = [next(words) for _ in range(5)]
-        return [Match("recent-set", False, found[1])]
-    raise ValueError(f"unknown option in a rule: -m {kind} {word}")
 
 
 def render_tables(tables: Mapping[str, Table]) -> dict[str, dict[str, list[str]]]:

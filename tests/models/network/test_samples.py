@@ -10,7 +10,7 @@ import pytest
 from kchaos.models.network.compiler import Options, compile_rules
 from kchaos.models.network.dns import Answer, Server, ask
 from kchaos.models.network.records import zone_of
-from kchaos.models.network.rules import parse, render_tables
+from kchaos.models.network.rules import render_tables
 from tests.support import ROOT
 
 STORIES = json.loads((ROOT / "fixtures" / "network" / "rules.json").read_text(encoding="utf-8"))
@@ -31,13 +31,6 @@ def test_rules_match_kube_proxy(story: dict[str, Any]) -> None:
                 assert sorted(ours[chain]) == sorted(rules)
             else:
                 assert ours[chain] == rules
-
-
-def test_rules_round_trip_through_parse_and_render() -> None:
-    for story in STORIES:
-        for chains in story["chains"].values():
-            for rules in chains.values():
-                assert [parse(line).render() for line in rules] == rules
 
 
 @pytest.mark.parametrize("question", DNS["questions"], ids=lambda one: f"{one['name']} {one['type']}")
