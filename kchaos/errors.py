@@ -52,12 +52,6 @@ class KchaosError(Exception):
     exit_code = ExitCode.HARNESS
 
 
-class Violation(KchaosError):
-    """The system under test broke a property."""
-
-    exit_code = ExitCode.VIOLATION
-
-
 class Unknown(KchaosError):
     """The question could not be answered."""
 

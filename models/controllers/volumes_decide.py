@@ -14,7 +14,6 @@ from kchaos.models.api.quantity import compare
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.storage_classes import VolumeType, volume_type_of_class, volume_type_of_name
 from kchaos.models.api.tree import Obj, get, put
-from kchaos.models.client.informer import Informer
 
 BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
@@ -302,11 +301,3 @@ def attachment_name(volume: str, node: str) -> str:
     """Return the name of the VolumeAttachment of a volume on a node."""
     text = f"{volume} {node}".encode()
     return f"csi-{zlib.crc32(text):08x}{zlib.adler32(text):08x}"
-
-
-def attached(attachments: Informer, volume: Obj, node: str) -> bool:
-    """Return whether a pod on ``node`` may mount ``volume``: it is attached there, or needs no attachment."""
-    if not needs_attachment(volume):
-        return True
-    found = attachments.get(attachment_name(name(volume), node))
-    return found is not None and bool(get(found, "status", "attached")) and not terminating(found)

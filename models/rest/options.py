@@ -84,11 +84,6 @@ class ListOptions(NamedTuple):
     timeout_s: int = 0
 
 
-def from_outside(request: Request) -> bool:
-    """Return whether a request came by HTTP."""
-    return "api_version" in request.options
-
-
 def invalid_object(group: str, kind: str, name: str, errors: Errors) -> ApiError:
     """Return the 422 for something that is not a stored kind."""
     error = ApiError.from_status(status_error(Resource(group, "v1", kind, ""), name, errors))

@@ -22,7 +22,6 @@ LISTED = 4
 """How many notes of one type are listed. The rest are summarised."""
 BINDINGS = ("RoleBinding", "ClusterRoleBinding")
 ROLES = ("Role", "ClusterRole")
-RBAC = "rbac.authorization.k8s.io"
 READS_SECRETS = ("get", "list", "watch", "*")
 GROUPS: Mapping[str, tuple[str, ...]] = {
     "events": ("", "events.k8s.io"),

@@ -17,7 +17,7 @@ import msgspec
 from kchaos.check.property import Property, Violation
 from kchaos.engine.modes.on_etcd.causes import with_causes
 from kchaos.engine.modes.on_etcd.etcd import SETTLE_S, RealEtcd
-from kchaos.engine.modes.on_etcd.options import MASTERS, MAX_SPEED, EtcdOptions, on_etcd
+from kchaos.engine.modes.on_etcd.options import MASTERS, MAX_SPEED, on_etcd
 from kchaos.engine.simulation.boot import Boot, System, deploy
 from kchaos.engine.simulation.judging import forked_at_s
 from kchaos.engine.simulation.recovery import RecoveryCheck
@@ -191,15 +191,3 @@ class EtcdSession(Session):
             self._world.close()
         finally:
             self.etcd.close()
-
-
-def run(
-    system: System, booted: Boot, scenario: Scenario, options: EtcdOptions, look: ClusterCheck | None = None
-) -> FinishedRun:
-    """Run one scenario on a new etcd, and judge it."""
-    session = EtcdSession(system, booted, scenario, RealEtcd(options), look=look)
-    try:
-        session.follow()
-        return session.finish()
-    finally:
-        session.close()
