@@ -8,7 +8,7 @@ from typing import Annotated, Any, TypeVar
 import msgspec
 
 from kchaos.models.api.ids import object_id
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, without_nulls
 
 T = TypeVar("T")
 Count = Annotated[int, msgspec.Meta(ge=0, lt=2**31)]
@@ -47,7 +47,7 @@ class Reference(Fields, frozen=True):
 def typed(obj: Obj, shape: type[T]) -> T:
     """Convert an object. Null counts as absent, as for the API server. Raises Malformed."""
     try:
-        return msgspec.convert(_without_nulls(obj), shape)
+        return msgspec.convert(without_nulls(obj), shape)
     except msgspec.ValidationError as error:
         problem, _, where = str(error).partition(" - at ")
         path = where.rpartition("$")[2].strip(".`").removesuffix("[...]")
@@ -63,9 +63,3 @@ def well_formed(objects: Iterable[Obj], is_kind: Callable[[Obj], bool], shape: t
         except Malformed:
             continue  # it never reaches a cluster; lint reports it with file and line
     return list(found.values())
-
-
-def _without_nulls(tree: Any) -> Any:
-    if isinstance(tree, dict):
-        return {key: _without_nulls(value) for key, value in tree.items() if value is not None}
-    return [_without_nulls(one) for one in tree] if isinstance(tree, list) else tree

@@ -12,8 +12,8 @@ from typing import Any
 from kchaos.models.api.errors import ApiError, bad_request
 from kchaos.models.api.gotext import json_type, marshal, quote, same_json
 from kchaos.models.api.gotypes import struct_of
-from kchaos.models.api.patch_strategic import REJECTED, StrategicMerge, without_nulls
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.patch_strategic import REJECTED, StrategicMerge
+from kchaos.models.api.tree import Obj, without_nulls
 
 MAX_OPERATIONS = 10_000
 MAX_COPIED_BYTES = 3 * 1024 * 1024

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from kchaos.models.api.errors import ApiError, bad_request, plain_error
 from kchaos.models.api.gotext import marshal, plain, quote, type_name
 from kchaos.models.api.gotypes import members
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, without_nulls
 
 REJECTED = "the server rejected our request due to an error in our request"
 _PATCH, _RETAIN, _ORDER, _DELETE = "$patch", "$retainKeys", "$setElementOrder", "$deleteFromPrimitiveList"
@@ -116,13 +116,6 @@ class StrategicMerge:
         # In Go, new items take over the memory of deleted ones, and so seem to have been there before.
         known = merged[: len(old)] if patch else old
         return merged if self._keep_order else _arranged(merged, patch, kept, rule.key, dict), known
-
-
-def without_nulls(value: Any) -> Any:
-    """Return a value without the null members of its maps, at any depth."""
-    if isinstance(value, dict):
-        return {name: without_nulls(one) for name, one in value.items() if one is not None}
-    return [without_nulls(one) for one in value] if isinstance(value, list) else value
 
 
 def _is_directive(value: Any) -> bool:

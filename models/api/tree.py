@@ -93,3 +93,10 @@ def leaves(tree: Any, path: str = "") -> Iterator[tuple[str, Any]]:
 def as_mapping(value: Any) -> Obj:
     """Return ``value`` if it is a mapping, else an empty one: fields of custom resources are not validated."""
     return value if isinstance(value, dict) else {}
+
+
+def without_nulls(value: Any) -> Any:
+    """Return a value without the null members of its maps, at any depth."""
+    if isinstance(value, dict):
+        return {name: without_nulls(one) for name, one in value.items() if one is not None}
+    return [without_nulls(one) for one in value] if isinstance(value, list) else value

@@ -8,9 +8,17 @@ from __future__ import annotations
 from kchaos.models.api.gotext import quote, same_json
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.admission import check_client_config
-from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, required, too_many, unsupported
+from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, required, too_many
 from kchaos.models.api.validation.metadata import check_metadata_update, check_object_meta
-from kchaos.models.api.validation.names import Check, Messages, dns_1035, dns_subdomain, each_message, unchanged
+from kchaos.models.api.validation.names import (
+    Check,
+    Messages,
+    dns_1035,
+    dns_subdomain,
+    each_message,
+    required_one_of,
+    unchanged,
+)
 from kchaos.models.cel.formats import FORMATS
 from kchaos.models.crd.conditions import APPROVAL, approval
 from kchaos.models.crd.embedded import check_kind_name
@@ -96,11 +104,6 @@ def _named(errors: Errors, path: str, name: str, check: Check = dns_1035) -> Non
         errors.append(invalid(path, name, ",".join(problems)))
 
 
-def _one_of(errors: Errors, path: str, value: str | None, allowed: tuple[str, ...]) -> None:
-    if value not in allowed:
-        errors.append(unsupported(path, value, allowed) if value else required(path))
-
-
 def _spec(errors: Errors, spec: Obj) -> None:
     """Validate ``spec``. What all versions have in common is reported once, at the path that it had in v1beta1."""
     group, versions = spec.get("group"), spec.get("versions") or []
@@ -110,7 +113,7 @@ def _spec(errors: Errors, spec: Obj) -> None:
         errors.append(invalid("spec.group", group, "should be a domain with at least one dot"))
     else:
         _named(errors, "spec.group", group, dns_subdomain)
-    _one_of(errors, "spec.scope", spec.get("scope"), ("Cluster", "Namespaced"))
+    required_one_of(errors, "spec.scope", spec.get("scope"), ("Cluster", "Namespaced"))
     schemas = [schema_of(one) for one in versions]
     errors += [required(f"spec.versions[{at}].schema.openAPIV3Schema") for at, one in enumerate(schemas) if one is None]
     preserve = spec.get("preserveUnknownFields")
@@ -254,7 +257,7 @@ def _names(errors: Errors, names: Obj, path: str) -> None:
 def _conversion(errors: Errors, strategy: str, webhook: Obj) -> None:
     config, reviews = webhook.get("clientConfig"), webhook.get("conversionReviewVersions")
     config_path, path = "spec.conversion.webhookClientConfig", "spec.conversion.conversionReviewVersions"
-    _one_of(errors, "spec.conversion.strategy", strategy, ("None", "Webhook"))
+    required_one_of(errors, "spec.conversion.strategy", strategy, ("None", "Webhook"))
     if strategy != "Webhook":
         given = [where for where, is_set in ((config_path, config is not None), (path, reviews)) if is_set]
         errors += [forbidden(where, "should not be set when strategy is not set to Webhook") for where in given]

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Literal, TypeVar
 
 import msgspec
 
 from kchaos.models.api.ids import given_name, given_namespace
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, without_nulls
 from kchaos.models.entrance.routes import Problem
 
 GROUP = "gateway.networking.k8s.io"
@@ -194,7 +194,7 @@ def read(custom: Iterable[Obj], kind: type[S], problems: list[Problem]) -> dict[
     latest = {custom_id(one): one for one in custom if one["kind"] == kind.__name__ and of_gateway_api(one)}
     for ident, one in latest.items():
         try:
-            found[ident] = msgspec.convert(_without_nulls(one.get("spec")), kind)
+            found[ident] = msgspec.convert(without_nulls(one.get("spec")), kind)
         except msgspec.ValidationError as error:
             why, _, where = str(error).replace("`", "").partition(" - at ")
             field = "spec" + where.partition("$")[2].replace("[...]", "")
@@ -202,10 +202,3 @@ def read(custom: Iterable[Obj], kind: type[S], problems: list[Problem]) -> dict[
             text = f"is refused by the API server: {field}: {why[:1].lower()}{why[1:]}"
             problems.append(Problem(ident, field, text, hint))
     return found
-
-
-def _without_nulls(tree: Any) -> Any:
-    """Drop null fields, as the API server does."""
-    if isinstance(tree, dict):
-        return {key: _without_nulls(value) for key, value in tree.items() if value is not None}
-    return [_without_nulls(one) for one in tree] if isinstance(tree, list) else tree

@@ -17,7 +17,7 @@ from kchaos.engine.inputs.document import read_document
 from kchaos.engine.inputs.settings.types import at_field, convert
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.request import Request
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, without_nulls
 from kchaos.models.audit.events import Events, Log
 from kchaos.models.audit.inside import origin_of
 from kchaos.models.audit.policy import API_VERSION, EVERY_REQUEST, Policy
@@ -34,17 +34,11 @@ def read_policy(file: Path) -> Policy:
     if not isinstance(value, dict) or (value.get("apiVersion"), value.get("kind")) != (API_VERSION, "Policy"):
         raise InvalidScenario("this is not an audit policy", location=Location(where), hint=EXAMPLE)
     assert document is not None
-    policy = convert(_without_nulls(value), Policy, where, document.node, "", otherwise=EXAMPLE)
+    # Go reads a key without a value as if it were not there.
+    policy = convert(without_nulls(value), Policy, where, document.node, "", otherwise=EXAMPLE)
     for path, problem, hint in policy.mistakes():
         raise InvalidScenario(f"{path}: {problem}", location=at_field(where, document.node, path), hint=hint)
     return policy
-
-
-def _without_nulls(tree: object) -> object:
-    """Go reads a key without a value as if it were not there."""
-    if isinstance(tree, dict):
-        return {key: _without_nulls(value) for key, value in tree.items() if value is not None}
-    return [_without_nulls(one) for one in tree] if isinstance(tree, list) else tree
 
 
 class _File:
