@@ -35,20 +35,6 @@ from kchaos.models.controllers.volumes_decide import (
     reserved_for,
 )
 
-DEFAULT_PROVISIONER = "kchaos.io/zonal-disk"
-
-
-def default_storage_class() -> Obj:
-    """Return the default StorageClass for manifests that have none. It creates disks in the pod's zone."""
-    return {
-        "apiVersion": "storage.k8s.io/v1",
-        "kind": "StorageClass",
-        "metadata": {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
-        "provisioner": DEFAULT_PROVISIONER,
-        "reclaimPolicy": "Delete",
-        "volumeBindingMode": "WaitForFirstConsumer",
-    }
-
 
 def waits_for_consumer(claim: Obj, storage_class: Obj | None) -> bool:
     """Return whether binding must wait until a pod is scheduled (IsDelayBindingMode, shouldDelayBinding)."""

@@ -6,10 +6,10 @@ from typing import Any
 
 from kchaos.models.api.pods import name, terminating
 from kchaos.models.api.request import USER, Request
+from kchaos.models.api.storage_classes import DEFAULT_CLASS
 from kchaos.models.api.tree import get
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
-from kchaos.models.controllers.pvbinder import default_storage_class
 from kchaos.models.controllers.volumes_decide import SELECTED_NODE
 from kchaos.models.node.topology import spread_over_zones
 
@@ -33,7 +33,7 @@ def _pod(node: str, called: str = "db") -> dict[str, Any]:
 def _cluster() -> Cluster:
     cluster = Cluster(spread_over_zones(3, 3), elect=False)
     cluster.run_for(2.0)
-    cluster.control.create(default_storage_class())
+    cluster.control.create(DEFAULT_CLASS)
     cluster.control.create(_claim())
     cluster.run_for(5.0)
     return cluster
