@@ -1,7 +1,7 @@
 """etcd's store of keys: every revision since the last compaction, transactions on it, and its watchers.
 
 The behaviour is that of https://etcd.io/docs/v3.6/learning/api/.
-:mod:`kchaos.etcd_campaigns.differential` holds it to real etcd.
+tests/etcd_differential holds it to real etcd.
 """
 
 from kchaos.models.etcd.mvcc.history import History, Record

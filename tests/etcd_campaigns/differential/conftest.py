@@ -2,8 +2,8 @@ import secrets
 
 import pytest
 
-from kchaos.etcd_campaigns.differential import harness
 from tests.conftest import SHOWN
+from tests.etcd_differential import harness
 
 PROGRAMS = "etcd-3.4", "etcd-3.5.1", "etcd-3.6"
 

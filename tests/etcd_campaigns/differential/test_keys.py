@@ -4,14 +4,14 @@ from dataclasses import replace
 import pytest
 from hypothesis import strategies as st
 
-from kchaos.etcd_campaigns.differential import harness, keys, slow_watchers
-from kchaos.etcd_campaigns.differential.side import differing
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.api import FROM_KEY, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest
 from kchaos.models.etcd.differences import Difference
 from kchaos.models.etcd.mvcc import DIFFERENCES, Store, versions
 from tests.conftest import ROOT
 from tests.etcd_campaigns.differential.conftest import PROGRAMS
+from tests.etcd_differential import harness, keys, slow_watchers
+from tests.etcd_differential.side import differing
 
 real = pytest.mark.needs(*PROGRAMS)
 NEXT, NOW = 1, 2

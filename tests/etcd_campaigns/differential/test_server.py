@@ -9,16 +9,16 @@ from kchaos.etcd.client import etcd_pb2 as pb
 from kchaos.etcd.client.client import OPTIONS
 from kchaos.etcd.cluster import binaries, restore_tool
 from kchaos.etcd.cluster.single import Workspace
-from kchaos.etcd_campaigns.differential import auth, harness, keys, leases, members, quorum, quota, replacement
-from kchaos.etcd_campaigns.differential.model import ModelSide
-from kchaos.etcd_campaigns.differential.real import RealSide
-from kchaos.etcd_campaigns.differential.side import differing
-from kchaos.etcd_campaigns.differential.steps import comparable
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.server import DIFFERENCES, new_member, restore
 from kchaos.models.etcd.server.rights import Rights
 from tests.conftest import ROOT, tool
 from tests.etcd_campaigns.differential.conftest import PROGRAMS
+from tests.etcd_differential import auth, harness, keys, leases, members, quorum, quota, replacement
+from tests.etcd_differential.model import ModelSide
+from tests.etcd_differential.real import RealSide
+from tests.etcd_differential.side import differing
+from tests.etcd_differential.steps import comparable
 
 real = pytest.mark.needs(*PROGRAMS)
 KINDS = leases.KIND, auth.KIND, members.KIND, quota.KIND, quota.FULL

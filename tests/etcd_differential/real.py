@@ -17,10 +17,10 @@ from kchaos.etcd.client import maintenance
 from kchaos.etcd.client.client import OPTIONS
 from kchaos.etcd.cluster.resource_leases import remove
 from kchaos.etcd.cluster.single import Member, Workspace
-from kchaos.etcd_campaigns.differential import wire
-from kchaos.etcd_campaigns.differential.side import Side
 from kchaos.models.etcd import api
 from kchaos.models.etcd.errors import Code, Error
+from tests.etcd_differential import wire
+from tests.etcd_differential.side import Side
 
 TIMEOUT_S, SLOW_TIMEOUT_S = 30.0, 600.0
 _FLAGS = "--unsafe-no-fsync", "--log-level=error", "--snapshot-count=5000"

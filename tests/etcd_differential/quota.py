@@ -11,10 +11,10 @@ from typing import Any
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from kchaos.etcd_campaigns.differential.harness import Kind
-from kchaos.etcd_campaigns.differential.side import Side
-from kchaos.etcd_campaigns.differential.steps import clear, comparable, labels, of, sequences
 from kchaos.models.etcd import api, errors
+from tests.etcd_differential.harness import Kind
+from tests.etcd_differential.side import Side
+from tests.etcd_differential.steps import clear, comparable, labels, of, sequences
 
 QUOTA = 2**20
 VALUE = bytes(20_000)

@@ -8,9 +8,9 @@ from typing import Any, TypeVar
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from kchaos.etcd_campaigns.differential.side import Side
 from kchaos.models.etcd import api
 from kchaos.models.etcd.errors import Error
+from tests.etcd_differential.side import Side
 
 T = TypeVar("T")
 ALL_KEYS = b"\0", api.FROM_KEY

@@ -6,7 +6,6 @@ from collections import deque
 from collections.abc import Mapping
 from typing import Any
 
-from kchaos.etcd_campaigns.differential.side import Side
 from kchaos.models.etcd import api
 from kchaos.models.etcd.calls import DEADLINE, Call, Hangup, Reply
 from kchaos.models.etcd.cluster import EtcdCluster
@@ -15,6 +14,7 @@ from kchaos.models.etcd.mvcc import History, Store
 from kchaos.models.etcd.mvcc.watch import Watchers
 from kchaos.models.etcd.spec import Spec, address, named
 from kchaos.sim.world import World
+from tests.etcd_differential.side import Side
 
 TIMEOUT_S = 30.0
 

@@ -8,12 +8,12 @@ from typing import Any
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from kchaos.etcd_campaigns.differential.harness import Kind
-from kchaos.etcd_campaigns.differential.side import Side
-from kchaos.etcd_campaigns.differential.steps import ask, clear, labels, of, sequences
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.server.users import NO_PASSWORD_USER, ROOT
 from kchaos.models.etcd.server.versions import MISSING_PERMISSION_REFUSED, WATCH_TELLS_WHY
+from tests.etcd_differential.harness import Kind
+from tests.etcd_differential.side import Side
+from tests.etcd_differential.steps import ask, clear, labels, of, sequences
 
 _READ, _WRITE, _BOTH = api.PermissionType
 _PASSWORDS = "old", "new"

@@ -12,10 +12,10 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from kchaos.etcd_campaigns.differential.side import Side, Stream
 from kchaos.models.etcd import api
 from kchaos.models.etcd.errors import Error
 from kchaos.models.etcd.mvcc.watch import WHOLE_STREAM
+from tests.etcd_differential.side import Side, Stream
 
 BELL = b"\0"
 OWN_IDS = 1000

@@ -12,15 +12,15 @@ from hypothesis import strategies as st
 
 from kchaos.etcd.cluster.resource_leases import remove
 from kchaos.etcd.cluster.single import Member
-from kchaos.etcd_campaigns.differential.harness import Kind
-from kchaos.etcd_campaigns.differential.members import unused_url
-from kchaos.etcd_campaigns.differential.model import ModelSide
-from kchaos.etcd_campaigns.differential.real import RealSide
-from kchaos.etcd_campaigns.differential.side import Side, shown
-from kchaos.etcd_campaigns.differential.steps import labels, of, polls
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.server import STEADY_S
 from kchaos.models.etcd.spec import PEER_PORT, url
+from tests.etcd_differential.harness import Kind
+from tests.etcd_differential.members import unused_url
+from tests.etcd_differential.model import ModelSide
+from tests.etcd_differential.real import RealSide
+from tests.etcd_differential.side import Side, shown
+from tests.etcd_differential.steps import labels, of, polls
 
 ELECTION_S = 3
 """Long enough that a busy machine causes no election."""

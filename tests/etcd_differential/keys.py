@@ -14,13 +14,13 @@ from typing import Any
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from kchaos.etcd_campaigns.differential.harness import Kind
-from kchaos.etcd_campaigns.differential.side import Side
-from kchaos.etcd_campaigns.differential.watching import BELL, Watching
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.api import FROM_KEY, Compare, CompareTarget, DeleteRangeRequest, PutRequest, TxnRequest
 from kchaos.models.etcd.mvcc import MAX_OPS, watch
 from kchaos.models.etcd.server.space import MAX_REQUEST_BYTES
+from tests.etcd_differential.harness import Kind
+from tests.etcd_differential.side import Side
+from tests.etcd_differential.watching import BELL, Watching
 
 LEASE, NO_LEASE = 7, 8
 KEYS = b"a", b"a/1", b"a/2", b"b", b"c\xff"

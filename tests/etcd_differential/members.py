@@ -8,12 +8,12 @@ from typing import Any, NamedTuple
 
 from hypothesis import strategies as st
 
-from kchaos.etcd_campaigns.differential.harness import Kind
-from kchaos.etcd_campaigns.differential.real import RealSide
-from kchaos.etcd_campaigns.differential.side import Side
-from kchaos.etcd_campaigns.differential.steps import labels, of, sequences
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.server import cluster_id, new_member
+from tests.etcd_differential.harness import Kind
+from tests.etcd_differential.real import RealSide
+from tests.etcd_differential.side import Side
+from tests.etcd_differential.steps import labels, of, sequences
 
 FOUNDER, ADDED, GONE, UNKNOWN = "the founder", "the added member", "a removed member", "an unknown member"
 NEW, TAKEN = "a new URL", "the founder's URL"

@@ -10,9 +10,9 @@ from contextlib import closing
 
 from hypothesis import strategies as st
 
-from kchaos.etcd_campaigns.differential.harness import Kind
-from kchaos.etcd_campaigns.differential.side import Side, Stream
 from kchaos.models.etcd import api
+from tests.etcd_differential.harness import Kind
+from tests.etcd_differential.side import Side, Stream
 
 WRITES = 2000
 """More than the windows of gRPC and the queue of a stream hold together, which has 1,024 places in etcd 3.4."""

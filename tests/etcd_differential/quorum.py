@@ -6,11 +6,11 @@ from collections.abc import Iterable
 
 from hypothesis import strategies as st
 
-from kchaos.etcd_campaigns.differential.harness import Kind
-from kchaos.etcd_campaigns.differential.members import unused_url
-from kchaos.etcd_campaigns.differential.side import Side
-from kchaos.etcd_campaigns.differential.steps import labels, polls
 from kchaos.models.etcd import api, errors
+from tests.etcd_differential.harness import Kind
+from tests.etcd_differential.members import unused_url
+from tests.etcd_differential.side import Side
+from tests.etcd_differential.steps import labels, polls
 
 _GET = api.RangeRequest(b"k")
 _STALE_GET = api.RangeRequest(b"k", serializable=True)

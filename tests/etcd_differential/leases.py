@@ -7,11 +7,11 @@ from typing import Any, NamedTuple
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from kchaos.etcd_campaigns.differential.harness import Kind
-from kchaos.etcd_campaigns.differential.side import Side
-from kchaos.etcd_campaigns.differential.steps import ALL_KEYS, ask, clear, labels, of, polls, sequences
 from kchaos.models.etcd import api, errors
 from kchaos.models.etcd.server.leases import MAX_TTL_S
+from tests.etcd_differential.harness import Kind
+from tests.etcd_differential.side import Side
+from tests.etcd_differential.steps import ALL_KEYS, ask, clear, labels, of, polls, sequences
 
 SHORT = 99
 """The id of the lease that runs out."""

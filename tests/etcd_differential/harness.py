@@ -17,14 +17,14 @@ from hypothesis.strategies import SearchStrategy
 from kchaos.errors import HarnessError
 from kchaos.etcd.cluster import binaries
 from kchaos.etcd.cluster.single import Workspace
-from kchaos.etcd_campaigns.differential.model import ModelSide
-from kchaos.etcd_campaigns.differential.real import RealSide
-from kchaos.etcd_campaigns.differential.side import Side, differing, shown
 from kchaos.models.etcd import api
 from kchaos.models.etcd.differences import Difference
 from kchaos.models.etcd.errors import Error
 from kchaos.models.etcd.mvcc import History
 from kchaos.nemesis.strategies import seeded
+from tests.etcd_differential.model import ModelSide
+from tests.etcd_differential.real import RealSide
+from tests.etcd_differential.side import Side, differing, shown
 
 
 @dataclass(frozen=True)
