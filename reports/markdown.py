@@ -229,7 +229,9 @@ def _sentence(text: str) -> str:
 
 def prose(text: str, limit: int = CELL) -> str:
     """Return up to ``limit`` characters of text on one line, with all markup escaped."""
-    content = _cut(text, limit).replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
+    # A zero-width space breaks GitLab's quick actions (/merge) and references (!1, %m, &1, ~l, $1), and GitHub's GH-1.
+    content = re.sub(r'(?i)^(?=/)|(?<=[!&$])(?=\d)|(?<=[%~])(?=[\w"])|(?<=\bGH-)(?=\d)', "\u200b", _cut(text, limit))
+    content = content.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
     content = _MARKUP.sub(r"\\\1", content)
     for found, instead in _BREAKS:
         content = content.replace(found, instead)
