@@ -11,6 +11,7 @@ import click
 
 from kchaos import __version__
 from kchaos.commands.certs.options import certs
+from kchaos.commands.comment.options import comment
 from kchaos.commands.conform.options import conform
 from kchaos.commands.etcd.options import etcd
 from kchaos.commands.operator.options import operator
@@ -45,6 +46,7 @@ def cli() -> None:
 
 
 cli.add_command(certs)
+cli.add_command(comment)
 cli.add_command(conform)
 cli.add_command(etcd)
 cli.add_command(inject)

@@ -1,0 +1,154 @@
+"""Keeps one comment on a pull request of GitHub, or a merge request of GitLab."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from http.client import HTTPException
+from itertools import count
+from pathlib import Path
+from typing import NamedTuple
+from urllib.error import URLError
+from urllib.parse import quote
+from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, ProxyHandler, Request
+
+import click
+
+from kchaos.errors import HarnessError, InvalidScenario, Location
+from kchaos.harness.clients.connections import cause_of
+
+TIMEOUT_S = 30.0
+PAGE = 100
+
+
+class _Thread(NamedTuple):
+    """The comments of one request: the URLs that list them, hold each, and name the token's user."""
+
+    github: bool
+    comments: str
+    each: str
+    user: str
+    token: str
+
+
+def comment(file: Path, key: str) -> int:
+    """Post the file, or update the comment that has this key. Raises InvalidScenario or HarnessError."""
+    thread = _thread()
+    marker = f"<!-- kchaos:{quote(os.fsencode(key))} -->"
+    body = _body(file, marker, thread.github)
+    try:
+        earlier = _earlier(thread, marker)
+    except (AttributeError, LookupError, TypeError, ValueError) as error:
+        raise HarnessError(f"{thread.comments} does not answer as the API does (check the API's URL)") from error
+    if earlier is None:
+        _ask(thread, "POST", thread.comments, {"body": body})
+    else:
+        _ask(thread, "PATCH" if thread.github else "PUT", f"{thread.each}/{earlier}", {"body": body})
+    click.echo("Posted the comment." if earlier is None else "Updated the comment.")
+    return 0
+
+
+def _thread() -> _Thread:
+    if os.environ.get("GITHUB_ACTIONS"):
+        event = _variable("GITHUB_EVENT_PATH")
+        try:
+            number = int(json.loads(Path(event).read_bytes())["pull_request"]["number"])
+        except (OSError, LookupError, TypeError, ValueError) as error:
+            hint = "run this job on pull_request"
+            raise InvalidScenario("no pull request in this event", location=Location(event), hint=hint) from error
+        issues = f"{_url('GITHUB_API_URL')}/repos/{quote(_variable('GITHUB_REPOSITORY'))}/issues"
+        token = _token("GITHUB_TOKEN", "set it to ${{ github.token }} under env of this step")
+        return _Thread(True, f"{issues}/{number}/comments", f"{issues}/comments", _url("GITHUB_GRAPHQL_URL"), token)
+    if os.environ.get("GITLAB_CI"):
+        iid = quote(_variable("CI_MERGE_REQUEST_IID", "run this job in a merge request pipeline"))
+        api = _url("CI_API_V4_URL")
+        notes = f"{api}/projects/{quote(_variable('CI_MERGE_REQUEST_PROJECT_ID'))}/merge_requests/{iid}/notes"
+        token = _token("GITLAB_TOKEN", "set it to an access token with the scope api; a job's token can't comment")
+        return _Thread(False, notes, notes, f"{api}/user", token)
+    raise InvalidScenario(
+        "neither GITHUB_ACTIONS nor GITLAB_CI is set", hint="run this in a CI job, with GITHUB_TOKEN or GITLAB_TOKEN"
+    )
+
+
+def _variable(name: str, hint: str = "pass it on from the CI job") -> str:
+    if not (value := os.environ.get(name, "").strip()):
+        raise InvalidScenario(f"{name} is not set", hint=hint)
+    return value
+
+
+def _url(name: str) -> str:
+    if not re.fullmatch(r"https?://[^@\s]+", url := _variable(name)):
+        raise InvalidScenario(f"{name} is not the URL of an API", hint="write https://HOST/PATH")
+    return url.rstrip("/")
+
+
+def _token(name: str, hint: str) -> str:
+    if not re.fullmatch("[!-~]+", token := _variable(name, hint)):  # Python's own error would quote it
+        raise InvalidScenario(f"{name} has a character that no token has", hint=hint)
+    return token
+
+
+def _body(file: Path, marker: str, github: bool) -> str:
+    where, hint = Location(str(file)), "give the report.md that `-o md` writes"
+    try:
+        text = file.read_text(encoding="utf-8-sig")
+    except (OSError, UnicodeError) as error:
+        why = error.strerror if isinstance(error, OSError) else "not UTF-8"
+        raise InvalidScenario(f"can't be read: {why}", location=where, hint=hint) from error
+    if not text.strip():
+        raise InvalidScenario("the file is empty", location=where, hint=hint)
+    # GitLab would run a line such as /merge with the token's rights.
+    body = f"{marker}\n\n{text}" if github else f"{marker}\n\n{text}".replace("\n/", "\n\u200b/")
+    if len(body) > (limit := 65_536 if github else 1_000_000):
+        raise InvalidScenario(f"too long for a comment of {limit:,} characters", location=where, hint=hint)
+    return body
+
+
+def _earlier(thread: _Thread, marker: str) -> int | None:
+    """Return the id of the comment that the token's user wrote, and that begins with the marker."""
+    if thread.github:  # /user refuses the token of a job
+        me = json.loads(_ask(thread, "POST", thread.user, {"query": "{viewer{login}}"}))["data"]["viewer"]["login"]
+    else:
+        me = json.loads(_ask(thread, "GET", thread.user))["username"]
+    author, name = ("user", "login") if thread.github else ("author", "username")
+    for page in count(1):
+        listed = json.loads(_ask(thread, "GET", f"{thread.comments}?per_page={PAGE}&page={page}"))
+        for one in listed:
+            if (one[author] or {}).get(name) == me and one["body"].startswith(marker):  # a deleted user is null
+                return int(one["id"])
+        if len(listed) < PAGE:
+            break
+    return None
+
+
+def _ask(thread: _Thread, method: str, url: str, content: dict[str, str] | None = None) -> bytes:
+    """Return the answer. No error repeats the server's words, which could hold the token."""
+    opener = OpenerDirector()  # follows no redirect, so the token goes nowhere else
+    for handler in (ProxyHandler(), HTTPHandler(), HTTPSHandler()):
+        opener.add_handler(handler)
+    headers = {"Authorization": f"Bearer {thread.token}", "Content-Type": "application/json", "User-Agent": "kchaos"}
+    data = None if content is None else json.dumps(content).encode()
+    try:
+        with opener.open(Request(url, data, headers, method=method), timeout=TIMEOUT_S) as response:
+            status, answer = response.status, bytes(response.read())
+    except (OSError, HTTPException, ValueError) as error:
+        cause = error.reason if isinstance(error, URLError) else error
+        why = cause_of(cause) if isinstance(cause, OSError) else "not valid HTTP"
+        raise HarnessError(f"{method} {url} failed: {why} (check the way to it, and run the job again)") from error
+    if status >= 300:
+        raise HarnessError(f"{method} {url} was answered with {status} ({_advice(status, thread.github)})")
+    return answer
+
+
+def _advice(status: int, github: bool) -> str:
+    if status < 400:
+        return "the token is not sent on after a redirect; set the API's URL to where it has moved"
+    if status == 429 or status >= 500:
+        return "the server is busy or broken; run the job again later"
+    right = "`pull-requests: write`, which a fork's job never gets" if github else "the scope api and the role Reporter"
+    return {
+        401: "the token is wrong or has expired; set a new one",
+        403: f"the token may not comment; it needs {right}",
+        404: "the request is gone, or the token can't see it; give the token access to the repository",
+    }.get(status, "the server refuses the comment; check that the request is not locked, and the file is a report")
