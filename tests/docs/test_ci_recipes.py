@@ -77,27 +77,27 @@ def jenkins(name: str) -> Recipe:
 
 
 RECIPES = {
-    "github-actions.yaml": github,
     "github-actions-shards.yaml": github,
-    "gitlab-ci.yaml": gitlab,
     "gitlab-ci-shards.yaml": gitlab,
     "Jenkinsfile": jenkins,
 }
 ON_ETCD = {"github-actions-etcd.yaml": github, "gitlab-ci-etcd.yaml": gitlab, "Jenkinsfile-etcd": jenkins}
+ON_REQUESTS = {"github-actions.yaml": github, "gitlab-ci.yaml": gitlab}
+"""These are run by tests/docs/test_pull_request.py."""
 
 
 def test_every_recipe_is_tested() -> None:
     """A new recipe needs a reader here, and a link in ci.md."""
-    assert sorted(path.name for path in CI.iterdir()) == sorted([*RECIPES, *ON_ETCD])
+    assert sorted(path.name for path in CI.iterdir()) == sorted([*RECIPES, *ON_ETCD, *ON_REQUESTS])
     told = CI.with_suffix(".md").read_text(encoding="utf-8")
-    assert all(f"(ci/{name})" in told for name in RECIPES | ON_ETCD)
+    assert all(f"(ci/{name})" in told for name in RECIPES | ON_ETCD | ON_REQUESTS)
 
 
 def test_actions_have_versions() -> None:
     """What an action does may change under a branch's name."""
-    for name in RECIPES | ON_ETCD:
+    for name in RECIPES | ON_ETCD | ON_REQUESTS:
         for uses in re.findall(r"uses: (\S+)", (CI / name).read_text(encoding="utf-8")):
-            assert re.fullmatch(r"[a-z-]+/[a-z-]+(/[a-z-]+)?@v\d+", uses), uses
+            assert re.fullmatch(r"[a-z-]+/[a-z-]+(/[a-z-]+)?@v\d+|OWNER/kchaos@REF", uses), uses
 
 
 @pytest.mark.slow
