@@ -38,7 +38,10 @@ SLOW_TOOLS = ("browser", "docker", "etcd", "images", "toxiproxy")
 PREFIX = "not run: needs "
 SHOWN = "shown"
 """What a test records by this name is printed at the end, also if it passes."""
-ON_REQUEST = ("kube-apiserver", "kube-controller-manager", "kubeadm", "opensearch", "schemathesis", "victoria-logs")
+ON_REQUEST = (
+    *("helm-3", "helm-4", "kube-apiserver", "kube-controller-manager", "kubeadm"),
+    *("opensearch", "schemathesis", "victoria-logs"),
+)
 """These take too long to install for a plain `make tools`, so only soak tests may need them."""
 
 # Property tests are seeded, so that a correct change always passes. `make soak` searches freely.
