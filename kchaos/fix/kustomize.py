@@ -84,8 +84,9 @@ def _patch(old: Manifest, new: Manifest | None) -> tuple[Obj, str]:
         # a merge would replace whole lists, and with them the values that the loader has hidden
         lines = [f"- {flow_text(one)}\n" for one in _operations(old.obj, new.obj, "")]
         return {**entry, "target": {"kind": kind, **_names(old)}}, "".join(lines)
-    change = {"$patch": "delete"} if new is None else strategic_patch(old.obj, new.obj)
-    return entry, _text({"apiVersion": old.obj["apiVersion"], "kind": kind, "metadata": _names(old), **change})
+    change: Obj = {"$patch": "delete"} if new is None else strategic_patch(old.obj, new.obj)
+    meta = _names(old) | change.pop("metadata", {})
+    return entry, _text({"apiVersion": old.obj["apiVersion"], "kind": kind, "metadata": meta, **change})
 
 
 def _operations(old: Any, new: Any, path: str) -> Iterator[Obj]:
