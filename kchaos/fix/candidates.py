@@ -20,6 +20,7 @@ from kchaos.fix.recipes import (
     replicas,
     rollouts,
     selectors,
+    upgrades,
     volumes,
     webhooks,
 )
@@ -28,6 +29,7 @@ from kchaos.models.api.tree import get
 from kchaos.models.manifests.notes import FIXABLE
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.load_causes import Cause
+from kchaos.properties.upgrades.declared import BY_ID as OF_THE_WAY
 
 Recipe = Callable[[str, Weakness, EditedObjects], Iterator[Option]]
 K8S = "https://kubernetes.io/docs/"
@@ -53,6 +55,7 @@ _PROBES = K8S + "concepts/configuration/liveness-readiness-startup-probes/"
 _STOPPING = K8S + "tutorials/services/pods-and-endpoint-termination-flow/"
 _SPREAD = K8S + "concepts/scheduling-eviction/topology-spread-constraints/"
 _PLACING = K8S + "concepts/scheduling-eviction/assign-pod-node/"
+_HOOKS = "https://helm.sh/docs/topics/charts_hooks/"
 _BY_CAUSE: tuple[tuple[Cause, Recipe, str], ...] = (
     (Cause.STRATEGY, rollouts.start_new_pod_first, _ROLLING),
     (Cause.STRATEGY, probes.readiness, _PROBES),
@@ -161,6 +164,15 @@ TABLE: tuple[Row, ...] = (
     Row("KC226", pdbs.allow_one_unavailable, _PDB),
     Row("KC227", autoscalers.merge, _HPA + "#scaling-on-multiple-metrics", Cause.RIVALS),
     Row("KC227", autoscalers.separate_resources, K8S + "concepts/workloads/autoscaling/"),
+    # the first install or the upgrade fails
+    Row("KC250", upgrades.put_back, K8S + "concepts/workloads/controllers/deployment/#label-selector-updates"),
+    *(Row(rule, upgrades.recreate_hook, _HOOKS + "#hook-deletion-policies") for rule in ("KC250", "KC258")),
+    Row("KC251", upgrades.reorder, _HOOKS),
+    Row("KC253", upgrades.old_claim, K8S + "concepts/storage/persistent-volumes/#reclaiming"),
+    Row("KC254", upgrades.put_back, K8S + "concepts/services-networking/service/"),
+    Row(
+        "KC256", upgrades.checksum, "https://helm.sh/docs/howto/charts_tips_and_tricks/#automatically-roll-deployments"
+    ),
     # user-defined properties: their meaning is unknown, but more pods, spread out and ready, help most of them
     Row(
         USER_RULE,
@@ -180,7 +192,7 @@ def options(weakness: Weakness, scene: EditedObjects) -> list[Option]:
     found: dict[str, Option] = {}
     if weakness.rule == "KC215":  # the outage of a controller is mended like any other
         weakness = weakness._replace(rule="KC202")
-    rule = weakness.rule if weakness.rule in CATALOG or weakness.rule in FIXABLE else USER_RULE
+    rule = weakness.rule if weakness.rule in (*CATALOG, *FIXABLE, *OF_THE_WAY) else USER_RULE
     for row in TABLE:
         if row.rule != rule or row.cause not in ("", weakness.cause):
             continue

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import Case, Example
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.suggested_change import MinimumResult
@@ -17,6 +18,7 @@ from kchaos.fix.candidates import LOAD_RULES, options
 from kchaos.fix.edits import Edit, Op, at
 from kchaos.fix.files import Draft
 from kchaos.fix.kustomize import refuse_unpatchable
+from kchaos.fix.recipes.upgrades import has_recipe
 from kchaos.fix.trial import Attempt, BudgetSpent, Lab
 from kchaos.fix.under_load import LoadSearch, edits_of
 from kchaos.fix.weakness import EditedObjects, Option, Weakness
@@ -24,6 +26,7 @@ from kchaos.fix.yaml_edits import EditRefused
 from kchaos.harness.system.signals import Terminated
 from kchaos.models.api.ids import object_id
 from kchaos.models.manifests.notes import FIXABLE
+from kchaos.properties.upgrades.declared import BY_ID as OF_THE_WAY
 
 ROUNDS = 4
 """How often level 1 is run; each round works on the weaknesses that remain."""
@@ -68,8 +71,9 @@ class Search:
         self._chosen: dict[Key, Pick] = {}
         self._failed: list[tuple[Key, tuple[Edit, ...]]] = []
         self._refused: dict[str, None] = {}
+        self._uncovered: set[Key] = set()
         self._tried = 0
-        self._worst = _worst(base.weak)
+        self._worst = _worst([*base.weak, *_of_the_way(base.findings)])
         self._under_load: dict[str, LoadSearch] = {}
         self._minimums: list[MinimumResult] = []
 
@@ -97,7 +101,7 @@ class Search:
             if not self._carry_load(attempt) and not changed:
                 return
             attempt = self._level1(self._draft())
-            if _harm(attempt) < _harm(self._best):
+            if _harm(attempt) < _harm(self._best) and not self._new_errors(attempt.findings):
                 self._best_picks = tuple(self._chosen.values())
                 self._prefer(attempt)
             else:
@@ -173,18 +177,46 @@ class Search:
             if not picks:
                 return self._chosen != before
             self._tried += 1
-            prepared = self._lab.boot(self._draft(_edits(picks)))
+            prepared = self._lab.boot(draft := self._draft(_edits(picks)))
             if refused := _refusals(prepared, self._base.prepared, picks):
                 for pick in refused:
                     self._fail(pick)
                 continue
             retested = _affected(tuple(open_.values()), picks, scene)
             remaining = self._lab.weaknesses(self._lab.cases(prepared, _cases(retested)))
+            if self._lab.question.upgrade.old or any(pick.weakness.rule in OF_THE_WAY for pick in picks):
+                rehearsed = self._lab.rehearsed(draft, prepared)
+                if self._fail_harmful(picks, rehearsed, self._lab.scene(draft, self._base.prepared.booted)):
+                    continue
+                remaining += _of_the_way(rehearsed)
             self._keep_helpful(picks, remaining, scene)
             for one in _fixed(
                 retested, remaining, [pick for pick in picks if pick.weakness.key in self._chosen], scene
             ):
                 open_.pop(one.key)
+
+    def _new_errors(self, findings: Sequence[Finding]) -> list[Finding]:
+        """Return the errors of the install or the upgrade that the user's own files do not show."""
+        return [
+            one
+            for one in findings
+            if any(weak.severity is Severity.ERROR and self._is_worse(weak) for weak in _of_the_way([one]))
+        ]
+
+    def _fail_harmful(self, picks: Sequence[Pick], rehearsed: Sequence[Finding], scene: EditedObjects) -> bool:
+        """Fail the picks that bring such an error, unless one that they only uncover can be mended next."""
+        for one in self._new_errors(rehearsed):
+            weak = _of_the_way([one])[0]
+            blamed = [pick for pick in picks if _concerns(weak, pick, scene)] or picks
+            uncovered = all(pick.weakness.rule in OF_THE_WAY for pick in blamed) or weak.key in self._uncovered
+            if uncovered and has_recipe(one, with_old=True) and self._next(weak, scene):
+                self._uncovered.add(weak.key)
+                continue
+            self._refused[_would_cause(one)] = None
+            for pick in blamed:
+                self._fail(pick)
+            return True
+        return False
 
     def _picks(self, weak: Sequence[Weakness], scene: EditedObjects) -> list[Pick]:
         """Return an option for the worst weakness of each subject that has one left."""
@@ -238,7 +270,7 @@ class Search:
         edits = net_edits(_edits(self._best_picks), self._base.draft)
         if len(edits) < 2:
             return
-        rules = (*DATA_LOSS, *LOAD_RULES, *FIXABLE, "KC218")  # a real balancer may be slower than the simulated one
+        rules = (*DATA_LOSS, *LOAD_RULES, *FIXABLE, *OF_THE_WAY, "KC218")  # a real balancer may be slower than ours
         whole = _edits(pick for pick in self._best_picks if pick.weakness.rule in rules)
         kept, untried = list(edits), [edit for edit in reversed(edits) if edit not in whole]
         alone: list[Edit] = []
@@ -256,7 +288,7 @@ class Search:
             alone += needed if len(needed) > 1 else []
         if len(kept) < len(edits):
             attempt = self._level1(self._base.draft.with_edits(kept))
-            if _harm(attempt) <= _harm(self._best):
+            if _harm(attempt) <= _harm(self._best) and not self._new_errors(attempt.findings):
                 self._prefer(attempt)
 
     def _subjects(self, edit: Edit) -> list[str]:
@@ -310,7 +342,18 @@ def _open(attempt: Attempt) -> list[Weakness]:
         for one in attempt.findings
         if one.id in FIXABLE
     ]
-    return [*of_input, *(one for one in attempt.weak if one.rule not in LOAD_RULES)]
+    of_the_way = _of_the_way(one for one in attempt.findings if has_recipe(one, with_old=True))
+    return [*of_the_way, *of_input, *(one for one in attempt.weak if one.rule not in LOAD_RULES)]
+
+
+def _of_the_way(findings: Iterable[Finding]) -> list[Weakness]:
+    """Return the weaknesses of the install and the upgrade. They have no cases: only a rehearsal shows them."""
+    return [
+        Weakness(one.id, one.fingerprint, name, one.severity, one.summary, (), (), one.fingerprint, figures)
+        for one in sorted(findings, key=lambda one: one.severity.rank)
+        if one.id in OF_THE_WAY and (figures := {**one.figures, "cause": one.cause})
+        for name in one.affected
+    ]
 
 
 def _joined(chosen: Sequence[Option]) -> Option:
@@ -332,7 +375,11 @@ def _introduced(attempt: Attempt, base: Attempt) -> list[str]:
     """Describe the static findings that the edits introduce."""
     before = {one.fingerprint for one in base.findings}
     new = [one for one in attempt.findings if not one.examples and one.fingerprint not in before]
-    return [f"a change that would cause {one.id} of {one.object}: {one.summary}" for one in new]
+    return [_would_cause(one) for one in new]
+
+
+def _would_cause(one: Finding) -> str:
+    return f"a change that would cause {one.id} of {one.object}: {one.summary}"
 
 
 def _worst(weak: Sequence[Weakness]) -> dict[tuple[str, str], Severity]:

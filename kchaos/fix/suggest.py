@@ -13,6 +13,7 @@ from kchaos.check.verdict import Verdict
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.request import Prepared, RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
+from kchaos.engine.upgrade.sides import with_hooks
 from kchaos.errors import HarnessError
 from kchaos.fix.cost import daily_cost, played_day
 from kchaos.fix.edits import Op, at
@@ -20,6 +21,7 @@ from kchaos.fix.files import Draft, editable, encoded
 from kchaos.fix.kustomize import kustomization
 from kchaos.fix.manual_steps import commands
 from kchaos.fix.patch import changed_lines, unified
+from kchaos.fix.rehearsals import hooks_to_edit
 from kchaos.fix.search import FixSearchResult, Search
 from kchaos.fix.trial import Attempt, BudgetSpent, Lab, Meter
 from kchaos.fix.weakness import EditedObjects, Option, Weakness
@@ -61,8 +63,9 @@ def suggest(
         seconds = budget.seconds or SECONDS
         at_least = 0 if budget.seconds else SWEEPS * answer.done.level1[1] + TRIALS
     meter = Meter(budget.examples, seconds, tick, at_least=at_least)
-    lab = Lab(question, answer.prepared, meter)
-    draft = Draft.of(editable(answer.prepared.loaded), question.texts, places.rendered, question.namespace)
+    hooks, known = hooks_to_edit(question, answer), [one for one in answer.result.findings if one.known]
+    lab = Lab(question, answer.prepared, meter, known, {one.id for one in hooks})
+    draft = Draft.of([*editable(answer.prepared.loaded), *hooks], question.texts, places.rendered, question.namespace)
     base = lab.attempt(draft, answer.prepared, answer.done)
     found = Search(lab, base).run()
     _check(question, draft, found.best.draft)
@@ -218,11 +221,9 @@ def _pods(prepared: Prepared) -> int:
 def _check(question: RunRequest, before: Draft, after: Draft) -> None:
     """Check that the edited texts hold the objects that were simulated. Raises HarnessError."""
     if after.edits and before.texts:
-        customs = question.settings.custom_resources
-        found = {
-            one.id: one.obj
-            for one in editable(load(after.written(question.texts), question.namespace, question.kubernetes, customs))
-        }
+        texts = after.written(question.texts)
+        loaded = load(texts, question.namespace, question.kubernetes, question.settings.custom_resources)
+        found = {one.id: one.obj for side in (with_hooks(question, texts, loaded), loaded) for one in editable(side)}
         wanted = {ident: one.obj for ident, one in after.objects.items() if one.input in after.texts}
         if any(found.get(ident) != obj for ident, obj in wanted.items()):
             raise HarnessError("the edited files do not hold the objects that were simulated")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import closing
 from typing import NamedTuple
 
@@ -24,7 +24,9 @@ from kchaos.engine.preparation import InputNotes, assemble
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.simulation.boot import Boot
 from kchaos.fix.files import Draft
+from kchaos.fix.rehearsals import Rehearsals
 from kchaos.fix.weakness import EditedObjects, Weakness
+from kchaos.fix.yaml_edits import EditRefused
 from kchaos.harness.pools.pool import IN_PROCESS
 from kchaos.harness.system.signals import Terminated
 from kchaos.models.faults.catalog import catalog
@@ -101,16 +103,27 @@ class Attempt(NamedTuple):
 
 
 class Lab:
-    """Simulates drafts of one campaign's files."""
+    """Simulates drafts of one campaign's files. ``known`` findings do not count, and ``hooks`` are only rehearsed."""
 
-    def __init__(self, question: RunRequest, prepared: Prepared, meter: Meter) -> None:
+    def __init__(
+        self,
+        question: RunRequest,
+        prepared: Prepared,
+        meter: Meter,
+        known: Sequence[Finding] = (),
+        hooks: Collection[str] = (),
+    ) -> None:
         self.question = question
         self.meter = meter
         self._prepared = prepared
         self._booted: tuple[str, Prepared] | None = None
         """The latest boot and its objects. Level 1 follows the last trial of options, on the same objects."""
         self._boot_s = 0.0
-        self._known = known_from(question.baseline[1].findings) if question.baseline is not None else {}
+        self._known = known_from([*known, *(question.baseline[1].findings if question.baseline is not None else ())])
+        self._hooks = hooks
+        self._rehearsals = Rehearsals(question, prepared)
+        self._unedited: list[Finding] = []
+        """What the rehearsal of the user's own files shows."""
 
     def scene(self, draft: Draft, booted: Boot) -> EditedObjects:
         """Return a draft as the recipes see it, including the autoscalers that KEDA creates."""
@@ -122,7 +135,8 @@ class Lab:
             if (name := f"HorizontalPodAutoscaler/{key}") not in own
         }
         tables, programs = booted.image.store.tables, self._prepared.system.settings["programs"]
-        return EditedObjects({**draft.objects, **scalers}, booted.backing, self.question.kubernetes, tables, programs)
+        objects, old = {**draft.objects, **scalers}, self._rehearsals.old
+        return EditedObjects(objects, booted.backing, self.question.kubernetes, tables, programs, old)
 
     def boot(self, draft: Draft) -> Prepared:
         """Boot a draft."""
@@ -132,7 +146,9 @@ class Lab:
             ident: one for ident, one in draft.objects.items() if is_custom(one.obj["apiVersion"], one.obj["kind"])
         }
         after = before._replace(
-            manifests=tuple(one for ident, one in draft.objects.items() if ident not in edited),
+            manifests=tuple(
+                one for ident, one in draft.objects.items() if ident not in edited and ident not in self._hooks
+            ),
             custom=tuple(edited.get(one.id, one) for one in before.custom),
         )
         objects = repr([one.obj for one in (*after.manifests, *after.custom)])  # unlike ==, it tells 1 from 1.0
@@ -210,8 +226,18 @@ class Lab:
                 *findings_from_notes(self._notes(prepared, done), accepts),
             ]
         )
-        found = [one.finding for one in shown if self._counts(one.finding)]
+        found = [*self.rehearsed(draft, prepared), *(one.finding for one in shown if self._counts(one.finding))]
         return Attempt(draft, prepared, done, tuple(found), tuple(self.weaknesses(done.examples)))
+
+    def rehearsed(self, draft: Draft, prepared: Prepared) -> list[Finding]:
+        """Return the findings of the first install and the upgrade. What can't be rehearsed mends none of them."""
+        try:
+            found = [one for one in self._rehearsals.findings(draft, prepared) if self._counts(one)]
+        except EditRefused:
+            return self._unedited
+        if not draft.edits:
+            self._unedited = found
+        return found
 
     def _notes(self, prepared: Prepared, done: CampaignRun) -> list[Note]:
         return InputNotes(self.question, prepared).after(done)

@@ -16,6 +16,7 @@ from kchaos.models.autoscaling.autoscalers import autoscaler, keda_autoscalers
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.models.programs.catalogue import Program
+from kchaos.properties.upgrades.declared import BY_ID as OF_THE_WAY
 
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController")
 NO_DATA = ("Socket", "CharDevice")
@@ -74,6 +75,8 @@ class EditedObjects(NamedTuple):
     """The tables of the booted cluster."""
     programs: tuple[Program, ...] = ()
     """The entries of ``programs`` in kchaos.yaml."""
+    old: Mapping[str, Obj] = {}
+    """The objects of the version that is upgraded from."""
 
     def obj(self, ident: str) -> Obj | None:
         """Return an object of the files, None if it is not there."""
@@ -83,7 +86,8 @@ class EditedObjects(NamedTuple):
     def subjects(self, weakness: Weakness) -> tuple[str, ...]:
         """Return what would be edited: the workloads behind a Service, else the object itself."""
         kind, _, rest = weakness.object.partition("/")
-        found = self.backing.get(rest, ()) if kind == "Service" and weakness.rule not in BY_ID else (weakness.object,)
+        itself = kind != "Service" or weakness.rule in BY_ID or weakness.rule in OF_THE_WAY
+        found = (weakness.object,) if itself else self.backing.get(rest, ())
         return tuple(one for one in found if one in self.objects)
 
     def of_kind(self, *kinds: str) -> Iterator[tuple[str, Obj]]:

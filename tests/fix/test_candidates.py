@@ -10,6 +10,7 @@ from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.models.manifests.load import Text, load
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.properties.catalog import CATALOG
+from kchaos.properties.upgrades.declared import BY_ID as OF_THE_WAY
 
 POD = "{labels: {app: w}}, spec: {containers: [{name: c, image: IMAGE, ports: [{containerPort: 80}]}]}"
 
@@ -59,8 +60,8 @@ def budget(spec: str) -> str:
 def test_every_row_names_a_rule_and_a_source() -> None:
     """The table reads as documentation."""
     assert all(
-        row.rule in (*CATALOG, *BY_ID, USER_RULE)
-        and row.source.startswith("https://kubernetes.io/docs/")
+        row.rule in (*CATALOG, *BY_ID, *OF_THE_WAY, USER_RULE)
+        and row.source.startswith(("https://kubernetes.io/docs/", "https://helm.sh/docs/"))
         and row.recipe.__doc__
         for row in TABLE
     )

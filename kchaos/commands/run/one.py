@@ -14,6 +14,7 @@ import msgspec
 from rich.console import Console
 
 from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
 from kchaos.commands.run.checks import simulated_members
 from kchaos.commands.run.files import add_to_corpus, check_writable, corpus_folder, write_result
 from kchaos.commands.run.progress import ProgressListener
@@ -35,6 +36,7 @@ from kchaos.harness.pools.pool import Pool
 from kchaos.harness.system.output import FOLDER, output_name, terminal_safe
 from kchaos.harness.system.signals import Terminated
 from kchaos.models.manifests.notes import FIXABLE, RULES
+from kchaos.properties.upgrades.declared import BY_ID as OF_THE_WAY
 from kchaos.reports.formats import parse
 
 if TYPE_CHECKING:
@@ -283,8 +285,15 @@ def print_next_step(result: Result, folder: Path, can_fix: bool) -> None:
 
         lines = [line for change, place in changes if change for line in how_to_apply(change, place)]
     else:
-        of_input = {rule.id for rule in RULES} - {*FIXABLE}
-        fixable = can_fix and any(one.fails(Severity.WARNING) and one.id not in of_input for one in result.findings)
+        fixable = can_fix and any(one.fails(Severity.WARNING) and _has_recipe(one, result) for one in result.findings)
         lines = [f"To search for the smallest edit that fixes this: {result.command} --fix"] if fixable else []
     for line in lines:
         click.echo(terminal_safe(line))
+
+
+def _has_recipe(finding: Finding, result: Result) -> bool:
+    if finding.id not in OF_THE_WAY:
+        return finding.id in FIXABLE or all(finding.id != rule.id for rule in RULES)
+    from kchaos.fix.recipes.upgrades import has_recipe
+
+    return has_recipe(finding, with_old=result.upgrade is not None)
