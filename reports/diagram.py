@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from kchaos.engine.results.timelines import LOST_LABEL, SERVING_LABEL
-from kchaos.engine.story.timeline import CONTROL, UNPLACED, Band, Curve, Lane, Timeline
+from kchaos.engine.story.timeline import CONTROL, UNPLACED, Band, Curve, Lane, Tick, Timeline
 
 WIDTH = 960
 LEFT = 132
@@ -79,6 +79,7 @@ class Diagram(NamedTuple):
     description: str
     caption: str
     states: list[str]
+    versions: Sequence[str] = ()
 
 
 class _Drawing:
@@ -93,6 +94,7 @@ class _Drawing:
         self._labels: list[Label] = []
         self._curves: list[tuple[str, str]] = []
         self._states: dict[str, None] = {}
+        self._versions: dict[str, None] = {}
         self._tops: dict[str, tuple[float, float]] = {}
 
     def x(self, t: float) -> float:
@@ -105,7 +107,11 @@ class _Drawing:
         top = self._y
         for band in self._timeline.bands:
             self._band(band)
-        self._control()
+        if self._timeline.bands:
+            self._y += 6
+        if self._timeline.deployer:
+            self._ticks("deployer", self._timeline.deployer)
+        self._ticks(CONTROL, self._timeline.ticks)
         for lane in self._timeline.lanes:
             self._lane(lane)
         self._shade()
@@ -128,6 +134,7 @@ class _Drawing:
             describe(self._timeline),
             caption,
             list(self._states),
+            sorted(self._versions, reverse=True),
         )
 
     def _name(self, text: str, middle: float, note: str = "") -> None:
@@ -151,18 +158,16 @@ class _Drawing:
             self._name("faults", self._y + BAND / 2)
         self._y += BAND
 
-    def _control(self) -> None:
-        if self._timeline.bands:
-            self._y += 6
+    def _ticks(self, name: str, ticks: Sequence[Tick]) -> None:
         height = 24
         self._rule(self._y)
-        self._name(CONTROL, self._y + height / 2)
-        for tick in self._timeline.ticks:
+        self._name(name, self._y + height / 2)
+        for tick in ticks:
             kind = "tick refused" if tick.refused else "tick"
             self._marks.append(
                 Rect(self.x(tick.t) - 1.5, self._y + 5, 3, height - 10, kind, f"{tick.t:.1f} s: {tick.text}")
             )
-            later = [self.x(other.t) for other in self._timeline.ticks if other.t > tick.t]
+            later = [self.x(other.t) for other in ticks if other.t > tick.t]
             room = int((min(later, default=float(RIGHT)) - self.x(tick.t) - 10) / CHAR_WIDTH)
             if tick.refused and room >= 16:
                 self._labels.append(
@@ -201,6 +206,10 @@ class _Drawing:
                         )
                     )
                     self._states[part.state] = None
+                if bar.version:
+                    self._versions[bar.version] = None
+                if bar.version == "old":  # stripes in the colour of the page
+                    self._lines.append(Line(begin, y + 17, self.x(bar.parts[-1].end), y + 17, "old"))
                 later = [
                     self.x(lane.bars[other].parts[0].start)
                     for other in row
@@ -208,7 +217,9 @@ class _Drawing:
                 ]
                 room = int((min(later, default=float(RIGHT)) - begin - 4) / CHAR_WIDTH)
                 if room >= 6:
-                    self._labels.append(Label(begin, y + 10, tail(bar.pod, room), "pod", full=bar.pod))
+                    lead = f"{bar.version} ".lstrip()
+                    text = lead + tail(bar.pod, room - len(lead))
+                    self._labels.append(Label(begin, y + 10, text, "pod", full=lead + bar.pod))
         self._tops[lane.name] = (self._y, height)
         self._y += height
 
@@ -283,7 +294,8 @@ def describe(timeline: Timeline) -> str:
     out = [f"Faults: {'; '.join(faults)}." if faults else "No fault."]
     for lane in timeline.lanes:
         pods = [
-            f"{bar.pod} {', '.join(f'{part.state} until {part.end:.0f} s' for part in bar.parts[:5])}"
+            f"{f'{bar.version} {bar.pod}'.lstrip()} "
+            f"{', '.join(f'{part.state} until {part.end:.0f} s' for part in bar.parts[:5])}"
             for bar in lane.bars[:4]
         ]
         more = len(lane.bars) - 4 + lane.more

@@ -12,7 +12,7 @@ from xml.etree import ElementTree
 
 from kchaos.engine.results.repository import ApplicationResult, RepositoryResult
 from kchaos.reports import headline as summary
-from kchaos.reports import junit, markdown, sarif
+from kchaos.reports import junit, markdown, sarif, upgrade
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.html_page import render_page
 from kchaos.reports.repository import words
@@ -32,7 +32,7 @@ def _html(result: RepositoryResult, folder: Path) -> bytes:
         page = Path(os.path.relpath(one.folder, folder), FORMATS["html"].file)
         return quote(page.as_posix(), errors="replace")
 
-    helpers = {"summary": summary, "words": words, "link": link, "most": CAUSES, "names": NAMES}
+    helpers = {"summary": summary, "words": words, "link": link, "most": CAUSES, "names": NAMES, "upgrade": upgrade}
     return render_page("repository.html.j2", helpers, {"r": result}, __package__).encode("utf-8")
 
 

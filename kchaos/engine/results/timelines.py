@@ -11,8 +11,10 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import describe_step
 from kchaos.engine.findings.replays import Replay
 from kchaos.engine.simulation.figures import DEFAULT_RATE
+from kchaos.engine.story.changes import deployment
 from kchaos.engine.story.lanes import LANES, LONG, Lanes
 from kchaos.engine.story.moments import moments
+from kchaos.engine.story.related_objects import concerned_by_upgrade
 from kchaos.engine.story.timeline import Band, Curve, Tick, Timeline
 from kchaos.history.record import Mark, Run, Write
 from kchaos.history.view import View
@@ -20,6 +22,7 @@ from kchaos.models.api.pods import condition, terminating
 from kchaos.models.api.resources import plural_of
 from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.faults.catalog import faults_with
+from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.nemesis.fault import Trait
 
 TIMELINES = 5
@@ -51,12 +54,14 @@ class _TimelineBuilder:
         self._about = finding.object
         self._rates = rates
         self._view = View(run.header.initial)
-        self._lanes = Lanes(self._view, finding.object)
+        also = list(concerned_by_upgrade(run, finding.object))
+        self._lanes = Lanes(self._view, finding.object, also, upgrade=any(run.marks("deploy")))
         self._chaos_s = next((mark.t for mark in run.marks("phase") if mark.data["name"] == "chaos"), 0.0)
         self._violated = max(0.0, finding.t - self._chaos_s)
         self._down = "outage_s" in finding.figures
         self._faults: dict[int, Band] = {}
         self._ticks: list[Tick] = []
+        self._deployer: list[Tick] = []
         self._points: dict[str, list[tuple[float, float]]] = {}
         """Serving pods, by workload."""
         self._losses: dict[str, list[tuple[float, float]]] = {}
@@ -91,9 +96,10 @@ class _TimelineBuilder:
             violated_s=self._violated,
             lanes=lanes,
             bands=self._bands(end),
-            ticks=self._merged_ticks(end),
+            ticks=self._merged_ticks(self._ticks, end),
+            deployer=self._merged_ticks(self._deployer, end),
             curves=self._curves(start, end),
-            left_out=tuple(self._left_out),
+            left_out=tuple(dict.fromkeys(self._left_out)),
         )
 
     def _violation_start(self) -> float:
@@ -151,6 +157,8 @@ class _TimelineBuilder:
         t, data = mark.t - self._chaos_s, mark.data
         if mark.what == "fault":
             self._fault(data, t)
+        elif mark.what == "deploy":
+            self._deploy(data, t)
         elif mark.what == "members" and self._lanes.related.workload(data["workload"]):
             self._points.setdefault(data["workload"], []).append((t, float(data["serving"])))
             self._last = max(self._last, t)
@@ -174,6 +182,15 @@ class _TimelineBuilder:
                 (data["end"] - self._chaos_s, 0.0),
             ]
             self._last = max(self._last, data["end"] - self._chaos_s)
+
+    def _deploy(self, data: dict[str, Any], t: float) -> None:
+        """Add a step of the deployer, and let the band of its upgrade reach that far."""
+        self._lanes.deploying, self._last = True, max(self._last, t)
+        failed = data["state"] in ("refused", "kept", "stuck", "stopped")
+        texts = (text.replace("|", " ", 1)[:MAX_TEXT] for text in deployment(data))
+        self._deployer += [Tick(t=round(t, 3), text=text, refused=failed) for text in texts]
+        for step in [step for step, band in self._faults.items() if band.label.startswith(UPGRADE)][-1:]:
+            self._faults[step] = msgspec.structs.replace(self._faults[step], end=t)
 
     def _fault(self, data: dict[str, Any], t: float) -> None:
         step = int(data["step"])
@@ -208,11 +225,12 @@ class _TimelineBuilder:
             for one in found[:BANDS]
         )
 
-    def _merged_ticks(self, end: float) -> tuple[Tick, ...]:
+    def _merged_ticks(self, ticks: Sequence[Tick], end: float) -> tuple[Tick, ...]:
         """Return the ticks, merging those that are close together."""
         near, out = end / TICKS, list[Tick]()
-        for bucket in _group_ticks(self._ticks, near):
-            texts = list(dict.fromkeys(one.text for one in bucket))
+        for bucket in _group_ticks(ticks, near):
+            first = sorted(bucket, key=lambda one: not one.refused) if ticks is self._deployer else bucket
+            texts = list(dict.fromkeys(one.text for one in first))
             more = f" and {len(texts) - 3} more" if len(texts) > 3 else ""
             out.append(
                 Tick(
@@ -221,7 +239,7 @@ class _TimelineBuilder:
                     refused=any(one.refused for one in bucket),
                 )
             )
-        if len(out) < len(self._ticks):
+        if len(out) < len(ticks):
             self._left_out.append(f"ticks closer together than {near:.1f} s: they are drawn as one")
         return tuple(out)
 

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from kchaos.engine.story.related_objects import RelatedObjects
 from kchaos.engine.story.timeline import UNPLACED, Bar, Lane, Part
 from kchaos.history.view import View
-from kchaos.models.api.pods import ended, ready, terminating
+from kchaos.models.api.pods import ended, labels, ready, terminating
 from kchaos.models.api.tree import Obj, get
 
 LANES = 8
@@ -24,8 +24,13 @@ LONG = 1e9
 class Lanes:
     """Tracks the pods of the object ``about``, or all pods if it is neither a workload nor a Service."""
 
-    def __init__(self, view: View, about: str) -> None:
-        self.related = RelatedObjects(view, about)
+    def __init__(self, view: View, about: str, also: Collection[str] = (), upgrade: bool = False) -> None:
+        self.related = RelatedObjects(view, about, also)
+        self.deploying = False
+        """Set when the deployer begins. Pods are new from then on, unless they have the template of an earlier one."""
+        self._upgrade = upgrade
+        self._old: set[str] = set()
+        self._versions: dict[tuple[str, str], str] = {}
         self._view = view
         self._open: dict[tuple[str, str], list[Part]] = {}
         self._bars: dict[str, list[Bar]] = {}
@@ -57,12 +62,20 @@ class Lanes:
         state = state_of(pod, any(part.state == "ready" for part in parts or ())) if node != UNPLACED else "pending"
         if parts is None:
             self._open[(key, node)] = [Part(now, LONG, state)]
+            self._versions[(key, node)] = self._version(pod) if self._upgrade else ""
         elif parts[-1].state != state:
             parts[-1] = Part(parts[-1].start, now, parts[-1].state)
             parts.append(Part(now, LONG, state))
         else:
             return False
         return True
+
+    def _version(self, pod: Obj) -> str:
+        revision = labels(pod).get("pod-template-hash") or labels(pod).get("controller-revision-hash")
+        template = f"{pod['metadata'].get('generateName')}{revision}" if revision else pod["metadata"]["uid"]
+        if not self.deploying:
+            self._old.add(template)
+        return "old" if template in self._old else "new"
 
     def remove(self, now: float, key: str) -> None:
         """Record that a pod was deleted."""
@@ -73,7 +86,8 @@ class Lanes:
         parts = self._open.pop(owner)
         parts[-1] = Part(parts[-1].start, now, parts[-1].state)
         if parts[-1].end - parts[0].start >= 0.05 or len(parts) > 1:
-            self._bars.setdefault(owner[1], []).append(Bar(pod=owner[0].partition("/")[2], parts=tuple(parts)))
+            bar = Bar(pod=owner[0].partition("/")[2], parts=tuple(parts), version=self._versions[owner])
+            self._bars.setdefault(owner[1], []).append(bar)
 
     def lanes(self, hit: Collection[str], start: float, end: float) -> tuple[Lane, ...]:
         """Return the lanes between two times. Nodes in ``hit`` were targets of faults and are preferred."""
@@ -109,7 +123,7 @@ class Lanes:
             if bars and share < len(parts):
                 break
             share -= len(parts)
-            bars.append(Bar(pod=bar.pod, parts=tuple(parts)))
+            bars.append(Bar(pod=bar.pod, parts=tuple(parts), version=bar.version))
         return Lane(name=name, zone=self.nodes.get(name, ""), bars=tuple(bars), more=len(found) - len(bars))
 
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from kchaos.engine.story.lanes import natural, state_of
 from kchaos.engine.story.object_facts import OPAQUE, REPORTED_RESOURCES, Facts, endpoints, facts
-from kchaos.engine.story.related_objects import RelatedObjects
+from kchaos.engine.story.related_objects import RelatedObjects, concerned_by_upgrade
 from kchaos.engine.story.sentences import Sentence
 from kchaos.engine.story.timeline import EXISTS, SAME, UNPLACED, Change, Moment, Place
 from kchaos.history.record import Entry, Mark, Run, Write
@@ -52,7 +52,7 @@ def moments(run: Run, about: str, sentences: Sequence[Sentence]) -> tuple[Moment
     """Return the moments of a run. The ``sentences`` are ``about`` one object (``Kind/namespace/name``)."""
     zero = next((mark.t for mark in run.marks("phase") if mark.data["name"] == "chaos"), 0.0)
     groups = _groups(sentences)
-    reader = _Reader(View(run.header.initial), about)
+    reader = _Reader(View(run.header.initial), about, list(concerned_by_upgrade(run, about)))
     shots: list[_Snapshot] = []
     for entry in run.entries:
         while groups and entry.t - zero > groups[0].until:
@@ -83,9 +83,9 @@ def _until(one: _Group, after: _Group) -> float:
 
 
 class _Reader:
-    def __init__(self, view: View, about: str) -> None:
+    def __init__(self, view: View, about: str, also: Sequence[str]) -> None:
         self._view = view
-        self._related = RelatedObjects(view, about)
+        self._related = RelatedObjects(view, about, also)
         self._first: dict[tuple[str, str], Obj | None] = {}
         """Objects that changed since the last snapshot, as they were then."""
         self._faults: dict[int, tuple[str, tuple[str, ...]]] = {}

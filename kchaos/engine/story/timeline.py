@@ -25,11 +25,13 @@ class Part(msgspec.Struct, frozen=True, array_like=True):
     state: str
 
 
-class Bar(msgspec.Struct, frozen=True, kw_only=True):
+class Bar(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """One pod while it is on one node."""
 
     pod: str
     parts: tuple[Part, ...]
+    version: str = ""
+    """In an upgrade: ``old`` or ``new``."""
 
 
 class Lane(msgspec.Struct, frozen=True, kw_only=True):
@@ -131,11 +133,13 @@ class Timeline(msgspec.Struct, frozen=True, kw_only=True):
     violated_s: float
     """When the violation became visible."""
     lanes: tuple[Lane, ...] = ()
-    """Nodes. Their ``bars`` are pods, each with ``parts`` as [start, end, state]."""
+    """Nodes. Their ``bars`` are pods, each with ``parts`` as [start, end, state] and in an upgrade a ``version``."""
     bands: tuple[Band, ...] = ()
     """Faults, from injection to healing."""
     ticks: tuple[Tick, ...] = ()
     """Actions of the control plane."""
+    deployer: tuple[Tick, ...] = ()
+    """Steps of the deployer, in an install or an upgrade."""
     curves: tuple[Curve, ...] = ()
     """Serving pods and lost requests over time: ``of`` which object, a ``label`` and ``points``."""
     moments: tuple[Moment, ...] = ()
