@@ -206,8 +206,11 @@ def _conclude(
     findings = naming_refused_budgets(stories.findings, prepared.loaded, prepared.booted)
     result = msgspec.structs.replace(result, findings=findings, scenarios=bare_scenarios(stories))
     stopped = stopped or stories.stopped
-    of_the_way = {one.fingerprint: found.rehearsed.replays.get(one.fingerprint) for one in findings}
-    replays = stories.replays | {key: replay for key, replay in of_the_way.items() if replay is not None}
+    of_the_way = ((one, replay) for one in findings if (replay := found.rehearsed.replays.get(one.fingerprint)))
+    # By its name a replay knows the upgrade of a chart to itself.
+    replays = stories.replays | {
+        one.fingerprint: replay._replace(scenario=named(replay.scenario, one)) for one, replay in of_the_way
+    }
     try:
         if stopped is None and not done.interrupted and result.upgrade is not None:
             known = known_in_old(request, found.rehearsed, findings, done.examples)
