@@ -64,6 +64,11 @@ def _pass(live: RealTimeCluster, seconds: float) -> None:
     live.control.world.epoch_s -= seconds
 
 
+def test_an_upgrade_is_left_to_real_deployers(start: Start) -> None:
+    with pytest.raises(ApiError, match="upgrade is a step of simulated runs"):
+        _post(Endpoint(*start()), "upgrade", target="cluster")
+
+
 def test_a_fault_lasts_until_its_time_is_over(start: Start) -> None:
     live, booted = start()
     faults = Endpoint(live, booted)

@@ -30,6 +30,7 @@ from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.jobs import rerunnable_jobs
 from kchaos.models.faults.objects import KLASS, ObjectOperation
 from kchaos.models.faults.rollouts import hide_broken_image
+from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.load.plan import Plan
 from kchaos.models.security.escalation import MASTERS
 from kchaos.nemesis.fault import Active, Catalog, Kind, Once, SelfEnding, had_effect
@@ -226,6 +227,9 @@ class Faults:
         return [described for one in numbers if (described := self._undo(one))]
 
     def _inject(self, cluster: Cluster, order: Order) -> tuple[int, _Injected]:
+        if order.fault == UPGRADE:
+            hint = "run helm or kubectl against this cluster, or `kchaos run NEW --from OLD`"
+            raise InvalidScenario("upgrade is a step of simulated runs", hint=hint)
         kind = self._kind_of(order.fault)
         step = Step(do=order.fault, args=spelled(kind, order.args, self._live))
         if order.for_s is not None and is_one_shot(kind):
