@@ -96,7 +96,18 @@ class StandIns:
         for part in ("object", "patch"):
             if isinstance(tree := args.get(part), dict) and "Secret" in (kind, tree.get("kind")):
                 args[part] = self.secret(tree, name, patch=part == "patch")
+        for side in ("before", "after"):  # the versions of an upgrade
+            if side in args:
+                args[side] = self._within(args[side])
         return step if args == step.args else replace(step, args=args)
+
+    def _within(self, tree: Any) -> Any:
+        """Return a tree of any shape with stand-ins in its Secrets. Other objects stay as they are."""
+        if isinstance(tree, list):
+            return [self._within(one) for one in tree]
+        if isinstance(tree, dict) and "kind" not in tree:
+            return {key: self._within(one) for key, one in tree.items()}
+        return self.secret(tree) if is_secret(tree) else tree
 
     def scenario(self, scenario: Scenario) -> Scenario:
         """Return a scenario that has no value of a Secret, as one may that is old or written by hand."""

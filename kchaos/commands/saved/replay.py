@@ -45,7 +45,7 @@ from kchaos.engine.preparation import prepare
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.corpus import CorpusEntry, cases
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.scenario_checks import load_system, refuse_raft, validated_system
+from kchaos.engine.simulation.scenario_checks import has_upgrade, load_system, refuse_raft, validated_system
 from kchaos.engine.simulation.session import FinishedRun
 from kchaos.engine.simulation.session import run as run_scenario
 from kchaos.engine.simulation.system import members_of
@@ -57,6 +57,7 @@ from kchaos.history.record import Run
 from kchaos.history.record import load as load_run
 from kchaos.models.faults.etcd import etcd_catalog
 from kchaos.models.faults.objects import as_target
+from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.manifests.notes import BY_ID, Note
 from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.properties.catalog import CATALOG
@@ -148,6 +149,8 @@ def _replay_on_files(file: Path, options: ReplayOptions, run: Runner) -> Replaye
     """Run a scenario's steps on the current files, with the nodes that `kchaos run` would choose for them."""
     scenario = load_scenario(file)
     accepts: Sequence[Accept]
+    if has_upgrade(scenario):
+        return _replay_upgrade(file, options, run)
     if scenario.cluster:
         from kchaos.commands.saved.replay_clusters import booted_now
 
@@ -164,6 +167,17 @@ def _replay_on_files(file: Path, options: ReplayOptions, run: Runner) -> Replaye
         raise InvalidScenario(why, location=Location(str(file)), hint=hint)
     variants = Variants(system, booted, scenario.seed)
     return _split_accepted(run(*variants.of(found[0]), variants.whole(found[0])), accepts)
+
+
+def _replay_upgrade(file: Path, options: ReplayOptions, run: Runner) -> Replayed:
+    """Run a scenario from its saved old version to the current files."""
+    from kchaos.engine.upgrade.steps import in_current_cluster, to_current_files
+
+    saved, question = StandIns().scenario(load_system(file)[0]), application(options)
+    scenario = in_current_cluster(to_current_files(saved, question), question)
+    system = validated_system(scenario)
+    _require_load(file, saved, system)
+    return _split_accepted(run(system, boot(system, scenario.seed), scenario), question.settings.accept)
 
 
 def _split_accepted(outcome: FinishedRun | ClustersOutcome, accepts: Sequence[Accept] = ()) -> Replayed:
@@ -229,7 +243,8 @@ def replay(
         replayed = _replay_on_files(file, options, run) if paths else _replay_saved(file, run)
     _save(replayed.run if paths or save is None else _without_secrets(file, replayed.run), save)
     violations = replayed.violations
-    idle = bool(paths and replayed.steps) and all(one["status"] != "bit" for one in replayed.steps)
+    faults = [one for one in replayed.steps if one["name"] != UPGRADE]  # a fix may be to change nothing
+    idle = bool(paths and faults) and all(one["status"] != "bit" for one in faults)
     code = _exit_code(replayed, idle)
     if as_json:
         print_document(_fields(replayed), violations)
@@ -248,8 +263,7 @@ def replay(
     if idle:
         click.echo(
             terminal_safe(
-                f"unknown: {_names(replayed.steps)} had no effect here, so this proves nothing: "
-                f"`kchaos run` tries every target"
+                f"unknown: {_names(faults)} had no effect here, so this proves nothing: `kchaos run` tries every target"
             )
         )
     click.echo(f"digest {replayed.run.digest}")

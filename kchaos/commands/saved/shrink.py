@@ -12,7 +12,7 @@ from kchaos.check.property import Property, Violation
 from kchaos.commands.saved.file_types import SCENARIO_FILE, STEPS_ON_ETCD, require_type
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings.reruns import Reruns
-from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, shrink_scenario
+from kchaos.engine.findings.shrink_system import ShrinkGoal, booted_system, object_ids, shrink_scenario
 from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.simulation.session import run
 from kchaos.engine.story.sentences import described, story
@@ -122,7 +122,7 @@ def _sizes(before: Scenario, after: Scenario) -> str:
         return f"{len(before.steps)} steps to {len(after.steps)} (the clusters and objects stay)"
     rows = [
         (len(before.steps), len(after.steps), "steps"),
-        (len(before.inputs["objects"]), len(after.inputs["objects"]), "objects"),
+        (len(object_ids(before)), len(object_ids(after)), "objects"),
         (len(before.topology["nodes"]), len(after.topology["nodes"]), "nodes"),
     ]
     return ", ".join(f"{old} {what} to {new}" for old, new, what in rows)

@@ -5,10 +5,11 @@ Each smaller system needs its own boot, so these passes come after those over th
 
 from __future__ import annotations
 
+import copy
 import math
 import re
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import closing
 from functools import partial
 from typing import Any, NamedTuple
@@ -19,7 +20,7 @@ from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.campaign.examples import Case, Variants
 from kchaos.engine.findings.reruns import Rerun, Reruns
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.scenario_checks import validated_system
+from kchaos.engine.simulation.scenario_checks import has_upgrade, validated_system
 from kchaos.engine.simulation.session import ClusterCheck, FinishedRun, run
 from kchaos.errors import InvalidScenario
 from kchaos.harness.pools.pool import Deferred, Pending, in_turn
@@ -27,7 +28,8 @@ from kchaos.harness.shrink import STEPS, TRIES, Pass, Shrunk, TrialResult, shrin
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import SCALED
-from kchaos.scenario import Scenario
+from kchaos.models.faults.upgrade import UPGRADE
+from kchaos.scenario import Scenario, Step
 
 GUESSES = 6
 """The most candidates that run at a time. Those after the first that fails are wasted, and about every third does."""
@@ -114,7 +116,9 @@ def _judged(outcome: FinishedRun, wanted: ShrinkGoal) -> _Answer:
 class _Trials:
     """Runs candidates, and adds up the virtual time of those that a search in one process would have run."""
 
-    def __init__(self, reruns: Reruns, needed: set[str]) -> None:
+    def __init__(self, reruns: Reruns, needed: set[str], first: Any) -> None:
+        self._first = first
+        """The version that the first upgrade starts from."""
         self._reruns = reruns
         self._needed = needed
         self._misses = 0
@@ -131,7 +135,19 @@ class _Trials:
             except InvalidScenario:
                 return _INVALID
 
-        return self._in_turn(Deferred(partial(answer, self._reruns.of(Case.of(one)))) for one in candidates)
+        return self._in_turn(
+            Deferred(partial(answer, self._reruns.of(Case.of(one))) if self._chained(one) else lambda: _INVALID)
+            for one in candidates
+        )
+
+    def _chained(self, scenario: Scenario) -> bool:
+        """Return whether each upgrade still starts from the version that runs."""
+        running = self._first
+        for args in _upgrades(scenario):
+            if args.get("before") != running or "after" not in args:
+                return False
+            running = running if args.get("then") == "rollback" else args["after"]
+        return True
 
     def of_systems(self, wanted: ShrinkGoal, candidates: Iterable[Scenario]) -> Iterator[TrialResult]:
         """Boot and run candidates. One that lacks a needed object counts as not failing."""
@@ -139,7 +155,7 @@ class _Trials:
         # The jobs need nothing shared. With the same object as all others, they keep the same workers.
         return self._in_turn(
             pool.submit(_try, self._reruns.variants, (one, wanted, look))
-            if self._needed <= _object_ids(one)
+            if self._needed <= set(object_ids(one))
             else Deferred(lambda: _INVALID)
             for one in candidates
         )
@@ -159,8 +175,15 @@ class _Trials:
         return min(self._reruns.pool.size, GUESSES, GUESSES if self._slow else 1 + self._misses // MISSES)
 
 
-def _object_ids(scenario: Scenario) -> set[str]:
-    return {object_id(one) for one in scenario.inputs.get("objects", ())}
+def _upgrades(scenario: Scenario) -> list[dict[str, Any]]:
+    return [step.args for step in scenario.steps if step.do == UPGRADE]
+
+
+def object_ids(scenario: Scenario) -> list[str]:
+    """Return the objects under test, with those of all versions."""
+    versions = (args.get(side, {}) for args in _upgrades(scenario) for side in ("before", "after"))
+    more = (obj for version in versions for one in version.get("releases", ()) for obj in one.get("objects", ()))
+    return list(dict.fromkeys(map(object_id, (*scenario.inputs.get("objects", ()), *more))))
 
 
 def shrink_scenario(
@@ -182,7 +205,8 @@ def shrink_scenario(
     system. The result does not depend on their pool.
     """
     reruns = reruns or Reruns(Variants(validated_system(scenario), None, scenario.seed))
-    trials = _Trials(reruns, {wanted.object} & _object_ids(scenario))
+    first = next((args.get("before") for args in _upgrades(scenario)), None)
+    trials = _Trials(reruns, {wanted.object}.intersection(object_ids(scenario)), first)
     found = Shrunk(scenario, 0, True)
     for passes in ((STEPS,) if steps else ()) + ((SYSTEM,) if whole else ()):
         if found.stopped is not None:
@@ -206,11 +230,29 @@ def _with_inputs(scenario: Scenario, **changed: Any) -> Scenario:
 
 def fewer_objects(scenario: Scenario) -> Iterator[Scenario]:
     """Yield the scenario with fewer objects under test, then with fewer context objects."""
-    for field in ("objects", "context"):
+    upgrades = has_upgrade(scenario)
+    for kept in without_chunks(ids := object_ids(scenario)) if upgrades else ():
+        gone = set(ids).difference(kept)
+        steps = tuple(_without(step, gone) if step.do == UPGRADE else step for step in scenario.steps)
+        rest = [obj for obj in scenario.inputs["objects"] if object_id(obj) not in gone]
+        yield msgspec.structs.replace(_with_inputs(scenario, objects=rest), steps=steps)
+    for field in ("context",) if upgrades else ("objects", "context"):
         objects: list[Obj] = list(scenario.inputs.get(field, ()))
         for left in without_chunks(objects):
             if left or field == "context":
                 yield _with_inputs(scenario, **{field: list(left)})
+
+
+def _without(step: Step, gone: Collection[str]) -> Step:
+    """Return an upgrade in whose versions some objects are neither applied, nor called, nor awaited."""
+    args = copy.deepcopy(step.args)
+    for version in (args.get("before", {}), args["after"]):
+        for release in version.get("releases", ()):
+            release["objects"] = [obj for obj in release.get("objects", ()) if object_id(obj) not in gone]
+        for part in version.keys() & {"calls", "waits"}:
+            named = version[part].items()
+            version[part] = {key: [one for one in ids if one not in gone] for key, ids in named if key not in gone}
+    return msgspec.structs.replace(step, args=args)
 
 
 def fewer_nodes(scenario: Scenario) -> Iterator[Scenario]:
@@ -223,8 +265,8 @@ def fewer_nodes(scenario: Scenario) -> Iterator[Scenario]:
 
 
 def fewer_replicas(scenario: Scenario) -> Iterator[Scenario]:
-    """Yield the scenario with fewer replicas of one workload."""
-    objects: list[Obj] = list(scenario.inputs["objects"])
+    """Yield the scenario with fewer replicas of one workload. In an upgrade their number is part of the change."""
+    objects: list[Obj] = [] if has_upgrade(scenario) else list(scenario.inputs["objects"])
     for index, obj in enumerate(objects):
         count = obj.get("spec", {}).get("replicas", 1) if obj["kind"] in SCALED else 1
         for fewer in (1, count // 2, count - 1) if isinstance(count, int) else ():

@@ -28,6 +28,7 @@ from kchaos.models.faults.jobs import job_of
 from kchaos.models.faults.load import LOAD, SPIKE, load_targets
 from kchaos.models.faults.objects import as_target, parse_object_target
 from kchaos.models.faults.symbolic_targets import OWNERS, Scope, check
+from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.node.topology import NodeSpec
 from kchaos.nemesis.fault import Kind
 from kchaos.scenario import CLUSTERS, Nth, Scenario, Step, load, wrong
@@ -36,6 +37,7 @@ from kchaos.sim.noise import Noise
 PLURALS = tuple(one.plural for kind in (*OWNERS, *WEBHOOK_KINDS) if (one := by_kind(None, kind)) is not None)
 """Resources that steps can target."""
 EVENT = ("on", "verb", "resource", "subresource", "name", "namespace", "actor", "type", "key", "phase")
+ONLY_SIMULATED = "an upgrade is rehearsed on one simulated cluster, not on a real etcd or on several clusters"
 KindOf = Callable[[str], Kind[Cluster]]
 """Returns the fault of a name. Raises InvalidScenario if the store has none."""
 
@@ -159,6 +161,10 @@ def check_steps(
     kind_of = kind_of or partial(simulated_kind, members=system.members)
     for index, step in zip(indexes or range(len(steps)), steps, strict=True):
         _check_step(f"steps[{index}]", step, kind_of(step.do), scope)
+        if step.do == UPGRADE:
+            if members or indexes:
+                raise InvalidScenario(ONLY_SIMULATED, hint="leave the upgrade out, or run it on one cluster in memory")
+            scope = {**scope, "workload": [*scope["workload"], *_upgraded(f"steps[{index}]", step)]}
         if step.do == "apply":  # later steps may target the applied object
             created = object_id(_applied(f"steps[{index}]", step), "default")
             scope = {**scope, "workload": [*scope["workload"], created]}
@@ -257,6 +263,32 @@ def _applied(where: str, step: Step) -> Obj:
             hint="write the object's Kind/namespace/name",
         )
     return obj
+
+
+def _upgraded(where: str, step: Step) -> list[str]:
+    """Validate both versions of an ``upgrade`` step, and return the ids of the new one."""
+    from kchaos.models.deploy.release import is_served, version_of  # most runs need not load it
+
+    for side in ("before", "after"):
+        try:
+            version = version_of(side, step.args.get(side, {}))
+        except InvalidScenario as error:
+            raise InvalidScenario(f"{where}: {error.message}", hint=error.hint) from error
+        for number, release in enumerate(version.releases):
+            objects = [one if is_served(one) else {**one, "spec": None} for one in release.objects]  # only a digest
+            check_objects(f"{where}.args.{side}.releases[{number}].objects", objects)
+    return list(version.objects)
+
+
+def check_deployer(name: object) -> None:
+    """Raise InvalidScenario unless this is a deployer that a test can choose, or empty."""
+    if name not in ("", *(known := ("helm3", "helm4", "argo-cd", "flux", "kubectl"))):
+        raise InvalidScenario(f"deployer is {name!r}", hint=f"write {', '.join(known)}")
+
+
+def has_upgrade(scenario: Scenario) -> bool:
+    """Return whether a scenario installs or upgrades. Its inputs are then the old version."""
+    return any(step.do == UPGRADE for step in scenario.steps)
 
 
 def _member_targets(members: int) -> Scope:

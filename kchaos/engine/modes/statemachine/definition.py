@@ -16,7 +16,7 @@ from kchaos.check.verdict import fingerprints_of
 from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.inputs.decorators import MARK
-from kchaos.engine.inputs.files import read_paths
+from kchaos.engine.inputs.files import HelmOptions, read_paths
 from kchaos.engine.inputs.settings.read import Accept, Settings, load_settings
 from kchaos.engine.modes.statemachine.failure import Broken
 from kchaos.engine.modes.statemachine.memory_store import Store
@@ -290,7 +290,7 @@ def _build_definition(machine: type[MachineBase], store: Store, faults: Sequence
     )
 
 
-def texts_of(manifests: Sequence[str] | str, folder: Path, name: str) -> list[Text]:
+def texts_of(manifests: Sequence[str] | str, folder: Path, name: str, helm: HelmOptions | None = None) -> list[Text]:
     """Read paths and globs relative to ``folder``. An item with several lines is taken as inline YAML."""
     out: list[Text] = []
     for index, one in enumerate([manifests] if isinstance(manifests, str) else manifests):
@@ -298,7 +298,7 @@ def texts_of(manifests: Sequence[str] | str, folder: Path, name: str) -> list[Te
             out.append(Text(f"{name}[{index}]", one.encode("utf-8")))
         else:
             path = folder / one
-            out += read_paths([os.path.relpath(path) if path.is_relative_to(Path.cwd()) else str(path)])
+            out += read_paths([os.path.relpath(path) if path.is_relative_to(Path.cwd()) else str(path)], helm)
     return out
 
 

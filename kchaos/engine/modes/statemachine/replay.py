@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 import msgspec
 
 from kchaos.check.property import Property, Severity, Violation
+from kchaos.engine.inputs.files import HelmOptions
 from kchaos.engine.inputs.settings.read import Accept, Settings, load_settings
 from kchaos.engine.modes.on_etcd.options import SYSTEM, options_of
 from kchaos.engine.modes.statemachine.definition import Definition, NotCheckable, accepted_by, definition_of, texts_of
@@ -19,9 +20,11 @@ from kchaos.engine.modes.statemachine.failure import Undecided
 from kchaos.engine.modes.statemachine.memory_store import Store
 from kchaos.engine.modes.statemachine.stores import RERUNS, Choice, check_reruns, store_of
 from kchaos.engine.simulation.boot import System, boot
+from kchaos.engine.simulation.scenario_checks import has_upgrade
 from kchaos.engine.simulation.session import ClusterCheck, run
 from kchaos.engine.simulation.system import PROPERTIES, inputs_of
 from kchaos.engine.story.sentences import story
+from kchaos.engine.upgrade.steps import request_for, to_current_files
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.load import load
 from kchaos.properties.user.declared import Declared
@@ -59,7 +62,7 @@ def replay(
 
     ``manifests`` are paths and globs of its objects. Alternatively, ``machine`` names a class
     (``path/test_shop.py::Shop``) whose manifests, properties and settings are used. With neither, the objects saved in
-    the scenario are used.
+    the scenario are used. In a scenario with an upgrade, ``manifests`` are the new version.
 
     ``config`` is a kchaos.yaml, ``fail_on`` the lowest severity that counts, and ``namespace`` the default for
     manifests. Raises InvalidScenario if the scenario cannot run.
@@ -91,6 +94,8 @@ def replay(
         if manifests or config:
             settings = load_settings(Path(config)) if config else Settings()
             accepts = settings.accept
+            if has_upgrade(found):
+                _system_of(found, store, path)  # its versions are read next
             found = _with_current_files(found, [str(one) for one in manifests], settings, bool(config), namespace)
         system = _system_of(found, store, path)
         booted = boot(system, found.seed)
@@ -161,8 +166,12 @@ def _with_current_files(
     scenario: Scenario, manifests: Sequence[str], settings: Settings, configured: bool, namespace: str
 ) -> Scenario:
     """Return the scenario with its objects and settings replaced by those in the current files."""
+    if manifests and has_upgrade(scenario):
+        helm = HelmOptions(namespace=namespace, kubernetes=scenario.inputs["kubernetes"])
+        request = request_for(partial(texts_of, manifests, Path.cwd(), "manifests"), helm)
+        scenario = to_current_files(scenario, request._replace(settings=settings, kubernetes=helm.kubernetes))
     inputs = dict(scenario.inputs)
-    if manifests:
+    if manifests and not has_upgrade(scenario):
         loaded = load(texts_of(manifests, Path.cwd(), "manifests"), namespace)
         for note in loaded.notes:
             if note.level == "error":

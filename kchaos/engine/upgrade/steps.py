@@ -1,0 +1,155 @@
+"""Makes the step ``upgrade`` from files: for a cluster in a test, and for a saved scenario."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+
+import msgspec
+from msgspec.structs import replace
+
+from kchaos.engine.environment.assumed_objects import objects_to_assume
+from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.inputs.files import HelmOptions
+from kchaos.engine.inputs.property_rules import merge_properties
+from kchaos.engine.request import RunRequest, UpgradeOptions
+from kchaos.engine.simulation.scenario_checks import check_deployer
+from kchaos.engine.simulation.session import Session
+from kchaos.engine.simulation.system import inputs_of, members_of
+from kchaos.engine.upgrade.rehearsal import NEXT_VERSION
+from kchaos.engine.upgrade.sides import as_upgrade, charts_in, loaded_with
+from kchaos.engine.upgrade.trials import CHAOS_S, upgrade_step
+from kchaos.engine.upgrade.versions import version_of_files
+from kchaos.errors import InvalidScenario, Location
+from kchaos.models.api.ids import object_id
+from kchaos.models.api.tree import Obj, as_mapping
+from kchaos.models.deploy.release import Version, is_served, version_of
+from kchaos.models.faults.upgrade import UPGRADE
+from kchaos.models.manifests.load import Loaded, Text
+from kchaos.models.manifests.stand_ins import StandIns, is_secret
+from kchaos.scenario import Scenario, Step
+
+
+def request_for(read: Callable[[HelmOptions], list[Text]], helm: HelmOptions, deployer: str = "") -> RunRequest:
+    """Return the request for a new version that a test names. Raises InvalidScenario."""
+    check_deployer(deployer)
+    upgrade = UpgradeOptions(render=lambda upgrading: read(helm._replace(upgrading=upgrading)), deployer=deployer)
+    return RunRequest(read(helm), partial(nodes_from_counts, None, None), namespace=helm.namespace, upgrade=upgrade)
+
+
+def next_step(so_far: Scenario, request: RunRequest, stand_ins: StandIns) -> Step:
+    """Return the upgrade from the last one, or else from all that was deployed and applied. Raises InvalidScenario."""
+    request = request._replace(kubernetes=so_far.inputs["kubernetes"])
+    objects = {object_id(obj): obj for obj in so_far.inputs["objects"]}
+    before = None
+    for step in so_far.steps:
+        if step.do == UPGRADE:
+            before, objects = _side(step, "before" if step.args.get("then") == "rollback" else "after"), {}
+        elif step.do == "apply":
+            objects[object_id(step.args["object"])] = step.args["object"]
+    old = _texts((objects if before is None else before.objects).values(), stand_ins)
+    after = _new_version(request, stand_ins, old, [object_id(obj) for obj in so_far.inputs["context"]])
+    if before is None:
+        options = request.upgrade._replace(deployer=_options(after, guesses=True).deployer)
+        before = version_of_files(loaded_with(request, old, stand_ins), options)
+    elif foreign := sorted(objects.keys() & after.objects.keys() - before.objects.keys()):
+        message = f"{foreign[0]} was applied after an upgrade, so the deployer does not own it"
+        raise InvalidScenario(message, hint="apply it before the first upgrade, or leave it out of the new version")
+    return upgrade_step(before, after)
+
+
+def wait_for(session: Session, index: int) -> None:
+    """Let time pass until the deployers and rollouts of a step have ended, or have given up."""
+    until_s = session.t + CHAOS_S
+    while not session.answered(index):
+        if session.t >= until_s:
+            raise AssertionError(f"the upgrade has not ended within {CHAOS_S:g} s")
+        session.advance(round(session.t + 1, 3))
+
+
+def to_current_files(scenario: Scenario, request: RunRequest) -> Scenario:
+    """Return a scenario whose last upgrade leads to the files of a request. Raises InvalidScenario.
+
+    The old version stays as saved, unless a chart was upgraded to itself.
+    """
+    index, step = [pair for pair in enumerate(scenario.steps) if pair[1].do == UPGRADE][-1]
+    before, saved, stand_ins = _side(step, "before"), _side(step, "after"), StandIns()
+    request = request._replace(upgrade=_options(saved)._replace(render=request.upgrade.render))
+    objects, context = scenario.inputs["objects"], scenario.inputs["context"]
+    if f": {NEXT_VERSION}" in scenario.name:
+        if request.upgrade.render is None or not charts_in(request.texts):
+            raise InvalidScenario("it upgrades a chart to itself, and these files are no chart", hint="give the chart")
+        objects = [one.obj for one in loaded_with(request, request.texts, stand_ins, all_hooks=False).manifests]
+        before = version_of_files(_read(request, stand_ins), request.upgrade, saved.provided)
+        after = _new_version(request, stand_ins, request.texts, saved.provided, next_version=True)
+    else:
+        after = _new_version(request, stand_ins, _texts(before.objects.values(), stand_ins), saved.provided)
+        _keep_secret_values(saved, after)
+    step = replace(step, args={**step.args, **upgrade_step(before, after).args})
+    context = [*context, *objects_to_assume([*objects, *filter(is_served, after.objects.values())], context)]
+    steps = (*scenario.steps[:index], step, *scenario.steps[index + 1 :])
+    return replace(scenario, steps=steps, inputs={**scenario.inputs, "objects": objects, "context": context})
+
+
+def in_current_cluster(scenario: Scenario, request: RunRequest) -> Scenario:
+    """Return a scenario of upgrades with the nodes, context and settings of a request."""
+    steps, objects = [step for step in scenario.steps if step.do == UPGRADE], scenario.inputs["objects"]
+    before, after = _side(steps[0], "before"), _side(steps[-1], "after")
+    coming = [obj for ident, obj in after.objects.items() if before.objects.get(ident) != obj and is_served(obj)]
+    nodes = request.cluster_nodes([*objects, *coming])
+    given = [one.obj for one in loaded_with(request, request.context, StandIns(), all_hooks=False).manifests]
+    context = {object_id(obj): obj for obj in (*scenario.inputs["context"], *nodes.objects, *given)}
+    around = [obj for ident, obj in context.items() if ident not in before.objects]
+    settings = request.settings if before.releases else replace(request.settings, load={})
+    declared = merge_properties(settings.declared(), request.properties) if before.releases else ()
+    custom = scenario.inputs.get("custom", ())
+    inputs = inputs_of(objects, around, settings, request.kubernetes, declared, custom, members_of(scenario))
+    return replace(scenario, topology=msgspec.to_builtins(nodes.topology), inputs=inputs)
+
+
+def _side(step: Step, name: str) -> Version:
+    return version_of(name, step.args.get(name, {}))
+
+
+def _texts(objects: Iterable[Obj], stand_ins: StandIns) -> list[Text]:
+    real = (stand_ins.revealed(obj) if is_secret(obj) else obj for obj in objects if is_served(obj))
+    return [Text(object_id(obj), msgspec.json.encode(obj)) for obj in real]
+
+
+def _read(request: RunRequest, stand_ins: StandIns) -> Loaded:
+    """Load the new version. What is missing by mistake would be pruned, so no mistake passes."""
+    loaded = loaded_with(request, request.texts, stand_ins)
+    for note in (note for note in loaded.notes if note.level == "error"):
+        raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
+    if not (loaded.manifests or loaded.custom):
+        raise InvalidScenario("the new version has no Kubernetes object", hint="give its paths, or YAML text")
+    return loaded
+
+
+def _new_version(
+    request: RunRequest, stand_ins: StandIns, old: Sequence[Text], provided: Sequence[str], next_version: bool = False
+) -> Version:
+    loaded = _read(request, stand_ins)
+    loaded = as_upgrade(request, loaded, old, next_version).loaded if old else loaded
+    gone = {text.name for text in old if text.name.startswith("Service/")} - {one.id for one in loaded.manifests}
+    return version_of_files(loaded, request.upgrade, provided, sorted(gone))
+
+
+def _options(version: Version, guesses: bool = False) -> UpgradeOptions:
+    """Return the options that a version was made with, as far as its files do not explain it."""
+    releases = version.releases
+    names = {one.deployer.removesuffix("-helm") if guesses or not one.guessed else "" for one in releases}
+    return UpgradeOptions(
+        deployer=names.pop() if len(names) == 1 else "",
+        prune=any(one.prune and not one.tool.helm and "Prune=true" not in one.options for one in releases),
+        wait=any(one.wait and one.deployer != "flux-helm" and "Wait=true" not in one.options for one in releases),
+    )
+
+
+def _keep_secret_values(saved: Version, now: Version) -> None:
+    """Give Secrets their saved stand-ins: nothing else tells which of their values differ from the old ones."""
+    for ident, obj in now.objects.items():
+        for part in ("data", "stringData") if is_secret(obj) else ():
+            values, was = as_mapping(obj.get(part)), as_mapping(saved.objects.get(ident, {}).get(part))
+            if values:
+                obj[part] = {key: was.get(key, value) for key, value in values.items()}
