@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from functools import partial
+from glob import glob
 from pathlib import Path
 
 import msgspec
@@ -17,16 +18,18 @@ from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import name_of
 from kchaos.engine.inputs.chart_values import hidden_sets
-from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace
+from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace, read_paths
+from kchaos.engine.inputs.revisions import GIT, checked_out
 from kchaos.engine.modes.statemachine.stores import store_of
 from kchaos.engine.pipeline import execute
 from kchaos.engine.preparation import NothingToRun, prepare
-from kchaos.engine.request import RunOutput, RunRequest
+from kchaos.engine.request import OldVersion, RunOutput, RunRequest, UpgradeOptions
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.saved_failure import FailureToSave, test_name_of, write
 from kchaos.engine.simulation.judging import built_in
+from kchaos.engine.simulation.scenario_checks import ONLY_SIMULATED, check_deployer, has_upgrade
 from kchaos.engine.simulation.session import run
 from kchaos.errors import InvalidScenario
 from kchaos.harness.budget import BudgetOption
@@ -36,6 +39,7 @@ from kchaos.harness.system.signals import handling_signals
 from kchaos.history.record import Run
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
+from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
 from kchaos.scenario import Scenario
 from kchaos.scenario import load as load_scenario
 from kchaos.testing.files import Files, Origin, display_path, stem_of
@@ -51,6 +55,8 @@ def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
     store = store_of(dict(args.store), dict(options.store), load_scenario(options.replay) if options.replay else None)
     if not store.real:
         store.faults(args.faults)  # says more than the campaign would about a fault of etcd
+    elif args.upgrade_from or args.deployer:
+        raise InvalidScenario(ONLY_SIMULATED, hint="leave out upgrade_from and deployer, or choose the store memory")
     folder = options.corpus / stem_of(place.name) / store.subfolder
     kept, problems = _saved_scenarios(folder, options)
     files = Files(place.folder, place.root)
@@ -93,7 +99,7 @@ def _concluded(
                     hint="its steps refer to something that is no longer in the manifests",
                 )
             problems.append(f"not replayed: {file}: {why}")
-        claims = {one.id: one.claim for one in built_in(result.members).values()}
+        claims = {one.id: one.claim for one in (*built_in(result.members).values(), *OF_UPGRADES.values())}
         claims |= {one.id: one.claim for one in result.properties}
         saved, more = _save(answer, result, folder, partial(case, claims=claims))
         where = {one.fingerprint: one.scenario for one in saved}
@@ -115,6 +121,7 @@ def _question(
     args: ChaosArgs, options: Options, place: Origin, files: Files, kept: list[CorpusEntry]
 ) -> tuple[RunRequest, Path | None]:
     check_namespace(args.namespace)
+    check_deployer(args.deployer)
     for_charts = [name for name in ("values", "sets") if getattr(args, name)]
     check_chart_options(for_charts, (files.find(one) for one in (*args.manifests, *args.context) if "\n" not in one))
     settings, config = files.settings(args.config, args.manifests)
@@ -136,11 +143,14 @@ def _question(
     budget = BudgetOption.of(options.budget) if options.budget is not None else BudgetOption(args.examples)
     texts, context = files.texts(args.manifests, helm), files.texts(args.context, helm, "context")
     sets = tuple(hidden_sets(args.sets, [*texts, *context]).values())
+    # The rehearsal repeats a saved upgrade. Its steps would not fit the campaign, which starts from the new version.
+    corpus = [one for one in kept if not has_upgrade(one.scenario)]
+    only_rehearse = options.replay is not None and not corpus
     question = RunRequest(
         texts=texts,
         context=context,
         settings=settings,
-        faults=args.faults,
+        faults="none" if only_rehearse else args.faults,
         cluster_nodes=partial(_nodes, choose),
         budget=budget._replace(level1=True),
         seed=args.seed if options.seed is None else options.seed,
@@ -148,13 +158,38 @@ def _question(
         kubernetes=version,
         namespace=args.namespace,
         command=f"python -m pytest '{place.name}'",
-        corpus=kept,
+        corpus=corpus,
         properties=args.properties,
-        only_corpus=options.replay is not None,
+        only_corpus=options.replay is not None and not only_rehearse,
         smaller=False,
         again=_replay_arguments(args, sets, files, config),
+        upgrade=UpgradeOptions(
+            _old_version(args, files, helm) if args.upgrade_from else None,
+            lambda upgrading: files.texts(args.manifests, helm._replace(upgrading=upgrading)),
+            args.deployer,
+        ),
     )
     return question, config
+
+
+def _old_version(args: ChaosArgs, files: Files, helm: HelmOptions) -> OldVersion:
+    """Read ``upgrade_from``. With a revision, the files of ``values`` are those of that revision too."""
+    old = args.upgrade_from
+    if len(old) > 1 or not old[0].startswith(GIT):
+        label = ", ".join("YAML text" if "\n" in one else one for one in old)
+        return OldVersion(label, files.texts(old, helm, "upgrade_from"))
+    if not (paths := _paths(files, args)):
+        raise InvalidScenario("YAML text has no old version in git", hint="give paths, or the old text")
+    with checked_out(old[0].removeprefix(GIT), paths[0]) as checkout:
+
+        def there(names: Sequence[str]) -> tuple[str, ...]:
+            moved = map(checkout.moved, names)
+            return tuple(one for one in moved if Path(one).exists() or glob(one, recursive=True))  # noqa: PTH207
+
+        helm = helm._replace(values=there(helm.values), exclude_in=Path(checkout.moved(str(helm.exclude_in))))
+        copy, top = f"{checkout.copy}/", f"{display_path(checkout.top)}/".removeprefix("./")
+        label = f"{old[0]} ({checkout.commit[:8]})"
+        return OldVersion(label, read_paths(there(paths), helm), lambda text: text.replace(copy, top))
 
 
 def _nodes(choose: Callable[[Sequence[Obj]], ClusterNodes], objects: Sequence[Obj]) -> ClusterNodes:

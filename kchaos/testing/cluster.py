@@ -7,6 +7,7 @@ once per session. Every action is recorded in a scenario, so that a failure can 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from os import PathLike, fspath
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
@@ -14,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 import msgspec
 
 from kchaos.check.property import Property, Severity, Violation
+from kchaos.engine.inputs.files import HelmOptions
 from kchaos.engine.modes.statemachine.memory_store import Store
 from kchaos.engine.modes.statemachine.stores import Choice, store_of
 from kchaos.engine.simulation.boot import System
@@ -21,6 +23,7 @@ from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.scenario_checks import scope_of, some_target
 from kchaos.engine.simulation.session import Session
 from kchaos.engine.story.sentences import story
+from kchaos.engine.upgrade.steps import next_step, request_for, wait_for
 from kchaos.errors import InvalidScenario
 from kchaos.harness.replay_command import replay_command
 from kchaos.harness.system.output import terminal_safe, write_atomically
@@ -45,7 +48,7 @@ from kchaos.testing.arguments import (
     why_false,
 )
 from kchaos.testing.cluster_setup import NODES, Images, Setup, boot_image, load_objects
-from kchaos.testing.files import Files, ObjectSource, display_path, stem_of
+from kchaos.testing.files import Files, ObjectSource, display_path, stem_of, texts_of
 from kchaos.testing.marks import FIXED_ON_ETCD, wrong_numbers, wrong_types
 
 if TYPE_CHECKING:
@@ -241,6 +244,18 @@ class SimulatedCluster:
             out.append(as_target(obj))
             self._request("apply", out[-1], object=obj)
         return out
+
+    @hide_frames
+    def upgrade(self, *new: ObjectSource, deployer: str = "", namespace: str = "default") -> None:
+        """Upgrade from the version that runs now, and wait until the deployer and the rollouts have ended.
+
+        ``new`` is as for :meth:`apply`, and ``deployer`` as for `kchaos run`. :meth:`judge` fails for what went wrong.
+        """
+        request = request_for(
+            partial(texts_of, self._files, new, namespace, "cluster.upgrade()"), HelmOptions(), deployer
+        )
+        session = self._running.session
+        wait_for(session, self._do(next_step(session.scenario, request._replace(namespace=namespace), self._stand_ins)))
 
     @hide_frames
     def patch(self, target: str, body: Mapping[str, Any]) -> None:

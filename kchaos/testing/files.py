@@ -84,7 +84,9 @@ class Files:
                 yield place if place.is_dir() else place.parent
 
 
-def texts_of(files: Files, what: Sequence[ObjectSource], namespace: str, method: str) -> list[Text]:
+def texts_of(
+    files: Files, what: Sequence[ObjectSource], namespace: str, method: str, helm: HelmOptions | None = None
+) -> list[Text]:
     """Return paths, YAML texts and dicts as texts. ``method`` names those that are no files. Raises InvalidScenario."""
     if not isinstance(namespace, str):
         raise InvalidScenario(f"namespace is {namespace!r}", hint="write a namespace's name")
@@ -92,7 +94,7 @@ def texts_of(files: Files, what: Sequence[ObjectSource], namespace: str, method:
     texts: list[Text] = []
     for index, one in enumerate(what):
         if isinstance(one, (str, PathLike)):
-            texts += files.texts([fspath(one)], name=f"{method}[{index}]")
+            texts += files.texts([fspath(one)], helm, name=f"{method}[{index}]")
         else:
             if not isinstance(one, Mapping | list | tuple):
                 raise InvalidScenario(

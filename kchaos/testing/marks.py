@@ -45,12 +45,16 @@ class ChaosArgs(NamedTuple):
     autoscale: str | None = None
     node_delay: str | float | None = None
     node_size: str | None = None
+    upgrade_from: tuple[str, ...] = ()
+    deployer: str = ""
     wrong: str = ""
     """Why the arguments are invalid, whatever the files contain; empty if they are valid."""
 
 
 def chaos(
     *manifests: str | PathLike[str],
+    upgrade_from: Strings = (),
+    deployer: str = "",
     faults: str | Sequence[str] | None = None,
     examples: int | None = None,
     seed: int = 0,
@@ -80,6 +84,7 @@ def chaos(
 
     - ``manifests``: YAML text, or paths, globs, folders, charts and kustomizations relative to the test file or
       rootdir.
+    - ``upgrade_from``: the old version, like ``manifests`` or as ``"git:REV"``; ``deployer``: who applies the new one.
     - ``faults``: names and groups from `kchaos faults`, as a list or with commas. None means all of level 1.
     - ``examples``: how many to run at least. Level 1 always runs in full; None adds some pairs and random scenarios.
     - ``nodes`` and ``zones``, or a ``topology`` file: the cluster's nodes.
@@ -99,10 +104,11 @@ def chaos(
     if any(callable(one) for one in manifests):
         raise TypeError('@chaos needs manifests: write @chaos("deploy/*.yaml")')
     wrong = wrong_types(
-        texts={"fail_on": fail_on, "namespace": namespace},
+        texts={"fail_on": fail_on, "namespace": namespace, "deployer": deployer},
         paths={"topology": topology, "config": config},
         lists={
             "manifests": manifests,
+            "upgrade_from": upgrade_from,
             "context": context,
             "values": values,
             "sets": sets,
@@ -143,6 +149,8 @@ def chaos(
         store=tuple(choice.items()),
         seconds=seconds,
         reruns=reruns,
+        upgrade_from=strings_of(upgrade_from),
+        deployer=deployer,
     )
     if wrong := _wrong(args) or _wrong_for_store(args):
         return mark(ChaosArgs((), wrong=wrong))

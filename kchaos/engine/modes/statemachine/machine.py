@@ -10,7 +10,7 @@ import math
 import sys
 import unittest
 from collections.abc import Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, cast
 
 from hypothesis import reject
@@ -29,10 +29,12 @@ from hypothesis.stateful import invariant as after_each_rule
 
 from kchaos.check.property import Property, Violation
 from kchaos.engine.inputs.decorators import eventually, invariant
-from kchaos.engine.modes.statemachine.definition import MachineBase, definition_of
+from kchaos.engine.inputs.files import HelmOptions
+from kchaos.engine.modes.statemachine.definition import MachineBase, definition_of, texts_of
 from kchaos.engine.modes.statemachine.failure import Broken, Undecided, type_for
 from kchaos.engine.modes.statemachine.search import explore
 from kchaos.engine.simulation.cluster_view import ClusterView
+from kchaos.engine.upgrade.steps import next_step, request_for, wait_for
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.faults.catalog import faults_with
@@ -153,6 +155,13 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
         self._effects_end_s = math.ceil(self.t + AFTER_EFFECT_S)
         self.sleep(PACE_S)
         return index
+
+    def upgrade(self, *new: str, deployer: str = "") -> None:
+        """Upgrade to a version, given as ``manifests`` are, and wait until the deployer and the rollouts have ended."""
+        request = request_for(partial(texts_of, new, self._subject.folder, "upgrade()"), HelmOptions(), deployer)
+        step = next_step(self._session.scenario, request, self._subject.stand_ins)
+        wait_for(self._session, self.do(step.do, **step.args))
+        self._effects_end_s = math.ceil(self.t + AFTER_EFFECT_S)
 
     def undo(self, index: int) -> None:
         """Undo a step and let a moment pass. Do nothing if it is already undone."""

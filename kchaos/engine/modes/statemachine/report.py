@@ -11,6 +11,7 @@ from kchaos.check.property import Property, Violation
 from kchaos.engine.campaign.examples import describe_step
 from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
 from kchaos.engine.results.saved_failure import FailureToSave, short_fingerprint, test_name_of
+from kchaos.engine.simulation.scenario_checks import has_upgrade
 from kchaos.scenario import Scenario
 
 SUFFIX = ".scenario.json"
@@ -34,7 +35,8 @@ def to_save(
     importable = file is not None and "." not in machine.__qualname__
     name = file_of(prop, violation)
     manifests = [machine.manifests] if isinstance(machine.manifests, str) else machine.manifests
-    written = () if any("\n" in one for one in manifests) else tuple(str(subject.folder / one) for one in manifests)
+    as_saved = has_upgrade(scenario) or any("\n" in one for one in manifests)  # the class names only the old version
+    written = () if as_saved else tuple(str(subject.folder / one) for one in manifests)
     case = FailureToSave(
         who=current_test(subject.name),
         scenario=scenario,
