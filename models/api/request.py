@@ -123,7 +123,9 @@ class Request:
     name: str = ""
     subresource: str = ""
     body: Any = None
-    options: RequestOptions = field(default_factory=cast("type[RequestOptions]", dict))  # calling the TypedDict is slower
+    options: RequestOptions = field(
+        default_factory=cast("type[RequestOptions]", dict)
+    )  # calling the TypedDict is slower
     identity: Identity = USER
     credential: Any = AS_CONNECTED
     impersonate: Impersonation | None = None
