@@ -16,7 +16,7 @@ from kchaos.models.api.ids import given_name, given_namespace, object_id
 from kchaos.models.api.pods import is_true
 from kchaos.models.api.request import Request, RequestOptions
 from kchaos.models.api.resources import plural_of
-from kchaos.models.api.tree import Obj, drop, get
+from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.api.workloads import ROLLED, workload_id
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.deploy import phases as plans
@@ -26,8 +26,10 @@ from kchaos.models.deploy.readiness import lacking, needed_id, stored, unhealthy
 from kchaos.models.deploy.release import DEFINITION, Release, Version, Way, definition_of, flux_setting, is_served
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
 
-QUIET_S, STILL_S, LONGEST_S = 20.0, 330.0, 1500.0
-"""A wait is in vain once nothing is scheduled, or nothing has changed, for so long; and at the latest."""
+QUIET_S, STILL_S, LONGEST_S = 330.0, 1020.0, 2700.0
+"""A wait is in vain once nothing was scheduled, or nothing has changed, for so long; and at the latest. The first is
+longer than a kubelet's back-off, the second than a controller's."""
+SOON_S = 20.0
 NOT_OWNED = "it exists, and cannot be imported into the current release: invalid ownership metadata"
 NO_DEFINITION = "no matches for its kind: ensure CRDs are installed first"
 ATTEMPTS = 8
@@ -248,6 +250,8 @@ class Deployment:
             wanted = server_side(old, wanted, live, tool.forces_conflicts)
         elif live is not None:
             wanted = three_way(old or {}, wanted, live)
+        for path in release.ignored(obj) if live is not None else ():
+            wanted = wanted if (value := get(live, *path)) is None else put(wanted, value, *path)
         if wanted != live:
             space = given_namespace(obj)
             if space and self._lookup("namespaces", space) is None:  # as with --create-namespace
@@ -320,13 +324,13 @@ class Deployment:
         cluster, began_s = self._cluster, self._rt.now()
         while not done():
             waited_s = self._rt.now() - began_s
-            if waited_s >= LONGEST_S or (waited_s >= QUIET_S and (cluster.quiet(QUIET_S) or cluster.still(STILL_S))):
+            if waited_s >= LONGEST_S or (waited_s >= SOON_S and (cluster.quiet(QUIET_S) or cluster.still(STILL_S))):
                 return False
             await self._pause()
         return True
 
     async def _pause(self) -> None:
-        await self._rt.sleep(4.0 if self._cluster.still(QUIET_S) else 0.5, background=True)
+        await self._rt.sleep(SOON_S if self._cluster.still(SOON_S) else 0.5)
         if self._stopped:
             raise _Stopped
 

@@ -6,8 +6,7 @@ from typing import Any
 
 from kchaos.models.api.defaults import default_object
 from kchaos.models.api.gotypes import Field, members, struct_of
-from kchaos.models.api.patch_strategic import without_nulls
-from kchaos.models.api.tree import Obj, as_mapping, drop, get, put
+from kchaos.models.api.tree import Obj, as_mapping, drop, get, put, without_nulls
 from kchaos.models.api.wire import normalise
 from kchaos.models.fields.entries import entries_of, with_entries
 from kchaos.models.fields.manager import FieldManager

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import cached_property
 from typing import Any, Literal, NamedTuple
 
 import msgspec
 
 from kchaos.errors import InvalidScenario
-from kchaos.models.api.ids import object_id
+from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj, as_mapping, get
 from kchaos.scenario import wrong
@@ -66,6 +67,10 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
             return option in self.options or flux_setting(obj, "force") == "enabled"
         return self.deployer == "argo-cd" and option in (*self.options, *listed(obj, "argocd.argoproj.io/sync-options"))
 
+    def ignored(self, obj: Obj) -> list[list[str]]:
+        """Return the paths of the fields that a sync leaves as they are."""
+        return ignored_fields(self.options, obj) if self.deployer == "argo-cd" else []
+
     def keeps(self, obj: Obj) -> bool:
         """Return whether an object is exempt from pruning. To Argo CD, helm's ``keep`` is only about uninstalling."""
         if self.tool.helm:
@@ -104,6 +109,16 @@ def version_of(name: str, tree: Any) -> Version:
         if not typed or not isinstance(obj.get("metadata"), dict):
             raise InvalidScenario(f"args.{name} has an object without apiVersion, kind or metadata", hint=hint)
     return found
+
+
+def ignored_fields(options: Sequence[str], obj: Obj) -> list[list[str]]:
+    """Return the paths in an object that options such as ``Ignore=Secret/db/data/password`` name."""
+    found = (option.removeprefix("Ignore=").split("/") for option in options if option.startswith("Ignore="))
+    return [
+        [key.replace("~1", "/") for key in path]
+        for kind, name, *path in (parts for parts in found if len(parts) > 2)
+        if kind in ("*", obj["kind"]) and name in ("", given_name(obj))
+    ]
 
 
 def is_served(obj: Obj) -> bool:

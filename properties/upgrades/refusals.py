@@ -32,8 +32,8 @@ _ADVICE = (
         "keep {field} as it was, or run `kubectl delete statefulset {name} --cascade=orphan` just before the upgrade. "
         "Existing claims do not follow a changed template",
     ),
-    ("spec.selector", "keep the selector as it was, and put new labels into the pod template only. Else give the "
-     "{kind} a new name"),
+    ("spec.selector", "keep the selector as it was, and put new labels into the pod template only, under other keys. "
+     "Else give the {kind} a new name"),
     ("^PersistentVolume", "keep {field} as it was, or copy the data to a new claim"),
     ("immutable|cannot change|may not change", "keep {field} as it was, or " + _RECREATE),
 )  # fmt: skip

@@ -47,7 +47,8 @@ def test_each_application_is_run_as_if_alone(tmp_path: Path, cli: Cli) -> None:
             f | {"replay": ""} for f in one["result"]["findings"]
         ]
         assert Path(one["folder"], "result.json").is_file()
-    assert "3 applications: 1 failed, 1 broken, 1 passed" in cli("report", ".kchaos/apps/result.json")[1]
+    page = Path(cli("report", ".kchaos/apps/result.json")[1].strip())
+    assert "1 failed, 1 broken, 1 passed" in page.read_text(encoding="utf-8")
 
 
 def test_a_folder_without_an_application_is_named(tmp_path: Path) -> None:

@@ -144,7 +144,7 @@ def test_the_inputs_for_the_comment(job):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("event", ["push"])
+@pytest.mark.parametrize("event", ["push", "request"])
 def test_a_real_run_writes_what_the_recipe_hands_on(job, event):
     job.clone()
     if event == "push":

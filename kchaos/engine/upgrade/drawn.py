@@ -10,7 +10,7 @@ from kchaos.models.api.tree import leaves
 from kchaos.models.datastores.detect import UNKNOWN, Lifetime, store
 from kchaos.models.deploy.phases import HELM_HOOK
 from kchaos.models.deploy.readiness import needed_id
-from kchaos.models.deploy.release import annotation
+from kchaos.models.deploy.release import annotation, ignored_fields
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.pod_templates import needs_of, pods_of
@@ -34,6 +34,8 @@ def drawn_notes(loaded: Loaded, drawn: Mapping[str, list[str]], by_helm: bool) -
     """Yield a note for each Secret and ConfigMap whose content is drawn. A drawn annotation is on purpose."""
     for one in loaded.manifests:
         fields = [path for path in drawn.get(one.id, ()) if path.startswith(("data.", "stringData."))]
+        ignored = tuple(map(".".join, ignored_fields(one.deployed.options if one.deployed else (), one.obj)))
+        fields = [path for path in fields if not path.replace("stringData.", "data.", 1).startswith(ignored)]
         hook = annotation(one.obj, HELM_HOOK)
         if not fields or (hook and by_helm and "upgrade" not in hook):
             continue

@@ -19,7 +19,7 @@ from kchaos.engine.inputs.property_rules import merge_properties
 from kchaos.engine.preparation import InputNotes, assemble
 from kchaos.engine.request import OldVersion, Prepared, RunRequest
 from kchaos.engine.results.upgrade import UpgradeResult
-from kchaos.engine.simulation.boot import System
+from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.engine.upgrade.known import OldFindings
 from kchaos.engine.upgrade.sides import as_upgrade, charts_in, loaded_with, with_hooks
@@ -102,7 +102,8 @@ def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provid
     others = [one.obj for one in prepared.loaded.manifests if one.id in provided]
     context = [obj for obj in (*prepared.system.context, *others) if object_id(obj) not in version.objects]
     inputs = inputs_of([], context, replace(request.settings, load={}), request.kubernetes, declared=())
-    trials = _trials(request, build(msgspec.to_builtins(prepared.system.topology), inputs), Version(), version)
+    empty = build(msgspec.to_builtins(prepared.system.topology), inputs)
+    trials = Trials(Variants(empty, None, request.seed), request.seed, empty.topology.masters, Version(), version)
     trials.suppose()
     found = _explained(request, trials, whole, _OF_AN_INSTALL)
     # The campaign's own install has shown the other refusals.
@@ -113,7 +114,7 @@ def _to_itself(request: RunRequest, new: Prepared, whole: Loaded, provided: Coll
     """Upgrade the charts whose sources are at hand to a higher version of themselves."""
     if request.upgrade.render is None or not any(text.sources for text in charts_in(request.texts)):
         return Rehearsed()
-    rendered = as_upgrade(request, whole, request.texts, next_version=True)
+    rendered = as_upgrade(request, whole, request.texts, next_version=True, booted=new.booted)
     before, after = (version_of_files(side, request.upgrade, provided) for side in (whole, rendered.loaded))
     if before == after and all(len(phases(release, "upgrade")) == 1 for release in after.releases):
         return Rehearsed(notes=rendered.notes)
@@ -140,7 +141,9 @@ def _from_old(request: RunRequest, given: OldVersion, new: Prepared, whole: Load
         raise InvalidScenario(
             f"the old version ({given.label}) does not install: {error.message}", hint=hint
         ) from error
-    old_whole, rendered = with_hooks(request, given.texts, loaded), as_upgrade(request, whole, given.texts)
+    old_whole, system = with_hooks(request, given.texts, loaded), _system(request, old, whole)
+    booted = old.booted if system.digest == old.system.digest else boot(system, request.seed)
+    rendered = as_upgrade(request, whole, given.texts, booted=booted)
     absent = {object_id(one.obj): one for one in old.booted.refused}
     borrowed = {text.name for text in given.texts if text.only is not None}
     provided |= {one.id for one in loaded.manifests if one.input in borrowed}
@@ -154,7 +157,7 @@ def _from_old(request: RunRequest, given: OldVersion, new: Prepared, whole: Load
     gone = [ident for ident in services if all(one.id != ident for one in rendered.loaded.manifests)]
     before = version_of_files(old_whole, request.upgrade, {*absent, *(provided & _ids(whole, new.context))})
     after = version_of_files(rendered.loaded, request.upgrade, provided, gone)
-    trials = _trials(request, _system(request, old, before, after), before, after)
+    trials = Trials(Variants(system, booted, request.seed), request.seed, system.topology.masters, before, after)
     trials.suppose()
     trials.disturb()
     found = _explained(request, trials, rendered.loaded, (*rules.BY_ID, *(one.id for one in new.system.properties)))
@@ -183,22 +186,19 @@ def _refuse_unread(given: OldVersion, loaded: Loaded) -> None:
         raise InvalidScenario(message, hint="give another --from, or run it without")
 
 
-def _system(request: RunRequest, old: Prepared, before: Version, after: Version) -> System:
+def _system(request: RunRequest, old: Prepared, new: Loaded) -> System:
     """Return the old version in a cluster that has the nodes and classes for both."""
     objects = [one.obj for one in old.loaded.manifests]
-    coming = [obj for ident, obj in after.objects.items() if before.objects.get(ident) != obj and is_served(obj)]
+    was = {one.id: one.obj for one in old.loaded.manifests}
+    coming = [one.obj for one in new.manifests if was.get(one.id) != one.obj and is_served(one.obj)]
     nodes = request.cluster_nodes([*objects, *coming])
     custom = [one.obj for one in (*old.loaded.custom, *old.context.custom)]
     around = [*nodes.objects, *keda_autoscalers(custom), *(one.obj for one in old.context.manifests)]
     around += objects_to_assume([*objects, *coming], around)
-    context = {object_id(obj): obj for obj in around if object_id(obj) not in _ids(old.loaded)}
+    context = {object_id(obj): obj for obj in around if object_id(obj) not in was}
     declared = merge_properties(request.settings.declared(), request.properties)
     inputs = inputs_of(objects, list(context.values()), request.settings, request.kubernetes, declared, custom)
     return build(msgspec.to_builtins(nodes.topology), inputs)
-
-
-def _trials(request: RunRequest, system: System, before: Version, after: Version) -> Trials:
-    return Trials(Variants(system, None, request.seed), request.seed, system.topology.masters, before, after)
 
 
 def _explained(request: RunRequest, trials: Trials, loaded: Loaded, ids: Collection[str]) -> Rehearsed:

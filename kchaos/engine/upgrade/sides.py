@@ -8,12 +8,16 @@ from typing import NamedTuple
 
 from kchaos.engine.inputs.deploy.units import Upgrading
 from kchaos.engine.request import RunRequest
+from kchaos.engine.simulation.boot import Boot
 from kchaos.engine.upgrade.drawn import differences, drawn_notes
 from kchaos.errors import InvalidScenario
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Loaded, Text, load
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.stand_ins import StandIns
+
+_FILLED_IN = ("persistentvolumeclaims", "services")
 
 
 class Rendered(NamedTuple):
@@ -39,8 +43,13 @@ def charts_in(texts: Sequence[Text]) -> list[Text]:
     return [text for text in texts if text.data and "/templates/" in text.name and text.commands]
 
 
-def as_upgrade(request: RunRequest, new: Loaded, old: Sequence[Text], next_version: bool = False) -> Rendered:
-    """Render the new version again over ``old``, and once more if values may be drawn."""
+def as_upgrade(
+    request: RunRequest, new: Loaded, old: Sequence[Text], next_version: bool = False, booted: Boot | None = None
+) -> Rendered:
+    """Render the new version again over ``old``, and once more if values may be drawn.
+
+    From ``booted``, ``lookup`` learns what the cluster has filled in: a claim's volume, a Service's address.
+    """
     charts, render = charts_in(request.texts), request.upgrade.render
     if not charts or render is None:
         return Rendered(new)
@@ -49,7 +58,10 @@ def as_upgrade(request: RunRequest, new: Loaded, old: Sequence[Text], next_versi
 
     @cache
     def installed() -> Sequence[Obj]:
-        return [one.obj for one in load(old, request.namespace, request.kubernetes, redacted=False).manifests]
+        tables = booted.image.store.tables if booted is not None else {}
+        stored = {object_id(obj): obj for name in _FILLED_IN for obj in tables.get(name, {}).values()}
+        manifests = load(old, request.namespace, request.kubernetes, redacted=False).manifests
+        return list(({one.id: one.obj for one in manifests} | stored).values())
 
     def rendered(render: Callable[[Upgrading], list[Text]]) -> Loaded:
         texts = render(Upgrading(installed, by_helm, next_version))

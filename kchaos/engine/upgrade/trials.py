@@ -20,7 +20,7 @@ from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.properties.upgrades.declared import BY_ID
 from kchaos.scenario import At, Budget, Scenario, Step
 
-CHAOS_S = 4000.0
+CHAOS_S = 12000.0
 """Time for two runs of the deployers that both wait in vain."""
 LOST_S = 120.0
 """How long the node is lost: until it is noticed, and some more."""
@@ -130,5 +130,6 @@ class Trials:
         lost = {f"Service/{service}": count for service, count in plain.figures.lost.items()}
         for one in (one for ident, one in plain.violations if ident in BY_ID):
             lost[one.object] = max(lost.get(one.object, 0.0), one.figures.get("lost_requests", 0.0))
-        seconds = self._marks[-1].t - self._began_s
+        writes = (one.t for one in self.run.entries if isinstance(one, Write) and one.resource != "nodes")
+        seconds = max((t - self._began_s for t in writes if self._began_s <= t <= self._marks[-1].t), default=0.0)
         return Cost(len(list(self._replaced_pods())), round(seconds, 1), round(sum(lost.values()), 1))
