@@ -8,8 +8,6 @@ from kchaos.models.api.defaults import default_object
 from kchaos.models.api.gotypes import Field, members, struct_of
 from kchaos.models.api.tree import Obj, as_mapping, drop, get, put, without_nulls
 from kchaos.models.api.wire import normalise
-from kchaos.models.fields.entries import entries_of, with_entries
-from kchaos.models.fields.manager import FieldManager
 from kchaos.models.openapi.builtin import builtin_kinds
 
 _NEVER = "1970-01-01T00:00:00Z"
@@ -58,6 +56,9 @@ def server_side(old: Obj | None, new: Obj, live: Obj | None, force: bool) -> Obj
     A simulation keeps no managedFields, so they are worked out: the deployer owns what it last applied, but for
     replicas that an autoscaler has changed since.
     """
+    from kchaos.models.fields.entries import entries_of, with_entries  # most runs need not load them
+    from kchaos.models.fields.manager import FieldManager
+
     kinds = (kind for kind in builtin_kinds() if kind.resource.kind == new["kind"])
     manager = FieldManager(next(kind for kind in kinds if kind.api_version == new["apiVersion"]))
     if live is None or live["apiVersion"] != new["apiVersion"]:

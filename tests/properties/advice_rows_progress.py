@@ -155,6 +155,20 @@ PROGRESS_ROWS = (
         ROLLOUT,
     ),
     row(
+        "two daemons on a node",
+        "KC204",
+        *(
+            app(
+                "DaemonSet",
+                None,
+                {"ports": [{"containerPort": 80, "hostPort": 80}]},
+                updateStrategy={"rollingUpdate": sizes},
+            )
+            for sizes in ({"maxSurge": 1, "maxUnavailable": 0}, {"maxSurge": 0, "maxUnavailable": 1})
+        ),
+        Step(do="rollout", args={"target": "DaemonSet/default/web"}),
+    ),
+    row(
         "rollout with ReadWriteOnce",
         "KC204",
         [claim(), app(replicas=1, pod=mounted())],

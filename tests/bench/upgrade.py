@@ -1,0 +1,40 @@
+"""What --from adds to a run."""
+
+from __future__ import annotations
+
+import tempfile
+from pathlib import Path
+
+from kchaos.models.api.tree import put
+from tests.bench.command import python
+from tests.bench.figure import Figure
+from tests.engine.campaign.wide_applications import plain, text_of
+from tests.support import ROOT
+
+
+def upgrades() -> list[Figure]:
+    """One workload of twenty changes; and one application of a hundred."""
+    with tempfile.TemporaryDirectory() as folder:
+
+        def cpu_s(*arguments: str) -> float:
+            options = ("--corpus=none", "-j1", "-ojson", f"--out={folder}/out")
+            return python(ROOT, ("-m", "kchaos", "run", *arguments, *options)).cpu_s
+
+        for side in ("old", "new"):
+            _write(Path(folder, "one", side), 20, side == "new")
+            for number in range(100):
+                _write(Path(folder, "many", side, f"app-{number}"), 2, (side, number) == ("new", 0))
+        one = cpu_s(f"{folder}/one/new", f"--from={folder}/one/old") / cpu_s(f"{folder}/one/new")
+        alone = cpu_s(f"{folder}/many/new/app-0", f"--from={folder}/many/old/app-0")
+        others = cpu_s("--all", f"{folder}/many/new", f"--from={folder}/many/old") - alone
+    return [
+        Figure("CPU with --from / without, one of 20 workloads changed", one, 1.5, ""),
+        Figure("CPU for 99 unchanged applications / for the changed one", others / alone, None, ""),
+    ]
+
+
+def _write(folder: Path, workloads: int, changed: bool) -> None:
+    first, *others = plain(workloads)
+    first = put(first, {"release": "2"}, "spec", "template", "metadata", "annotations") if changed else first
+    folder.mkdir(parents=True)
+    (folder / "app.yaml").write_text(text_of([first, *others]), encoding="utf-8")
