@@ -38,6 +38,7 @@ class _Gap:
     since_s: float
     share: float = 0.0
     lost_s: float = 0.0
+    first_s: float = 0.0
 
 
 class Requests(DuringUpgrade):
@@ -59,6 +60,7 @@ class Requests(DuringUpgrade):
         """Add the time since the last write, for which the view holds."""
         for ident, gap in self._gaps.items():
             gap.share = self._failing(ident, gap.cause)
+            gap.first_s = gap.first_s if gap.lost_s else gap.since_s
             gap.lost_s, gap.since_s = gap.lost_s + gap.share * (t - gap.since_s), t
 
     def _failing(self, ident: str, cause: _Cause) -> float:
@@ -85,13 +87,11 @@ class Requests(DuringUpgrade):
             }
         elif mark.data["state"] == "settled":
             self._measure(mark.t)
-            yield from (
-                self._lost(mark.t, ident, gap) for ident, gap in self._gaps.items() if gap.share or gap.lost_s >= 1
-            )
+            yield from (self._lost(ident, gap) for ident, gap in self._gaps.items() if gap.share or gap.lost_s >= 1)
             yield from self._names(mark.t)
             self._gaps = {}
 
-    def _lost(self, t: float, ident: str, gap: _Gap) -> Violation:
+    def _lost(self, ident: str, gap: _Gap) -> Violation:
         service, cause = self.before.objects[ident], gap.cause
         lost = round(gap.lost_s * self.context.settings.get("rates", {}).get(ident.partition("/")[2], RATE), 1)
         effect = "its requests fail from then on" if gap.share else f"about {lost:.0f} requests are lost"
@@ -99,7 +99,7 @@ class Requests(DuringUpgrade):
         minor = get(service, "spec", "clusterIP") == "None" or all(map(_stops, _behind(service, self.before)))
         figures = {"field": cause.field, "lost_requests": lost, "unbounded": bool(gap.share)}
         summary = f"{cause.words}: {effect}"
-        return self.violation(t, ident, summary, cause.advice, bool(gap.share) or not minor, "", **figures)
+        return self.violation(gap.first_s, ident, summary, cause.advice, bool(gap.share) or not minor, "", **figures)
 
     def _names(self, t: float) -> Iterator[Violation]:
         """Report the Services that are pruned while pods call them."""

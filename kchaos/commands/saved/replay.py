@@ -29,6 +29,7 @@ from kchaos.commands.saved.file_types import (
     type_of,
 )
 from kchaos.commands.saved.report import read_any_result
+from kchaos.commands.saved.rules import print_property, print_rule
 from kchaos.commands.shared.application import application
 from kchaos.commands.shared.extras import require_extra
 from kchaos.commands.shared.log_store import log_store
@@ -58,17 +59,10 @@ from kchaos.history.record import load as load_run
 from kchaos.models.faults.etcd import etcd_catalog
 from kchaos.models.faults.objects import as_target
 from kchaos.models.faults.upgrade import UPGRADE
-from kchaos.models.manifests.notes import BY_ID, Note
+from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.stand_ins import StandIns
-from kchaos.properties.catalog import CATALOG
-from kchaos.properties.clusters.declared import BY_ID as OF_CLUSTERS
-from kchaos.properties.etcd import ETCD
-from kchaos.properties.etcd.auth import GRANTED
-from kchaos.properties.model_checks import OF_SIMULATED_ETCD, downgrade_model_bugs
-from kchaos.properties.operator.declared import ORACLES
-from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
+from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.properties.user.declared import property_of, undecided
-from kchaos.reports.rules import ON_ETCD
 from kchaos.reports.terminal import show
 from kchaos.scenario import CLUSTERS, RAFT, At, Scenario
 from kchaos.scenario import load as load_scenario
@@ -398,10 +392,10 @@ def _names(steps: Sequence[Mapping[str, Any]]) -> str:
 def explain(what: str) -> int:
     """Describe a rule, or show what happened in a saved scenario, run or result."""
     if re.fullmatch(r"(?i)kc\d{3}", what):
-        return _rule(what.upper())
+        return print_rule(what.upper())
     declared = next((one for one in user_properties(None) if one.id == what), None) if not Path(what).exists() else None
     if declared is not None:
-        _print_property(property_of(declared))
+        print_property(property_of(declared))
         return 0
     path = Path(what)
     reject_special_file(path)
@@ -473,29 +467,3 @@ def _story(path: Path, on_etcd: bool) -> int:
             terminal_safe(f"{_CLOCK} `kchaos etcd check {shlex.quote(str(path))}` checks the API servers' answers.")
         )
     return 0
-
-
-def _print_property(prop: Property) -> None:
-    safety = "safety: checked over the whole history" if prop.id in ETCD else "safety: checked at every event"
-    safety = "safety: checked on the simulated etcd" if prop.id in OF_SIMULATED_ETCD else safety
-    safety = "safety: checked by `kchaos etcd auth`, and on the simulated etcd" if prop is GRANTED else safety
-    kind = "liveness: checked after healing" if prop.liveness else safety
-    kind += f"; guaranteed {prop.guarantee.value}" if not prop.file else ""
-    kind = "checked by `kchaos operator`" if prop.id in ORACLES else kind
-    kind = "checked by `kchaos run --clusters`" if prop.id in OF_CLUSTERS else kind
-    kind = "checked in an install or an upgrade, as by `kchaos run --from`" if prop.id in OF_UPGRADES else kind
-    click.echo(terminal_safe(f"{prop.id} {prop.name}\n\n{prop.claim}\n\n{kind}\nsource: {prop.source}"))
-
-
-def _rule(ident: str) -> int:
-    from kchaos.properties.raft.alone import SIMULATED
-
-    prop = {GRANTED.id: GRANTED, **SIMULATED, **OF_CLUSTERS, **OF_UPGRADES, **ORACLES, **ON_ETCD, **CATALOG}.get(ident)
-    if prop is not None:
-        _print_property(prop)
-        return 0
-    rule = BY_ID.get(ident)
-    if rule is not None:
-        click.echo(f"{rule.id} {rule.name}\n\n{rule.claim}\n\nsource: {rule.source}")
-        return 0
-    raise InvalidScenario(f"no rule {ident}", hint="`kchaos properties` lists them")

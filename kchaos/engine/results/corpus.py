@@ -20,7 +20,7 @@ from kchaos.engine.campaign.examples import Case, CaseKind, Example
 from kchaos.engine.results.baseline import is_from_level1
 from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import System
-from kchaos.engine.simulation.scenario_checks import check_steps
+from kchaos.engine.simulation.scenario_checks import check_steps, has_upgrade
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.scenario import CLUSTERS, Scenario
@@ -61,6 +61,9 @@ def cases(kept: Sequence[CorpusEntry], system: System) -> tuple[list[Case], dict
     for one in kept:
         if one.scenario.system == CLUSTERS:
             skipped[one.file] = "it is a scenario of several clusters, which only `kchaos run --clusters` tries"
+            continue
+        if has_upgrade(one.scenario):
+            skipped[one.file] = "it starts from an old version; `kchaos replay --with` tries it on the current files"
             continue
         try:
             check_steps(one.scenario.steps, system)
