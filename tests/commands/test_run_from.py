@@ -120,3 +120,10 @@ def test_an_old_version_that_does_not_render(cli, repository):
     save("chart/templates", [web()])
     code, _, err = cli("run", "chart", "--from", "git:HEAD")
     assert code == 2 and "does not render" in err and "run it without" in err and "kchaos-old" not in err
+
+
+def test_an_error_leaves_no_earlier_report_but_the_baseline(cli, repository):
+    options = ("apps/shop", *QUICK, "-o", "json,md")
+    assert cli("run", *options)[0] == 0
+    assert cli("run", *options, "--from", "git:nothing", "--baseline", ".kchaos/shop/result.json")[0] == 2
+    assert [file.name for file in Path(".kchaos/shop").iterdir()] == ["result.json"]

@@ -8,8 +8,19 @@ from pathlib import Path
 from rich.console import Console
 
 from kchaos.commands.run.checks import check_options, needs_one_run
-from kchaos.commands.run.files import check_writable
-from kchaos.commands.run.one import Job, Stopped, own_files, pool_of, read_job, save, search, show, with_news
+from kchaos.commands.run.files import check_writable, removing_stale
+from kchaos.commands.run.one import (
+    Job,
+    Stopped,
+    output_folder,
+    own_files,
+    pool_of,
+    read_job,
+    save,
+    search,
+    show,
+    with_news,
+)
 from kchaos.commands.shared.application import reading_of
 from kchaos.commands.shared.dashboard import published
 from kchaos.commands.shared.option_values import RunOptions
@@ -17,6 +28,7 @@ from kchaos.engine.inputs.applications import find_applications
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.harness.system.output import FOLDER, output_name
 from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
+from kchaos.reports.formats import FORMATS, parse
 
 
 def run(options: RunOptions) -> int:
@@ -26,6 +38,12 @@ def run(options: RunOptions) -> int:
         from kchaos.commands.run.watch import watch
 
         return watch(options)
+    reports = [output_folder(options) / FORMATS[name].file for name in parse(options.formats)]
+    with removing_stale(reports, keep=options.baseline):
+        return _run(options)
+
+
+def _run(options: RunOptions) -> int:
     if options.repository:
         from kchaos.commands.run.all import run_all
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
@@ -22,6 +23,28 @@ def check_writable(folder: Path, errors: Console) -> bool:
     if why := unwritable(folder):
         warn(errors, f"can't write to {folder}: {why}; reports and replays will go to a temporary folder")
     return not why
+
+
+@contextmanager
+def removing_stale(reports: Sequence[Path], keep: Path | None) -> Iterator[None]:
+    """If a run ends without a result, remove the earlier reports that it would have replaced: they look current."""
+    earlier = {file: _identity(file) for file in reports}
+    try:
+        yield
+    except BaseException:
+        for file, identity in earlier.items():
+            if identity is not None and identity == _identity(file) != (keep and _identity(keep)):
+                with suppress(OSError):  # the run's own error matters more
+                    file.unlink()
+        raise
+
+
+def _identity(file: Path) -> tuple[int, int] | None:
+    try:
+        found = file.stat()
+    except (OSError, ValueError):
+        return None
+    return found.st_ino, found.st_mtime_ns
 
 
 def corpus_folder(option: str | None, paths: tuple[str, ...]) -> Path | None:

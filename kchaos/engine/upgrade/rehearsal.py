@@ -151,7 +151,9 @@ def _from_old(request: RunRequest, given: OldVersion, new: Prepared, whole: Load
         provided |= {one.id for one in old_whole.manifests} - {one.id for one in rendered.loaded.manifests}
         remarks.append(f"nothing is pruned, because a part of the new version is not known ({unread})")
     if unread := _unread(loaded):
-        remarks.append(f"a part of the old version is not known, so its objects count as new ({given.shown(unread)})")
+        remarks.append(
+            f"a part of the old version is not known, so its objects count as new ({_as_old(given, unread)})"
+        )
     remarks += [f"the old {label(one.obj)} does not install, so it counts as new" for one in list(absent.values())[:3]]
     services = [one.id for one in loaded.manifests if one.obj["kind"] == "Service"]
     gone = [ident for ident in services if all(one.id != ident for one in rendered.loaded.manifests)]
@@ -161,13 +163,15 @@ def _from_old(request: RunRequest, given: OldVersion, new: Prepared, whole: Load
     trials.suppose()
     trials.disturb()
     found = _explained(request, trials, rendered.loaded, (*rules.BY_ID, *(one.id for one in new.system.properties)))
-    # What is gone is shown in the old files, unless they are only a copy from git.
-    files = {
-        one.id: one.file if one.file.startswith(given.label) else given.shown(one.file) for one in old_whole.manifests
-    }
+    files = {one.id: _as_old(given, one.file) for one in old_whole.manifests}  # for what is gone
     findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
     result = _result(given.label, before, after, trials, remarks)
     return found._replace(findings=findings, notes=rendered.notes, result=result, old=old)
+
+
+def _as_old(given: OldVersion, place: str) -> str:
+    """Return a place in the old files as it is, unless they are only a copy from git."""
+    return place if place.startswith(given.label) else given.shown(place)
 
 
 def _ids(*sides: Loaded) -> set[str]:
@@ -182,7 +186,7 @@ def _unread(loaded: Loaded) -> str:
 
 def _refuse_unread(given: OldVersion, loaded: Loaded) -> None:
     if unread := _unread(loaded):
-        message = f"the old version ({given.label}) can't be read: {given.shown(unread)}"
+        message = f"the old version ({given.label}) can't be read: {_as_old(given, unread)}"
         raise InvalidScenario(message, hint="give another --from, or run it without")
 
 
