@@ -48,8 +48,8 @@ class _Listener:
     def _stop(self, error: KeyboardInterrupt, frame: FrameType | None) -> None:
         if time.monotonic() - self._since < SAME_S:
             return
-        if frame is not None and frame.f_code.co_name == "__set_name__":
-            _send_again(type(error))  # Python 3.11 would turn it into a RuntimeError, in the middle of an import
+        if _must_finish(frame):
+            _send_again(type(error))
             return
         self._since = time.monotonic()
         if self._received is not None and not self._received:
@@ -69,6 +69,15 @@ class _Listener:
         elif not sys.is_finalizing():
             self._since = -math.inf
             _send_again(unraisable.exc_type)
+
+
+def _must_finish(frame: FrameType | None) -> bool:
+    """Return whether Python's own code, which is running in ``frame``, would mishandle an exception."""
+    if frame is not None and frame.f_code.co_name == "__set_name__":
+        return True  # Python 3.11 would turn it into a RuntimeError, in the middle of an import
+    while frame is not None and frame.f_code.co_name != "_get_default_tempdir":
+        frame = frame.f_back
+    return frame is not None  # tempfile would leave the file with which it tries the temporary folder
 
 
 def _send_again(error: type[KeyboardInterrupt]) -> None:

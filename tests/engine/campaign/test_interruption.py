@@ -51,6 +51,31 @@ def test_partial_result_is_kept_and_marked_interrupted(after: int, says: str, er
     assert headline(answer.result).startswith(says)
 
 
+TRYING = """
+import os, signal, tempfile, time
+from kchaos.harness.system.signals import handling_signals
+
+def interrupted(*arguments, create=os.open):
+    file = create(*arguments)
+    signal.raise_signal(signal.SIGINT)
+    return file
+
+os.open = interrupted
+with handling_signals():
+    try:
+        tempfile.gettempdir()
+        time.sleep(60)
+    except KeyboardInterrupt:
+        print("stopped")
+"""
+
+
+def test_ctrl_c_while_python_tries_the_temporary_folder_leaves_no_file(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    done = subprocess.run([sys.executable, "-c", TRYING], capture_output=True, timeout=30, check=True)
+    assert (done.stdout, list(tmp_path.iterdir())) == (b"stopped\n", [])
+
+
 LOST = """
 import os, signal, sys, time, weakref
 from kchaos.harness.system.signals import Terminated, handling_signals
