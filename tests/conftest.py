@@ -27,6 +27,7 @@ from tests.leftovers import SESSION, leftovers
 
 ROOT = Path(__file__).parent.parent
 TOOLS = ROOT / ".tools" / "bin"
+KUBERNETES = ROOT / ".tools" / "kubernetes"
 OTHER_PYTHON = ROOT / ".tools" / "python-other" / "bin" / "python"
 AXE = ROOT / ".tools" / "axe.min.js"
 _BEGAN = pytest.StashKey[float]()
@@ -74,6 +75,8 @@ def tool(name: str) -> str | None:
         return _mounts()
     if name == "netns":
         return _networks()
+    if name.startswith("1."):  # such as 1.37/kubelet
+        return str(own) if (own := KUBERNETES / name).exists() else None
     if name == "toxiproxy":
         name = "toxiproxy-server"
     own = TOOLS / name
@@ -89,6 +92,8 @@ def _missing(mark: pytest.Mark) -> list[str]:
 def _on_request(name: str) -> str:
     if name in ON_REQUEST:
         return f"ALSO={name}"
+    if name.startswith("1.37/"):
+        return "ALSO=kubernetes-1.37"
     if name.startswith(("dask-kubernetes-", "kuberay-")):
         return "ALSO=operators"
     return f"ETCD={name.removeprefix('etcd-')}" if name.startswith("etcd-") and name.count(".") == 2 else ""

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.6|etcd-X.Y.Z|etcdutl-X.Y.Z|toxiproxy|kube-apiserver|helm-3|helm-4`.
+# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.6|etcd-X.Y.Z|etcdutl-X.Y.Z|toxiproxy|kube-apiserver|kubernetes-1.37|helm-3|helm-4`.
 # Says what it lacks, and exits 1, where it can't. Versions of etcd lie side by side; plain etcd is etcd-3.6.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -73,22 +73,12 @@ case "$1" in
       "github.com/Shopify/toxiproxy/v2/cmd/server@v$version" || lacks "toxiproxy $version (the Go build failed)"
     put "$work/server" toxiproxy-server
     ;;
-  kube-apiserver) # a module of its own, because Kubernetes and etcd need different versions of the same libraries
-    version="$(awk '$1 == "k8s.io/kubernetes" { print $2 }' tools/apiserver/go.mod)"
-    minor="${version%.*}"
-    if command -v micromamba >/dev/null && micromamba create -yq -p "$work/env" -c conda-forge "kubernetes-server=${minor#v}"; then
-      for program in kube-apiserver kube-controller-manager kubeadm; do put "$work/env/bin/$program" "$program"; done
-      exit
-    fi
-    needs="needs Go $(sed -n 's/^go //p' tools/apiserver/go.mod) or newer"
-    command -v go >/dev/null || lacks "kube-apiserver ($needs)"
-    echo "building kube-apiserver $version; this takes many minutes"
-    # The tests ask little of it, so a quick build counts for more than optimised code.
-    CGO_ENABLED=0 go build -C tools/apiserver -mod=readonly -trimpath -gcflags="all=-N -l -dwarf=false" \
-      -ldflags="-s -w -X k8s.io/component-base/version.gitVersion=$version" -o "$work/server" k8s.io/kubernetes/cmd/kube-apiserver \
-      || lacks "kube-apiserver (the Go build failed; $needs)"
-    put "$work/server" kube-apiserver
-    echo "not installed: kube-controller-manager and kubeadm (they need micromamba, or a place on PATH)" >&2
+  kube-apiserver) # that of the version which the recordings in the tests come from
+    bash tools/kubernetes.sh 1.34 kube-apiserver kube-controller-manager kubeadm
+    for program in kube-apiserver kube-controller-manager kubeadm; do ln -sfn "../kubernetes/1.34/$program" "$bin/$program"; done
+    ;;
+  kubernetes-1.*)
+    bash tools/kubernetes.sh "${1#*-}" kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubectl
     ;;
   helm-3 | helm-4) # side by side, because they apply a change in different ways
     command -v micromamba >/dev/null || lacks "$1 (needs micromamba)"
