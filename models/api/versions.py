@@ -1,20 +1,70 @@
-"""Kubernetes constants that depend on the version or on flags, each with its source."""
+"""What depends on the version of Kubernetes: its feature gates, and its constants, each with its source.
+
+The models follow 1.34, and ask :class:`Features` wherever a later version differs. ``gates.json`` (made by
+tools/feature_gates.py) says when each gate came on, and ``changes.yaml`` what kchaos makes of it.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import cache
+from importlib import resources
+
+import msgspec
 
 from kchaos.errors import InvalidScenario
 
-SUPPORTED = tuple(f"1.{minor}" for minor in range(28, 35))
+SUPPORTED = tuple(f"1.{minor}" for minor in range(28, 38))
 DEFAULT = "1.34"
+
+
+class Gate(msgspec.Struct, frozen=True):
+    """The minor versions since which a feature gate exists, is on by default, and can't be switched off."""
+
+    known: int
+    on: int
+    locked: int | None = None
+
+
+@cache
+def gates() -> dict[str, Gate]:
+    """Return the feature gates that came on after 1.34."""
+    return msgspec.json.decode(resources.files(__package__).joinpath("gates.json").read_bytes(), type=dict[str, Gate])
+
+
+@dataclass(frozen=True, slots=True)
+class Features:
+    """A version of Kubernetes and its feature gates: ``"HPAScaleToZero" in features`` says whether one is on."""
+
+    version: str = DEFAULT
+    switched: frozenset[str] = frozenset()
+    """The gates that are not as this version has them by default."""
+
+    @property
+    def minor(self) -> int:
+        """Return 37 for 1.37."""
+        return int(self.version[2:])
+
+    def __contains__(self, gate: str) -> bool:
+        return (self.minor >= gates()[gate].on) != (gate in self.switched)
+
+
+def features(version: str = DEFAULT, asked: Mapping[str, bool] | None = None) -> Features:
+    """Return a version with its gates as ``asked``. Raises InvalidScenario if that version is not modelled."""
+    if version not in SUPPORTED:
+        raise InvalidScenario(
+            f"Kubernetes {version} is not modelled", hint=f"use one of {SUPPORTED[0]} … {SUPPORTED[-1]}"
+        )
+    plain = Features(version)
+    return Features(version, frozenset(gate for gate, on in (asked or {}).items() if on != (gate in plain)))
 
 
 @dataclass(frozen=True, slots=True)
 class Constants:
     """Timings in seconds and rates per second of one version's defaults."""
 
-    version: str = DEFAULT
+    features: Features = Features()
     node_monitor_period_s: float = 5.0
     """cmd/kube-controller-manager: --node-monitor-period."""
     node_monitor_grace_s: float = 50.0
@@ -65,14 +115,13 @@ class Constants:
     failed_scheduling_s: float = 0.0
     """How long the scheduler needs for a pod that fits nowhere, on average. A real one waits for its status patch."""
 
+    @property
+    def version(self) -> str:
+        """Return the version, such as ``1.37``."""
+        return self.features.version
 
-def constants(version: str = DEFAULT) -> Constants:
-    """Return the table of ``1.28`` … ``1.34``. Raises InvalidScenario for another version."""
-    if version not in SUPPORTED:
-        raise InvalidScenario(
-            f"Kubernetes {version} is not modelled", hint=f"use one of {SUPPORTED[0]} … {SUPPORTED[-1]}"
-        )
-    table = Constants(version=version)
-    if int(version.split(".")[1]) <= 31:
-        table = replace(table, node_monitor_grace_s=40.0)
-    return table
+
+def constants(version: str = DEFAULT, asked: Mapping[str, bool] | None = None) -> Constants:
+    """Return the constants of a version, with its gates as ``asked``. Raises InvalidScenario."""
+    found = features(version, asked)
+    return Constants(found, node_monitor_grace_s=40.0) if found.minor <= 31 else Constants(found)

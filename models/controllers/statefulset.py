@@ -37,7 +37,7 @@ class StatefulSetController(Controller):
         self._pods.add_index("orphan", lambda pod: (namespace(pod),) if controller_of(pod) is None else ())
         self._claims = ctx.informer("persistentvolumeclaims")
         self._revisions = history.informer(ctx)
-        self._waits_for_min_ready = int(ctx.constants.version.partition(".")[2]) >= 34
+        self._waits_for_min_ready = ctx.constants.features.minor >= 34
         self._queue = ctx.queue(self.name, self._sync)
 
     def start(self) -> None:
