@@ -41,6 +41,12 @@ def uses_volumes(pod: Obj) -> bool:
     return any("running" in (one.get("state") or {}) for one in get(pod, "status", "containerStatuses", default=()))
 
 
+def _volume_of(attachment: Obj) -> str:
+    """Return the volume of an attachment that the controller has made. Others are left alone, and have none."""
+    volume: str = get(attachment, "spec", "source", "persistentVolumeName", default="")
+    return volume if name(attachment) == attachment_name(volume, attachment["spec"]["nodeName"]) else ""
+
+
 def detach_delay_s(node: Obj | None, since_s: float, now_s: float, force_s: float) -> float:
     """Return the seconds until a disk that has been unused since ``since_s`` may be detached from ``node``."""
     if node is not None and (
@@ -63,9 +69,7 @@ class AttachDetachController(Controller):
         self._claims = ctx.informer("persistentvolumeclaims")
         self._volumes = ctx.informer("persistentvolumes")
         self._attachments = ctx.informer("volumeattachments")
-        self._attachments.add_index(
-            "volume", lambda one: (get(one, "spec", "source", "persistentVolumeName", default=""),)
-        )
+        self._attachments.add_index("volume", lambda one: (_volume_of(one),))
         self._attachments.add_index("node", lambda one: (one["spec"]["nodeName"],))
         self._unused: dict[str, float] = {}
         self._reported: dict[str, str] = {}
@@ -109,7 +113,9 @@ class AttachDetachController(Controller):
     def _attachment_changed(self, old: Obj | None, new: Obj | None) -> None:
         one = new if new is not None else old
         assert one is not None
-        self._queue.add(get(one, "spec", "source", "persistentVolumeName", default=""))
+        if not (volume := _volume_of(one)):
+            return
+        self._queue.add(volume)
         if new is not None and get(new, "status", "attached") and (old is None or not get(old, "status", "attached")):
             self._report_attached(new)
 
@@ -122,8 +128,8 @@ class AttachDetachController(Controller):
             taints = [[t["key"] for t in one["spec"].get("taints") or ()] for one in (old, new)]
             if taints[0] == taints[1] and is_true(old, "Ready") == is_true(new, "Ready"):
                 return
-        for one in attachments:
-            self._queue.add(get(one, "spec", "source", "persistentVolumeName", default=""))
+        for volume in filter(None, map(_volume_of, attachments)):
+            self._queue.add(volume)
 
     def _report_attached(self, attachment: Obj) -> None:
         volume = attachment["spec"]["source"]["persistentVolumeName"]
@@ -237,7 +243,7 @@ class Attacher(Controller):
 
     async def _sync(self, key: str) -> None:
         one = self._attachments.get(key)
-        if one is None:
+        if one is None or not _volume_of(one):
             return
         finalizer = f"external-attacher/{one['spec']['attacher'].replace('/', '-')}"
         finalizers = one["metadata"].get("finalizers") or []

@@ -7,8 +7,8 @@ from kchaos.models.api.tree import Obj
 
 
 def as_count(text: str | None) -> int:
-    """Return the number in an annotation's value; 0 if there is none."""
-    return int(text) if text and text.isdecimal() and len(text) < 19 else 0
+    """Return the number in an annotation's value; 0 if there is none that fits into 64 bits."""
+    return int(text) if text and text.isdecimal() and len(text) <= 19 and int(text) < 2**63 else 0
 
 
 def count_in(obj: Obj, annotation: str) -> int:

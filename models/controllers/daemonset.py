@@ -331,7 +331,7 @@ class DaemonSetController(Controller):
             "apiVersion": "apps/v1",
             "kind": "ControllerRevision",
             "metadata": meta,
-            "data": data,
+            "data": history.with_sorted_keys(data),
             "revision": number,
         }
         try:

@@ -265,19 +265,23 @@ class EndpointSliceController(Controller):
         self, service: Obj, ports: list[Obj], wanted: dict[str, Obj], slices: list[Obj], settled: Collection[str]
     ) -> None:
         updates, creates, deletes = pack(wanted, slices, self.ctx.constants.endpoints_per_slice, settled)
-        if empty := not wanted and not settled:  # one empty slice stays as a placeholder
+        if not wanted and not settled:  # one empty slice stays as a placeholder
             updates = [(one, []) for one in slices[:1] if one.get("endpoints")]
             deletes = slices[1:]
             creates = [] if slices else [[]]
+            if self.ctx.served:
+                ports = []
+            elif slices:  # only clients notice a placeholder's ports, and stored digests cover them
+                ports = slices[0].get("ports") or []
+        for one in slices:
+            if (one.get("ports") or []) != ports and one not in deletes and all(one is not old for old, _ in updates):
+                updates.append((one, one.get("endpoints") or []))
         for one, endpoints in updates:
             meta = {
                 **one["metadata"],
                 "annotations": {**(one["metadata"].get("annotations") or {}), **self._trigger_annotation()},
             }
-            await self._tolerant(
-                "update",
-                {**one, "metadata": meta, "endpoints": endpoints, "ports": one.get("ports") if empty else ports},
-            )
+            await self._tolerant("update", {**one, "metadata": meta, "endpoints": endpoints, "ports": ports})
         for endpoints in creates:
             await self._tolerant("create", self._new_slice(service, ports, endpoints))
         for one in deletes:

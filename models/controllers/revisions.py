@@ -5,6 +5,9 @@ Source: pkg/controller/history/controller_history.go.
 
 from __future__ import annotations
 
+import msgspec
+
+from kchaos.canonical import encode
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.hash import revision_data, revision_hash
 from kchaos.models.api.pods import annotations_of, controller_of, labels, name, namespace, owner_reference, uid
@@ -41,9 +44,14 @@ def ordered(revisions: list[Obj]) -> list[Obj]:
     return sorted(revisions, key=lambda r: (r["revision"], r["metadata"]["creationTimestamp"], name(r)))
 
 
+def with_sorted_keys(data: Obj) -> Obj:
+    """Return a revision's data as Go writes it. Clients compare its bytes with those of a template (daemon.Match)."""
+    return msgspec.json.decode(encode(data), type=Obj)
+
+
 def new_revision(owner: Obj, number: int, collisions: int) -> Obj:
     """Return a revision for the owner's current template."""
-    data = revision_data(owner)
+    data = with_sorted_keys(revision_data(owner))
     digest = revision_hash(data, collisions)
     revision_labels = {
         **((owner["spec"]["template"].get("metadata") or {}).get("labels") or {}),

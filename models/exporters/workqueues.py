@@ -44,6 +44,7 @@ REAL_NAMES = {
     "resourcequota-controller": ("resourcequota_primary",),
     "clusterrole-aggregation-controller": ("ClusterRoleAggregator",),
     "endpoint-controller": ("endpoint",),
+    "endpointslicemirroring-controller": ("endpoint_slice_mirroring",),
     "expand-controller": ("volume_expand",),
     "token-cleaner": ("token_cleaner",),
     "bootstrap-signer": ("bootstrap_signer_queue",),

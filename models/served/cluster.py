@@ -23,6 +23,7 @@ from kchaos.models.served.all_kinds import AllKinds
 from kchaos.models.served.api_controllers import keep_api_controllers
 from kchaos.models.served.events import EventWriter
 from kchaos.models.served.joining import BootstrapSigner, TokenCleaner
+from kchaos.models.served.mirroring import Mirroring
 from kchaos.models.served.nodes import ServedKubelet, complete_node
 from kchaos.models.served.resizer import Resizer
 from kchaos.models.served.services import EndpointsController, LoadBalancers
@@ -69,6 +70,7 @@ class ServedCluster:
         control.controllers += [
             AllKinds,
             EndpointsController,
+            Mirroring,
             LoadBalancers,
             PolicyStatus,
             Resizer,

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import base64
+import json
+
+import pytest
 
 from kchaos.models.api.pods import owner_reference
 from kchaos.models.api.tree import Obj
@@ -165,3 +168,67 @@ def test_a_claim_grows_if_its_class_allows_it(served: Harness) -> None:
     (volume,) = served.store.table("persistentvolumes").values()
     assert volume["spec"]["capacity"] == {"storage": "2Gi"}
     assert served.get("persistentvolumeclaims", "data")["status"]["capacity"] == {"storage": "2Gi"}
+
+
+def _slices(served: Harness, service: str) -> list[Obj]:
+    served.run(3)
+    return [one for key, one in served.store.table("endpointslices").items() if key.startswith(f"default/{service}-")]
+
+
+def test_a_slice_has_the_ports_of_now_and_a_placeholder_has_none(served: Harness) -> None:
+    served.create(_of("v1", "Service", "web", spec={"selector": {"app": "web"}, "ports": [{"port": 80}]}))
+    assert [one.get("ports") or [] for one in _slices(served, "web")] == [[]]
+    served.create(pod("web"))
+    assert [one["ports"][0]["port"] for one in _slices(served, "web")] == [80]
+    served.patch("services", "web", {"spec": {"ports": [{"port": 80, "targetPort": 8080}]}})
+    assert [(one["ports"][0]["port"], len(one["endpoints"])) for one in _slices(served, "web")] == [(8080, 1)]
+    served.delete("pods", "web", grace_period_seconds=0)
+    assert [one.get("ports") or [] for one in _slices(served, "web")] == [[]]
+
+
+def test_endpoints_that_a_user_writes_are_mirrored_while_the_service_has_no_selector(served: Harness) -> None:
+    def listed() -> list[tuple[str, str, bool]]:
+        return sorted(
+            (one["addressType"], endpoint["addresses"][0], endpoint["conditions"]["ready"])
+            for one in _slices(served, "db")
+            for endpoint in one.get("endpoints") or ()
+        )
+
+    subset = {"addresses": [{"ip": "10.1.2.3"}], "ports": [{"port": 5432}]}
+    served.create(_of("v1", "Endpoints", "db", subsets=[subset]))
+    assert listed() == []
+    served.create(_of("v1", "Service", "db", spec={"ports": [{"port": 5432}]}))
+    assert listed() == [("IPv4", "10.1.2.3", True)]
+    subset |= {"addresses": [{"ip": "10.1.2.4"}], "notReadyAddresses": [{"ip": "fd00::1"}]}
+    served.patch("endpoints", "db", {"subsets": [subset]})
+    assert listed() == [("IPv4", "10.1.2.4", True), ("IPv6", "fd00::1", False)]
+    assert _slices(served, "db") == _slices(served, "db")  # at rest
+    served.patch("services", "db", {"spec": {"selector": {"app": "db"}}})
+    assert listed() == []
+
+
+def test_an_attachment_that_another_has_made_is_left_alone(served: Harness) -> None:
+    spec = {"attacher": "example.com", "nodeName": "node-1", "source": {"persistentVolumeName": "theirs"}}
+    made = served.create(_of("storage.k8s.io/v1", "VolumeAttachment", "theirs", spec=spec))
+    served.run(30)
+    assert served.store.table("volumeattachments")["theirs"]["metadata"] == made["metadata"]
+
+
+def test_a_revision_may_have_19_digits(served: Harness) -> None:
+    revision = "deployment.kubernetes.io/revision"
+    old = deployment("web") | {"kind": "ReplicaSet"}
+    old["metadata"] = {"name": "old", "labels": {"app": "web"}, "annotations": {revision: "3546343826724305832"}}
+    old["spec"]["template"]["spec"]["containers"][0]["image"] = "nginx:1.26"
+    served.create(old)
+    served.create(deployment("web"))
+    served.run(30)
+    assert served.get("deployments", "web")["metadata"]["annotations"][revision] == "3546343826724305833"
+
+
+@pytest.mark.parametrize("kind", ["DaemonSet", "StatefulSet"])
+def test_the_data_of_a_revision_has_sorted_keys(served: Harness, kind: str) -> None:
+    spec = deployment("web")["spec"]
+    served.create(_of("apps/v1", kind, "web", spec={key: spec[key] for key in ("selector", "template")}))
+    served.run(1)
+    (revision,) = served.store.table("controllerrevisions").values()
+    assert json.dumps(revision["data"]) == json.dumps(revision["data"], sort_keys=True)
