@@ -1,0 +1,1 @@
+"""Kubernetes' own conformance suite, unmodified, against `kchaos up`: `make conformance`."""
