@@ -19,7 +19,7 @@ SERVERS := $(filter-out schemathesis operators $(LOG_STORES),$(ALSO))
 WHICH := import sys; print(sys.version, sys.base_prefix)
 NEEDED := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"])
 
-.PHONY: help screenshots venv demo test lint unit bench bench-ci soak mutants mutants-etcd docs tools wheel reference clean
+.PHONY: help screenshots venv demo test lint unit bench bench-ci soak conformance mutants mutants-etcd docs tools wheel reference clean
 
 help:
 	@echo "make demo        install what a run needs, and run a sample application"
@@ -28,6 +28,7 @@ help:
 	@echo "make bench       measure against the targets; with BASE=REV against that commit"
 	@echo "make bench-ci    a few figures with ratios to the last release, in artifacts/"
 	@echo "make soak        the long tests, and a free search by all property tests"
+	@echo "make conformance run Kubernetes' own suite against kchaos up; ARGS=--help shows more"
 	@echo "make wheel       build dist/kchaos-*.whl"
 	@echo "make docs        build the manual as site/index.html"
 	@echo "make reference   rewrite docs/reference from the declarations in the code"
@@ -86,6 +87,10 @@ bench-ci: venv
 
 soak: venv
 	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "soak or drawn" --hypothesis-profile=free
+
+conformance: venv
+	bash tools/kubernetes.sh 1.37 kubectl ginkgo e2e.test
+	$(BIN)/python -m tests.upstream $(ARGS)
 
 wheel: $(RUNS)
 	$(BIN)/python -m pip wheel --disable-pip-version-check --quiet --no-deps --wheel-dir dist .

@@ -83,6 +83,7 @@ nav:
   - "How it works, and how far to trust it":
       - trust/README.md
       - trust/conformance.md
+      - trust/conformance-suite.md
       - trust/etcd-model.md
       - trust/healthy.md
       - trust/sample-answers.md

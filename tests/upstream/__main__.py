@@ -55,7 +55,9 @@ def _inside(everything: bool, focus: str, limit_s: int, folder: Path) -> int:
     if not chosen:
         raise SystemExit(f"no spec that is expected to pass matches {focus!r}; --all searches the others too")
     print(f"running {len(chosen)} of {len(specs)} specs, for at most {limit_s} s", flush=True)
-    results = {spec.name: Spec(spec.text, "not run", "the limit came first") for spec in chosen}
+    results = {
+        spec.name: Spec(spec.text, "not run", "the limit came first, or the spec skipped itself") for spec in chosen
+    }
     results |= {spec.name: spec for spec in suite.run(chosen, limit_s, folder)}
     surprises = [spec for name, spec in results.items() if not _as_expected(spec, reasons.get(name))]
     for spec in surprises:

@@ -4,7 +4,7 @@
   hollow: true
   why: >-
     These pass, or would, without the behaviour that they are about. They check only that a pod succeeds or is not
-    restarted, or that its output matches a loose pattern, and a simulated container does so without running the program.
+    restarted, or that its output matches a loose pattern. A simulated container does so without running the program.
   specs:
     - "auth: ServiceAccounts ServiceAccountIssuerDiscovery *"
     - "network: Proxy version v1 * ProxyWithPath"
@@ -13,6 +13,7 @@
     - "node: Probing container should ?not? be restarted with a tcp:8080 *"
     - "node: Security Context * should run the container with uid 65534"
     - "storage: * should provide node allocatable *"
+    - "storage: EmptyDir wrapper volumes *"
 
 - title: The suite's own program reads a volume
   why: These read files and their modes with `agnhost mounttest`. kchaos does not imitate the suite's test image.
@@ -31,8 +32,14 @@
     - "storage: Subpath Atomic writer volumes *"
 
 - title: Another program in a container
-  why: These need what a real image holds or does, such as the servers and commands of `agnhost`.
+  why: >-
+    These need what a real image holds or does, such as the servers and commands of `agnhost`, or a registry that lacks
+    an image.
   specs:
+    - "apps: Deployment deployment should support proportional scaling"
+    - "apps: StatefulSet * Burst scaling *"
+    - "apps: StatefulSet * Scaling should happen in predictable order *"
+    - "apps: StatefulSet * should perform rolling updates and roll backs of template modifications"
     - "cli: Kubectl logs *"
     - "node: Containers should *"
     - "node: ImageVolume *"

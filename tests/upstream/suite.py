@@ -1,4 +1,4 @@
-"""Lists and runs the suite's specs. Call it only in a network namespace of its own: specs dial the addresses of pods."""
+"""Lists and runs the suite's specs. Call it only in a network namespace of its own: specs dial pods."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def listed(folder: Path) -> list[Spec]:
 
 
 def run(specs: Sequence[Spec], limit_s: int, folder: Path) -> Iterator[Spec]:
-    """Yield the specs that have started within the limit. Slow ones get a cluster, so that they start at once."""
+    """Yield the specs that were not skipped. Slow ones get a cluster, so that they start at once."""
     serial = [spec for spec in specs if "[Serial]" in spec.text]
     slow = [spec for spec in specs if "[Slow]" in spec.text and spec not in serial]
     rest = [spec for spec in specs if spec not in serial and spec not in slow]
@@ -73,14 +73,10 @@ def _ginkgo(folder: Path, options: list[str], flags: list[str]) -> list[Spec]:
         subprocess.run(command, cwd=own, env=env, stdout=log, stderr=log, check=False)
     report = own / "report.json"
     nodes = json.loads(report.read_bytes())[0]["SpecReports"] or () if report.exists() else ()
-    specs = [_spec(node) for node in nodes if node["LeafNodeType"] == "It" and node["NumAttempts"] + _dry(node)]
+    specs = [_spec(node) for node in nodes if node["LeafNodeType"] == "It" and node["State"] != "skipped"]
     if not specs:
         raise SystemExit(f"the suite ran no spec:\n{(own / 'log').read_text(encoding='utf-8')[-4000:]}")
     return specs
-
-
-def _dry(node: dict[str, Any]) -> bool:
-    return bool(node["State"] == "passed")
 
 
 def _spec(node: dict[str, Any]) -> Spec:
