@@ -54,16 +54,16 @@ def _inside(everything: bool, focus: str, limit_s: int, folder: Path) -> int:
     chosen = [spec for spec in specs if re.search(focus, spec.name) and (everything or spec.name not in reasons)]
     if not chosen:
         raise SystemExit(f"no spec that is expected to pass matches {focus!r}; --all searches the others too")
-    print(f"running {len(chosen)} of {len(specs)} specs, for at most {limit_s} s", flush=True)
+    _say(f"running {len(chosen)} of {len(specs)} specs, for at most {limit_s} s")
     results = {
         spec.name: Spec(spec.text, "not run", "the limit came first, or the spec skipped itself") for spec in chosen
     }
     results |= {spec.name: spec for spec in suite.run(chosen, limit_s, folder)}
     surprises = [spec for name, spec in results.items() if not _as_expected(spec, reasons.get(name))]
     for spec in surprises:
-        print(f"{spec.state.upper()}: {spec.name}\n  {spec.message.partition(chr(10))[0][:300] or 'expected to fail'}")
+        _say(f"{spec.state.upper()}: {spec.name}\n  {spec.message.partition(chr(10))[0][:300] or 'expected to fail'}")
     passed = sum(spec.state == "passed" and name not in reasons for name, spec in results.items())
-    print(f"{passed} passed and count; {len(surprises)} did not end as expected; see {REPORT.relative_to(ROOT)}")
+    _say(f"{passed} passed and count; {len(surprises)} did not end as expected; see {REPORT.relative_to(ROOT)}")
 
     earlier = msgspec.json.decode(REPORT.read_bytes(), type=dict[str, Spec]) if REPORT.exists() else {}
     REPORT.parent.mkdir(exist_ok=True)
@@ -72,6 +72,10 @@ def _inside(everything: bool, focus: str, limit_s: int, folder: Path) -> int:
     if all(name in reasons or state == "passed" for name, state in states.items()):
         PAGE.write_text(page(states, reasons), encoding="utf-8")
     return int(bool(surprises))
+
+
+def _say(line: str) -> None:
+    sys.stderr.write(f"{line}\n")
 
 
 def _as_expected(spec: Spec, reason: Reason | None) -> bool:

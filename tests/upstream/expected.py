@@ -12,6 +12,7 @@ import msgspec
 from tests.support import ROOT
 from tests.upstream.suite import VERSION
 
+EXPECTED = Path(__file__).with_name("expected.yaml")
 PAGE = ROOT / "docs/trust/conformance-suite.md"
 HEAD = """# Kubernetes' conformance suite
 
@@ -41,7 +42,7 @@ class Reason(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     hollow: bool = False
 
 
-def reasons_of(names: Sequence[str], file: Path = Path(__file__).with_name("expected.yaml")) -> dict[str, Reason]:
+def reasons_of(names: Sequence[str], file: Path = EXPECTED) -> dict[str, Reason]:
     """Return the first reason that matches each spec, in the file's order. Those without one are expected to pass."""
     found: dict[str, Reason] = {}
     for reason in msgspec.yaml.decode(file.read_bytes(), type=list[Reason]):
