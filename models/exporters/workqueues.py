@@ -46,6 +46,7 @@ REAL_NAMES = {
     "endpoint-controller": ("endpoint",),
     "endpointslicemirroring-controller": ("endpoint_slice_mirroring",),
     "expand-controller": ("volume_expand",),
+    "volumeattributesclass-protection-controller": ("vacprotection",),
     "token-cleaner": ("token_cleaner",),
     "bootstrap-signer": ("bootstrap_signer_queue",),
     "certificate-controller": ("certificate",),

@@ -21,6 +21,7 @@ from kchaos.models.security.jwt import Signer
 from kchaos.models.served.accounts import Tokens
 from kchaos.models.served.all_kinds import AllKinds
 from kchaos.models.served.api_controllers import keep_api_controllers
+from kchaos.models.served.attributes_classes import AttributesClassProtection
 from kchaos.models.served.events import EventWriter
 from kchaos.models.served.joining import BootstrapSigner, TokenCleaner
 from kchaos.models.served.mirroring import Mirroring
@@ -69,6 +70,7 @@ class ServedCluster:
         control, world = self._cluster.control, self._cluster.world
         control.controllers += [
             AllKinds,
+            AttributesClassProtection,
             EndpointsController,
             Mirroring,
             LoadBalancers,

@@ -232,3 +232,15 @@ def test_the_data_of_a_revision_has_sorted_keys(served: Harness, kind: str) -> N
     served.run(1)
     (revision,) = served.store.table("controllerrevisions").values()
     assert json.dumps(revision["data"]) == json.dumps(revision["data"], sort_keys=True)
+
+
+def test_a_class_of_attributes_goes_when_no_claim_names_it(served: Harness) -> None:
+    served.create(_of("storage.k8s.io/v1", "VolumeAttributesClass", "fast", driverName="a.io", parameters={"a": "b"}))
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    served.create(_of("v1", "PersistentVolumeClaim", "data", spec=spec | {"volumeAttributesClassName": "fast"}))
+    served.delete("volumeattributesclasses", "fast", "")
+    served.run(5)
+    assert list(served.store.table("volumeattributesclasses")) == ["fast"]
+    served.delete("persistentvolumeclaims", "data")
+    served.run(30)
+    assert not served.store.table("volumeattributesclasses")
