@@ -58,9 +58,14 @@ def run(specs: Sequence[Spec], limit_s: int, folder: Path) -> Iterator[Spec]:
 def _on_a_cluster(specs: Sequence[Spec], processes: int, limit_s: int, folder: Path) -> list[Spec]:
     texts = "|".join(sorted(re.escape(spec.text) for spec in specs))
     options = [f"--procs={processes}", f"--timeout={limit_s}s", f"--focus=^Kubernetes e2e suite ({texts})$"]
-    with running("--kubernetes", VERSION, "--no-dashboard") as up:
-        flags = [f"--kubeconfig={up.kubeconfig}", f"--kubectl-path={PROGRAMS / 'kubectl'}", "--disable-log-dump"]
-        return _ginkgo(folder, [*options, "--grace-period=5s"], flags)
+    ended: list[Spec] = []
+    try:
+        with running("--kubernetes", VERSION, "--no-dashboard") as up:
+            flags = [f"--kubeconfig={up.kubeconfig}", f"--kubectl-path={PROGRAMS / 'kubectl'}", "--disable-log-dump"]
+            ended = _ginkgo(folder, [*options, "--grace-period=5s"], flags)
+    except AssertionError as error:  # a failure of its own, which must not cost the results
+        ended.append(Spec("[sig-kchaos] up starts, and logs no exception", "failed", str(error)))
+    return ended
 
 
 def _ginkgo(folder: Path, options: list[str], flags: list[str]) -> list[Spec]:
@@ -81,9 +86,6 @@ def _ginkgo(folder: Path, options: list[str], flags: list[str]) -> list[Spec]:
 
 def _spec(node: dict[str, Any]) -> Spec:
     text = " ".join(filter(None, [*(node["ContainerHierarchyTexts"] or ()), node["LeafNodeText"]]))
-    failure = node.get("Failure")
-    if failure is None:
+    if not (message := node.get("Failure", {}).get("Message")):
         return Spec(text, node["State"], "")
-    place = f"{failure['Location']['FileName'].partition('/test/')[2]}:{failure['Location']['LineNumber']}"
-    last = "\n".join(node.get("CapturedGinkgoWriterOutput", "").splitlines()[-40:])
-    return Spec(text, node["State"], f"{place}: {failure['Message']}\n{last}")
+    return Spec(text, node["State"], f"{message}\n{node.get('CapturedGinkgoWriterOutput', '')[-6000:]}")

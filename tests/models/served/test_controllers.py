@@ -238,6 +238,7 @@ def test_a_class_of_attributes_goes_when_no_claim_names_it(served: Harness) -> N
     served.create(_of("storage.k8s.io/v1", "VolumeAttributesClass", "fast", driverName="a.io", parameters={"a": "b"}))
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     served.create(_of("v1", "PersistentVolumeClaim", "data", spec=spec | {"volumeAttributesClassName": "fast"}))
+    served.run(1)
     served.delete("volumeattributesclasses", "fast", "")
     served.run(5)
     assert list(served.store.table("volumeattributesclasses")) == ["fast"]
