@@ -29,6 +29,7 @@ from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
+from kchaos.models.api.versions import version_remark
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.load.plan import fully_grown, plan_of
 from kchaos.models.manifests.load import Loaded, load
@@ -84,7 +85,10 @@ class InputNotes:
         loaded, context, _, system, booted = self._prepared = prepared
         settings = self._settings = request.settings
         around = [one.obj for one in context.manifests]
+        remark = version_remark(settings.wanted_version(prepared.cluster_nodes.version))
         self._first = [*loaded.notes, *context.notes, *manifest_notes(loaded, booted, around, settings.webhooks)]
+        if remark:
+            self._first.append(Note("KC312", "info", "", 0, remark, "what differs between them is not simulated"))
         woken = [key for key, one in system.load.targets.items() if one.autoscaled and key not in booted.workloads]
         self._later = [
             *program_notes(loaded, around, settings),

@@ -20,6 +20,7 @@ from kchaos.engine.simulation.boot import Boot, System
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import IN_PROCESS, Pool
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import DEFAULT, Features, features
 from kchaos.models.manifests.load import Loaded, Text
 from kchaos.models.manifests.notes import Note
 from kchaos.properties.user.declared import Declared
@@ -80,7 +81,7 @@ class RunRequest(NamedTuple):
     fail_on: Severity = Severity.ERROR
     pool: Pool = IN_PROCESS
     """Where examples run. The caller closes it."""
-    kubernetes: str = "1.34"
+    kubernetes: str = DEFAULT
     namespace: str = "default"
     command: str = ""
     again: str = ""
@@ -111,6 +112,11 @@ class RunRequest(NamedTuple):
     """The size of the simulated etcd that is the store; 0 for memory."""
     part: Part | None = None
     upgrade: UpgradeOptions = UpgradeOptions()
+
+    @property
+    def features(self) -> Features:
+        """Return the version with its gates. Raises InvalidScenario."""
+        return features(self.kubernetes, self.settings.feature_gates)
 
     def only_reads(self, booted: Boot) -> bool:
         """Return whether nothing but the reading of the input is judged."""

@@ -11,6 +11,7 @@ from kchaos.fix.edits import Edit
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.versions import DEFAULT
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.autoscaling.autoscalers import autoscaler, keda_autoscalers
 from kchaos.models.manifests.load import Manifest
@@ -70,7 +71,7 @@ class EditedObjects(NamedTuple):
 
     objects: Mapping[str, Manifest]
     backing: Mapping[str, tuple[str, ...]]
-    kubernetes: str = "1.34"
+    kubernetes: str = DEFAULT
     running: Mapping[str, Mapping[str, Obj]] = {}
     """The tables of the booted cluster."""
     programs: tuple[Program, ...] = ()

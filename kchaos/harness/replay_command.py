@@ -19,6 +19,7 @@ FLAGS = {
     "config": "--config",
     "python": "--properties",
     "version": "--kubernetes",
+    "feature_gates": "--feature-gates",
     "namespace": "--namespace",
     "values": "--values",
     "sets": "--set",

@@ -38,7 +38,6 @@ from kchaos.harness.replay_command import replay_options
 from kchaos.harness.system.signals import handling_signals
 from kchaos.history.record import Run
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.versions import DEFAULT
 from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
 from kchaos.scenario import Scenario
 from kchaos.scenario import load as load_scenario
@@ -125,7 +124,11 @@ def _question(
     for_charts = [name for name in ("values", "sets") if getattr(args, name)]
     check_chart_options(for_charts, (files.find(one) for one in (*args.manifests, *args.context) if "\n" not in one))
     settings, config = files.settings(args.config, args.manifests)
-    version = settings.kubernetes or DEFAULT
+    topology = files.find(args.topology) if args.topology else None
+    choose = choose_nodes(
+        NodeOptions(args.nodes, args.zones, topology, args.autoscale, args.node_delay, args.node_size)
+    )
+    version = settings.features(choose([]).version if topology else "").version
     helm = HelmOptions(
         values=tuple(str(files.find(one)) for one in args.values),
         sets=args.sets,
@@ -136,10 +139,6 @@ def _question(
     )
     if args.fail_on not in list(Severity):
         raise InvalidScenario(f"fail_on is {args.fail_on!r}", hint=f"write {', '.join(Severity)}")
-    topology = files.find(args.topology) if args.topology else None
-    choose = choose_nodes(
-        NodeOptions(args.nodes, args.zones, topology, args.autoscale, args.node_delay, args.node_size)
-    )
     budget = BudgetOption.of(options.budget) if options.budget is not None else BudgetOption(args.examples)
     texts, context = files.texts(args.manifests, helm), files.texts(args.context, helm, "context")
     sets = tuple(hidden_sets(args.sets, [*texts, *context]).values())

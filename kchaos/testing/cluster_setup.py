@@ -16,7 +16,7 @@ from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.versions import DEFAULT
+from kchaos.models.api.versions import Features
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.testing.files import Files, ObjectSource, texts_of
@@ -62,9 +62,8 @@ def boot_image(setup: Setup, files: Files, deployed: Sequence[Obj], images: Imag
             if setup.masters > 1
             else cluster_nodes.topology
         )
-        inputs = inputs_of(
-            deployed, list(cluster_nodes.objects), settings, settings.kubernetes or DEFAULT, members=setup.members
-        )
+        version = settings.features(cluster_nodes.version).version
+        inputs = inputs_of(deployed, list(cluster_nodes.objects), settings, version, members=setup.members)
         system = build(msgspec.to_builtins(topology), inputs)
         booted = boot(system, setup.seed)
         refuse_unknown_keys(settings.declared(), booted)
@@ -76,12 +75,16 @@ def _settings(setup: Setup, files: Files) -> Settings:
     return files.settings(setup.config, ())[0] if setup.config else Settings()
 
 
+def _features(setup: Setup, files: Files) -> Features:
+    return _settings(setup, files).features(setup.cluster_nodes(files).version if setup.topology else "")
+
+
 def load_objects(
     setup: Setup, files: Files, what: Sequence[ObjectSource], namespace: str, stand_ins: StandIns
 ) -> list[Obj]:
     """Return the objects in paths, YAML texts and dicts. Raises InvalidScenario if one is invalid or none is given."""
     texts = texts_of(files, what, namespace, "cluster.apply()")
-    loaded = load(texts, namespace, _settings(setup, files).kubernetes or DEFAULT, stand_ins=stand_ins)
+    loaded = load(texts, namespace, _features(setup, files).version, stand_ins=stand_ins)
     for note in loaded.notes:
         if note.level == "error":
             raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)

@@ -11,7 +11,6 @@ import msgspec
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.versions import DEFAULT
 from kchaos.models.manifests.hooks import install_order
 from kchaos.models.manifests.load import Text, load
 from kchaos.models.node.topology import Topology
@@ -44,5 +43,5 @@ def _read(text: Text, namespace: str) -> tuple[Obj, ...]:
 def configured(files: Files, topology: Topology, config: str) -> Application:
     """Return a cluster whose containers behave as a kchaos.yaml says. Raises InvalidScenario."""
     settings = files.settings(config, ())[0]
-    inputs = inputs_of((), [], settings, settings.kubernetes or DEFAULT)
+    inputs = inputs_of((), [], settings, settings.features().version)
     return Application.of(build(msgspec.to_builtins(topology), inputs))

@@ -6,6 +6,7 @@ tools/feature_gates.py) says when each gate came on, and ``changes.yaml`` what k
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
@@ -13,10 +14,13 @@ from importlib import resources
 
 import msgspec
 
-from kchaos.errors import InvalidScenario
+from kchaos.errors import InvalidScenario, Location
 
 SUPPORTED = tuple(f"1.{minor}" for minor in range(28, 38))
 DEFAULT = "1.34"
+BASE = "1.34"
+"""The version of what was stored without one."""
+_USE = f"use one of {SUPPORTED[0]} … {SUPPORTED[-1]}"
 
 
 class Gate(msgspec.Struct, frozen=True):
@@ -50,14 +54,50 @@ class Features:
         return (self.minor >= gates()[gate].on) != (gate in self.switched)
 
 
+def minor_version(text: str) -> str:
+    """Return ``1.33`` for that, or for a release such as ``v1.33.5-eks-113cf36``; empty if it is no version."""
+    found = re.fullmatch(r"v?(1\.[1-9][0-9]?)(\.[0-9]+([-+]\S+)?)?", text.strip())
+    return found[1] if found else ""
+
+
+def nearest(version: str) -> str:
+    """Return the modelled version that is nearest to a minor version."""
+    return min(SUPPORTED, key=lambda one: abs(int(one[2:]) - int(version[2:])))
+
+
+def asked_version(text: str, at: Location | None = None) -> str:
+    """Return the minor version that a user wrote. It may be newer than the models. Raises InvalidScenario."""
+    version = minor_version(text)
+    if version not in SUPPORTED and not (version and nearest(version) == SUPPORTED[-1]):
+        raise InvalidScenario(f"Kubernetes {text} is not modelled", location=at, hint=_USE)
+    return version
+
+
+def version_remark(version: str) -> str:
+    """Return what to tell a user whose minor version is not modelled; empty if it is."""
+    if not version or version in SUPPORTED:
+        return ""
+    return f"Kubernetes {version} is not modelled, so this is {nearest(version)}, the nearest that is"
+
+
 def features(version: str = DEFAULT, asked: Mapping[str, bool] | None = None) -> Features:
-    """Return a version with its gates as ``asked``. Raises InvalidScenario if that version is not modelled."""
+    """Return a version with its gates as ``asked``. Raises InvalidScenario if there is no such cluster."""
     if version not in SUPPORTED:
-        raise InvalidScenario(
-            f"Kubernetes {version} is not modelled", hint=f"use one of {SUPPORTED[0]} … {SUPPORTED[-1]}"
-        )
+        raise InvalidScenario(f"Kubernetes {version} is not modelled", hint=_USE)
     plain = Features(version)
-    return Features(version, frozenset(gate for gate, on in (asked or {}).items() if on != (gate in plain)))
+    for name in asked or ():
+        if name not in gates():
+            raise InvalidScenario(f"the feature gate {name} is not modelled", hint="leave it out")
+    switched = sorted(name for name, on in (asked or {}).items() if on != (name in plain))
+    for name in switched:
+        gate = gates()[name]
+        if plain.minor < gate.known:
+            hint = f"leave it out, or use 1.{gate.known} or later"
+            raise InvalidScenario(f"Kubernetes {version} has no feature gate {name}", hint=hint)
+        if gate.locked is not None and plain.minor >= gate.locked:
+            hint = f"leave it out, or use 1.{gate.locked - 1}"
+            raise InvalidScenario(f"the feature gate {name} can't be switched off since 1.{gate.locked}", hint=hint)
+    return Features(version, frozenset(switched))
 
 
 @dataclass(frozen=True, slots=True)

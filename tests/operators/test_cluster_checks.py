@@ -157,7 +157,7 @@ def act(verb: str, resource: str, name: str, body: Any = None, **more: Any) -> A
 
 def settings_of(tmp_path: Path, **content: Any) -> Obj:
     (tmp_path / "kchaos.yaml").write_text(yaml.safe_dump(content))
-    return read_settings(None, [tmp_path / "sample.yaml"])
+    return read_settings(None, [tmp_path / "sample.yaml"], print, None, ())
 
 
 EVICT = act("delete", "pods", "a-0", actor=STRANGER)

@@ -50,6 +50,8 @@ def operator(command: Sequence[str], options: OperatorOptions) -> int:
         roles=options.roles,
         account=options.account,
         config=options.config,
+        version=options.version,
+        gates=options.feature_gates,
         namespace=options.namespace,
         webhooks=options.webhook,
         warn=lambda text: None if options.quiet else _say(console, f"note: {text}"),

@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from kchaos.commands.shared.application_options import KUBERNETES
 from kchaos.commands.shared.options import PATH, dashboard_option
 from kchaos.commands.shared.reporting_options import reporting_options
 
@@ -45,6 +46,7 @@ class _Command(click.Command):
 @click.option("--role", "roles", type=PATH, multiple=True, help="Its RBAC manifests: refuse what they do not allow.")
 @click.option("--account", default="", metavar="[NS/]NAME", help="Its service account, if they have several.")
 @click.option("--config", type=PATH, help="Containers' behaviour and your properties. Default: kchaos.yaml.")
+@KUBERNETES
 @click.option("-n", "--namespace", default="default", show_default=True, help="For objects that name none.")
 @click.option("--nodes", type=click.IntRange(1, 50), default=3, show_default=True, help="Number of worker nodes.")
 @click.option(

@@ -17,7 +17,6 @@ from kchaos.harness.words import listed
 from kchaos.history import record
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.versions import DEFAULT
 from kchaos.models.manifests.hooks import is_installed
 from kchaos.reports.rbac.least_privilege import Answer, document, lines
 from kchaos.security.rbac.audit_events import events
@@ -128,7 +127,7 @@ def _simulated(inputs: Inputs, read: Read, options: RbacOptions) -> Answer:
         return _for_installer(inputs, read, options)._replace(notes=notes, silent=silent)
     subjects = chosen(options.subjects, usages, "runs no workload that has `calls` in kchaos.yaml")
     nodes = choose_nodes(NodeOptions(topology=options.topology, flags=True))
-    version = settings.kubernetes or DEFAULT
+    version = settings.features(nodes([]).version).version
     simulation = Simulation(
         RunRequest(inputs.texts, nodes, settings, inputs.beside, kubernetes=version, namespace=inputs.namespace)
     )

@@ -220,7 +220,7 @@ def _run(one: Planned, run: str, options: RunOptions, send: Send) -> None:
     errors = Console(stderr=True)
     with handling_signals(), pool_of(options, errors) as pool:
         reading = reading_of(options)
-        if not (one.nested and (reading.settings.kubernetes or reading.settings.exclude)):
+        if not (one.nested and ((reading.settings.kubernetes and not options.version) or reading.settings.exclude)):
             reading = reading._replace(texts=one.texts)
         job = read_job(options, pool, reading, one.old() if one.old is not None and reading.texts else None)
         if is_unchanged(job.question):

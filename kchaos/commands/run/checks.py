@@ -7,12 +7,12 @@ from pathlib import Path
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.inputs.files import check_namespace
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.scenario_checks import etcd_words, refuse_too_few_members, stores_needed
 from kchaos.engine.simulation.system import RAFT, raft_members
 from kchaos.errors import InvalidScenario
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.replay_command import DEFAULTS
-from kchaos.models.api.versions import DEFAULT, constants
 from kchaos.models.faults.catalog import catalog
 from kchaos.reports.formats import parse
 
@@ -96,7 +96,7 @@ def check_values(options: RunOptions) -> None:
 
         parse_faults(options.faults, all_kinds())
     check_namespace(options.namespace)
-    constants(options.version or DEFAULT)
+    Settings().with_version(options.version, options.feature_gates)
 
 
 def needs_one_run(options: RunOptions) -> bool:

@@ -30,7 +30,7 @@ from kchaos.commands.saved.file_types import (
 )
 from kchaos.commands.saved.report import read_any_result
 from kchaos.commands.saved.rules import print_property, print_rule
-from kchaos.commands.shared.application import application
+from kchaos.commands.shared.application import application_for
 from kchaos.commands.shared.extras import require_extra
 from kchaos.commands.shared.log_store import log_store
 from kchaos.commands.shared.option_values import ReplayOptions
@@ -133,7 +133,7 @@ def _require_load(file: Path, scenario: Scenario, system: System) -> None:
 
 def _prepare(options: ReplayOptions, scenario: Scenario) -> tuple[Prepared, Sequence[Accept]]:
     """Load and boot the current files, and warn of what is wrong in them."""
-    question = application(options)
+    question = application_for(scenario, options)
     prepared = prepare(question._replace(seed=scenario.seed, members=members_of(scenario)))
     _warn(prepared.loaded.notes, [prepared.booted])
     return prepared, question.settings.accept
@@ -167,7 +167,8 @@ def _replay_upgrade(file: Path, options: ReplayOptions, run: Runner) -> Replayed
     """Run a scenario from its saved old version to the current files."""
     from kchaos.engine.upgrade.steps import in_current_cluster, to_current_files
 
-    saved, question = StandIns().scenario(load_system(file)[0]), application(options)
+    saved = StandIns().scenario(load_system(file)[0])
+    question = application_for(saved, options)
     scenario = in_current_cluster(to_current_files(saved, question), question)
     system = validated_system(scenario)
     _require_load(file, saved, system)

@@ -9,7 +9,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from kchaos.check.property import Violation
-from kchaos.commands.shared.application import application, node_options
+from kchaos.commands.shared.application import application_for, node_options
 from kchaos.commands.shared.option_values import ReplayOptions
 from kchaos.engine.environment.node_options import NodeOptions
 from kchaos.engine.environment.nodes import ClusterNodes
@@ -45,7 +45,7 @@ def booted_as_saved(file: Path, scenario: Scenario) -> BootedClusters:
 
 def booted_now(file: Path, saved: Scenario, options: ReplayOptions) -> tuple[Spread, BootedClusters]:
     """Boot the current files, in the clusters of ``--clusters`` or else the saved ones."""
-    question = application(options)
+    question = application_for(saved, options)
     if options.clusters is not None:
         clusters = read_clusters(options.clusters, node_options(options))
     else:

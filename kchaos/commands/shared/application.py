@@ -26,8 +26,9 @@ from kchaos.errors import InvalidScenario
 from kchaos.harness.replay_command import replay_options
 from kchaos.harness.system.output import command_line
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.versions import DEFAULT, constants
+from kchaos.models.api.versions import minor_version
 from kchaos.models.manifests.source import Text
+from kchaos.scenario import Scenario
 
 
 class Reading(NamedTuple):
@@ -36,10 +37,15 @@ class Reading(NamedTuple):
     settings: Settings
     helm: HelmOptions
     texts: Callable[[Upgrading | None], list[Text]] | None = None
+    nodes: Callable[[Sequence[Obj]], ClusterNodes] | None = None
+    """Those of --topology, which may be a pipe and so is read once."""
 
 
-def reading_of(options: ApplicationOptions) -> Reading:
-    """Check the options and read kchaos.yaml. Raises InvalidScenario."""
+def reading_of(options: ApplicationOptions, saved_version: str = "") -> Reading:
+    """Check the options, and read kchaos.yaml and the topology. Raises InvalidScenario.
+
+    ``saved_version`` is a scenario's. It holds unless they name another.
+    """
     check_namespace(options.namespace)
     check_chart_options(
         [flag for name, flag in options.given().items() if name in ("values", "sets", "release_name")],
@@ -48,9 +54,9 @@ def reading_of(options: ApplicationOptions) -> Reading:
     for file in (options.config, options.topology, *options.python):
         if file is not None:
             reject_special_file(file)
-    settings = settings_for(options.config, options.paths)
-    version = options.version or settings.kubernetes or DEFAULT
-    constants(version)  # rejects unknown versions
+    settings = settings_for(options.config, options.paths).with_version(options.version, options.feature_gates)
+    nodes = _nodes(options) if options.topology is not None else None
+    version = settings.features((nodes([]).version if nodes else "") or saved_version).version
     helm = HelmOptions(
         options.values,
         options.sets,
@@ -63,12 +69,12 @@ def reading_of(options: ApplicationOptions) -> Reading:
         exclude_in=settings.folder(),
         app=options.app or "",
     )
-    return Reading(settings, helm)
+    return Reading(settings, helm, nodes=nodes)
 
 
 def application(options: ApplicationOptions, reading: Reading | None = None) -> RunRequest:
     """Read the application that the options describe. Raises InvalidScenario for invalid options."""
-    settings, helm, found = reading or reading_of(options)
+    settings, helm, found, nodes = reading or reading_of(options)
 
     def render(upgrading: Upgrading | None) -> list[Text]:
         return found(upgrading) if found else read_paths(options.paths, helm._replace(upgrading=upgrading))
@@ -79,7 +85,7 @@ def application(options: ApplicationOptions, reading: Reading | None = None) -> 
     sets = hidden_sets(helm.sets, [*texts, *context])
     return RunRequest(
         texts=texts,
-        cluster_nodes=_nodes(options),
+        cluster_nodes=nodes or _nodes(options),
         settings=settings,
         context=context,
         kubernetes=helm.kubernetes,
@@ -89,6 +95,11 @@ def application(options: ApplicationOptions, reading: Reading | None = None) -> 
         command=encodable(command_line(sets)),
         upgrade=UpgradeOptions(render=render if read_again else None),
     )
+
+
+def application_for(scenario: Scenario, options: ApplicationOptions) -> RunRequest:
+    """Read the application on which a scenario is to be replayed. Raises InvalidScenario."""
+    return application(options, reading_of(options, minor_version(str(scenario.inputs.get("kubernetes")))))
 
 
 def _nodes(options: ApplicationOptions) -> Callable[[Sequence[Obj]], ClusterNodes]:

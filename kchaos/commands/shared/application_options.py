@@ -36,8 +36,13 @@ PROPERTIES = click.option(
     metavar="FILE.py",
     help="Your own properties, in Python. Repeatable.",
 )
-KUBERNETES = click.option(
-    "--kubernetes", "version", default=None, metavar="1.28..1.34", help="Kubernetes version to model. Default: 1.34."
+KUBERNETES = together(
+    click.option(
+        "--kubernetes", "version", metavar="1.28..1.37", help="Version to model. Default: that of the nodes, else 1.37."
+    ),
+    click.option(
+        "--feature-gates", multiple=True, metavar="NAME=true|false", help="Gates that your cluster has switched."
+    ),
 )
 NAMESPACE = click.option(
     "-n", "--namespace", default="default", show_default=True, help="Namespace of objects that do not set one."

@@ -28,6 +28,7 @@ class ApplicationOptions:
     config: Path | None = None
     python: tuple[Path, ...] = ()
     version: str | None = None
+    feature_gates: tuple[str, ...] = ()
     namespace: str = DEFAULTS["namespace"]
     values: tuple[str, ...] = ()
     sets: tuple[str, ...] = ()
@@ -115,7 +116,6 @@ class ServeOptions(_WithEtcd):
     audit_log_path: Path | None
     audit_policy_file: Path | None
     encryption_provider_config: Path | None
-    feature_gates: tuple[str, ...]
     webhook: tuple[str, ...]
     webhook_host: tuple[str, ...]
     no_webhook_calls: bool
@@ -157,6 +157,8 @@ class OperatorOptions:
     roles: tuple[Path, ...]
     account: str
     config: Path | None
+    version: str | None
+    feature_gates: tuple[str, ...]
     namespace: str
     nodes: int
     faults: str | None

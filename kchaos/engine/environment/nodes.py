@@ -21,6 +21,7 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import annotations_of
 from kchaos.models.api.quantity import exact as quantity
 from kchaos.models.api.tree import Obj, get, put
+from kchaos.models.api.versions import minor_version
 from kchaos.models.autoscaling.autoscalers import autoscalers, replicas_of
 from kchaos.models.controllers.volumes_decide import ZONE
 from kchaos.models.manifests.load import Manifest, Text, load
@@ -53,6 +54,8 @@ class ClusterNodes(NamedTuple):
     """Whether kchaos chose their number."""
     added: frozenset[str] = frozenset()
     """The nodes that exist only because something selects them."""
+    version: str = ""
+    """The minor version of the newest kubelet, if the nodes tell it. The control plane is no older."""
 
 
 class TopologyFile(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -275,7 +278,9 @@ def nodes_from_file(path: Path, autoscaled: bool = False) -> ClusterNodes:
         _check_node(specs[-1], partial(_field_at, where, manifest))
     topology = Topology(nodes=tuple(specs), masters=3 if len(masters) >= 3 else 1)
     also = f", {len(masters)} of them for the control plane" if masters and workers else ""
-    return ClusterNodes(topology, others, f"{len(nodes)} nodes {_in_zones(topology)}{also}, from {where}")
+    versions = [minor_version(str(get(node, "status", "nodeInfo", "kubeletVersion"))) for node in nodes]
+    words = f"{len(nodes)} nodes {_in_zones(topology)}{also}, from {where}"
+    return ClusterNodes(topology, others, words, version=max(versions, key=lambda one: (len(one), one)))
 
 
 def _lists_clusters(value: Any) -> bool:

@@ -27,6 +27,7 @@ from kchaos.properties.user.declared import Declared, property_of
 from kchaos.scenario import Scenario, wrong
 
 PROPERTIES = "properties"
+GATES = "feature_gates"
 RAFT = "raft"
 """The store of simulated members, and the part of the inputs that describes it."""
 
@@ -44,6 +45,7 @@ def inputs_of(
     properties = settings.declared() if declared is None else declared
     return {
         "kubernetes": kubernetes,
+        **({GATES: settings.feature_gates} if settings.feature_gates else {}),
         "objects": list(objects),
         "context": [*context, *objects_to_assume(objects, context)],
         "assumptions": {"defaults": settings.defaults, "workloads": settings.workloads},
@@ -70,6 +72,7 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
         objects, context = plain["objects"], plain["context"]
         declared = msgspec.convert(plain.get(PROPERTIES, []), list[Declared])
         load, version = plan_of(plain), plain["kubernetes"]
+        gates = msgspec.convert(plain.get(GATES, {}), dict[str, bool])
         members = _members(plain)
         expectations = _expectations(settings, [*objects, *context], own_programs(plain.get("programs", ())))
     except (KeyError, TypeError, AttributeError, re.error, msgspec.ValidationError) as error:
@@ -94,7 +97,7 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
     return System(
         objects,
         layout,
-        constants(version),
+        constants(version, gates),
         assumed,
         expected,
         context,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +17,7 @@ from kchaos.history.operator.trace import Problem
 from kchaos.models.api.storage_classes import assumed_class
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.names import check_labels
-from kchaos.models.api.versions import DEFAULT
+from kchaos.models.api.versions import BASE, version_remark
 from kchaos.models.apiserver.admission import SYSTEM_PRIORITIES
 from kchaos.models.node.topology import NodeSpec, Topology, default_labels, spread_over_zones
 from kchaos.operators.setup import Setup
@@ -29,13 +29,20 @@ QUICK = {"start_s": 0.0, "accepts_after_sigterm_s": 2.0, "exit_after_s": 2.0}
 CPU, MEMORY, DISK = "256", "1Ti", "10Ti"
 
 
-def read_settings(config: Path | None, beside: Sequence[Path]) -> Obj:
-    """Return the given kchaos.yaml, else the one here or beside the paths, as JSON. Raises InvalidScenario."""
+def read_settings(
+    config: Path | None, beside: Sequence[Path], warn: Callable[[str], None], version: str | None, gates: Sequence[str]
+) -> Obj:
+    """Return the given kchaos.yaml, else the one here or beside the paths, as JSON. Raises InvalidScenario.
+
+    It always has a version, so that a saved case keeps its own.
+    """
     if config is not None:
         reject_special_file(config)
-    settings = settings_for(config, [str(one) for one in beside])
-    found = {name: getattr(settings, name) for name in ("kubernetes", "defaults", "workloads", "webhooks", "accept")}
-    found["properties"] = settings.declared()
+    settings = settings_for(config, [str(one) for one in beside]).with_version(version, gates)
+    if remark := version_remark(settings.kubernetes):
+        warn(remark)
+    found = {name: getattr(settings, name) for name in ("feature_gates", "defaults", "workloads", "webhooks", "accept")}
+    found |= {"kubernetes": settings.features().version, "properties": settings.declared()}
     plain: Obj = msgspec.json.decode(msgspec.json.encode({name: one for name, one in found.items() if one}))
     return plain
 
@@ -56,7 +63,8 @@ def application_of(setup: Setup) -> Application:
     stated = Settings(**{name: setup.settings.get(name, {}) for name in ("defaults", "workloads", "webhooks")})
     fields = [field for operation in setup.operations for obj in operation.objects for field in _fields(obj)]
     inputs = {
-        "kubernetes": setup.settings.get("kubernetes", DEFAULT),
+        "kubernetes": setup.settings.get("kubernetes", BASE),
+        "feature_gates": setup.settings.get("feature_gates", {}),
         "objects": [],
         "context": list(_classes(setup, fields)),
         "assumptions": {"defaults": {**QUICK, **stated.defaults}, "workloads": stated.workloads},

@@ -46,6 +46,8 @@ def read_setup(
     ready: Sequence[str] = (),
     roles: Sequence[str | Path] = (),
     config: Path | None = None,
+    version: str | None = None,
+    gates: Sequence[str] = (),
     namespace: str = "default",
     webhooks: Sequence[str] = (),
     account: str = "",
@@ -103,7 +105,7 @@ def read_setup(
         operations=tuple(operations),
         ready=tuple(text for condition in conditions for text in _fitted(condition, subjects(operations), kinds)),
         rights=rights,
-        settings=read_settings(config, [Path(one) for one in (*crds, *samples)]),
+        settings=read_settings(config, [Path(one) for one in (*crds, *samples)], warn, version, gates),
         webhooks=tuple(webhooks),
         places={one.id: place_of(one) for one in (*installed, *made)},
     )

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from kchaos.errors import InvalidScenario
+from kchaos.models.api.versions import DEFAULT
 from kchaos.models.manifests.source import Deployed, Text
 
 Tree = dict[str, Any]
@@ -36,7 +37,7 @@ class HelmOptions(NamedTuple):
     sets: tuple[str, ...] = ()
     namespace: str = "default"
     release: str = "release"
-    kubernetes: str = "1.34"
+    kubernetes: str = DEFAULT
     flags: tuple[str, ...] = ()
     """More arguments of helm, which the commands in reports leave out."""
     api_versions: tuple[str, ...] = ()

@@ -13,7 +13,8 @@ _FACT = {
 DESCRIPTIONS: dict[str, dict[str, str]] = {
     "Settings": {
         "version": "Version of the file format.",
-        "kubernetes": 'Kubernetes version to simulate, in quotes, such as `"1.34"`.',
+        "kubernetes": 'Kubernetes version to simulate, in quotes, such as `"1.36"`.',
+        "feature_gates": "Feature gates that your cluster has switched, such as `MaxUnavailableStatefulSet: false`.",
         "defaults": "Assumptions for all workloads.",
         "workloads": (
             "Assumptions that override `defaults`, by `namespace/name`. "

@@ -3,7 +3,7 @@
 ::
 
     version: 1
-    kubernetes: "1.34"
+    kubernetes: "1.36"
     defaults: {start_s: 10}
     workloads:
       shop/web: {start_s: 3, outage_s: 30, requests_per_s: 50}
@@ -41,7 +41,7 @@ from kchaos.engine.inputs.settings.types import QUANTITY, at_field, convert
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import closest
 from kchaos.models.api.validation.names import check_labels
-from kchaos.models.api.versions import SUPPORTED
+from kchaos.models.api.versions import DEFAULT, SUPPORTED, Features, asked_version, features, nearest
 from kchaos.models.cluster.simulated import AssumptionTable
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.models.manifests.yamltree import line_of
@@ -84,6 +84,7 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
     version: int = 1
     kubernetes: str = ""
+    feature_gates: dict[str, bool] = {}
     exclude: tuple[str, ...] = ()
     defaults: dict[str, Any] = {}
     workloads: dict[str, dict[str, Any]] = {}
@@ -95,6 +96,23 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     accept: tuple[Accept, ...] = ()
     properties: tuple[Written, ...] = ()
     placement: Placement = Placement()
+
+    def wanted_version(self, otherwise: str = "") -> str:
+        """Return the version of the user's cluster, which the models may lack. ``otherwise`` is that of its nodes."""
+        return self.kubernetes or otherwise or DEFAULT
+
+    def features(self, otherwise: str = "") -> Features:
+        """Return the version to model, with its gates. Raises InvalidScenario."""
+        return features(nearest(self.wanted_version(otherwise)), self.feature_gates)
+
+    def with_version(self, version: str | None, gates: Sequence[str]) -> Settings:
+        """Return the settings as --kubernetes and --feature-gates change them. Raises InvalidScenario."""
+        found = msgspec.structs.replace(self, kubernetes=asked_version(version)) if version else self
+        if not gates:
+            return found
+        from kchaos.models.api.changes import parse_gates
+
+        return msgspec.structs.replace(found, feature_gates=self.feature_gates | parse_gates(gates))
 
     def places(self) -> list[tuple[str, dict[str, Any]]]:
         """Return each block of assumptions with its path in the file."""
@@ -215,6 +233,10 @@ def settings_from(value: Any, where: str, node: Any) -> SettingsFile:
         Path(where).parent,
     )
     user_ids = [one.id for one in declared]
+    for name in settings.feature_gates:
+        from kchaos.models.api.changes import check_name
+
+        check_name(name, at_field(where, node, f"feature_gates.{name}"))
     _check_assumptions(settings.defaults, where, node, "defaults")
     for key, entry in settings.workloads.items():
         if re.fullmatch(WORKLOAD, key) is None:
@@ -292,17 +314,13 @@ def _lines(settings: Settings, node: Any) -> dict[str, int]:
 
 def _version(value: Any, at: Location) -> Any:
     """Return a version as text. Without quotes, YAML reads 1.34 as a number, and 1.30 as 1.3."""
-    if isinstance(value, float) and str(value) in SUPPORTED:
-        return str(value)
+    if isinstance(value, float) and re.fullmatch(r"1\.[0-9]{2}", str(value)):
+        return asked_version(str(value), at)
     if isinstance(value, float):
         raise InvalidScenario(
-            f"kubernetes: {value} may mean more than one version", location=at, hint='write it in quotes: "1.34"'
+            f"kubernetes: {value} may mean more than one version", location=at, hint='write it in quotes: "1.30"'
         )
-    if isinstance(value, str) and value and value not in SUPPORTED:
-        raise InvalidScenario(
-            f"Kubernetes {value} is not modelled", location=at, hint=f"use one of {SUPPORTED[0]} … {SUPPORTED[-1]}"
-        )
-    return value
+    return asked_version(value, at) if isinstance(value, str) and value else value
 
 
 def _check_assumptions(entry: dict[str, Any], where: str, node: Any, prefix: str) -> None:
@@ -346,6 +364,8 @@ def _check_assumptions(entry: dict[str, Any], where: str, node: Any, prefix: str
 
 def schema() -> dict[str, Any]:
     """Return the JSON Schema of kchaos.yaml."""
+    from kchaos.models.api.changes import switchable
+
     found = msgspec.json.schema(Settings)
     assumptions = msgspec.json.schema(Assumptions)
     fields = assumptions["$defs"]["Assumptions"]
@@ -370,10 +390,10 @@ def schema() -> dict[str, Any]:
     found["$defs"]["Assumptions"] = fields
     properties = found["$defs"]["Settings"]["properties"]
     properties["defaults"] = {"$ref": "#/$defs/Assumptions"}
-    properties["kubernetes"] = {
-        "enum": ["", *SUPPORTED, *(float(one) for one in SUPPORTED if str(float(one)) == one)],
-        "default": "",
-    }
+    numbers = [float(f"1.{minor}") for minor in range(int(SUPPORTED[0][2:]), 100) if minor % 10]
+    release = {"type": "string", "pattern": r"^v?1\.(2[89]|[3-9][0-9])(\.[0-9]+([-+]\S+)?)?$"}
+    properties["kubernetes"] = {"anyOf": [{"enum": ["", *SUPPORTED, *numbers]}, release], "default": ""}
+    properties["feature_gates"]["propertyNames"] = {"enum": switchable()}
     user_id = {"type": "string", "pattern": f"^(?![Kk][Cc][0-9]){IDENT}$"}
     found["$defs"]["Accept"]["properties"]["id"] = {"anyOf": [{"enum": ["", *IDS]}, user_id], "default": ""}
     found["$defs"]["Written"] = property_schema(found["$defs"]["Written"])

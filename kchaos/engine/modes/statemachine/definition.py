@@ -28,7 +28,6 @@ from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.session import ClusterCheck, FinishedRun
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.versions import DEFAULT
 from kchaos.models.api.workloads import SCALED
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.catalog import catalog
@@ -247,14 +246,15 @@ def _build_definition(machine: type[MachineBase], store: Store, faults: Sequence
     if not machine.manifests:
         raise InvalidScenario("no manifests", location=where, hint='write manifests = ("shop/*.yaml",), or YAML text')
     settings = load_settings(folder / machine.config) if machine.config else Settings()
+    nodes = _node_factory(machine, folder)
     prepared = prepare(
         RunRequest(
             texts=texts_of(machine.manifests, folder, f"{name}.manifests"),
             context=texts_of(machine.context, folder, f"{name}.context"),
-            cluster_nodes=_node_factory(machine, folder),
+            cluster_nodes=nodes,
             settings=settings,
             seed=machine.seed or 0,
-            kubernetes=settings.kubernetes or DEFAULT,
+            kubernetes=settings.features(nodes([]).version).version,
             members=store.members,
         )
     )
