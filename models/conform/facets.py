@@ -70,6 +70,7 @@ def facets(obj: Obj) -> dict[str, Any]:
     if kind in ("ReplicaSet", "HorizontalPodAutoscaler", "Deployment", "StatefulSet") and "replicas" in spec:
         out["spec.replicas"] = spec["replicas"]
     if kind in ("ReplicaSet", "Deployment"):
+        out["terminatingReplicas"] = status.get("terminatingReplicas") or 0
         out["revision"] = (meta.get("annotations") or {}).get("deployment.kubernetes.io/revision")
     return out
 
@@ -176,7 +177,7 @@ def settles(kind: str, facet: str) -> bool:
         return (
             facet in NUMBERS[kind]
             or facet.startswith("cond ")
-            or facet in ("spec.replicas", "completedIndexes", "failedIndexes")
+            or facet in ("spec.replicas", "completedIndexes", "failedIndexes", "terminatingReplicas")
         )
     return (
         (kind == "EndpointSlice" and facet == "endpoints")

@@ -24,13 +24,38 @@ TIMEOUT_S = 20.0
 """How long one pod may take to get a result."""
 
 
+def story_node(spec: Obj, now: str) -> Obj:
+    """Return the Node for an entry of ``cluster.nodes``."""
+    tags = {"kubernetes.io/hostname": spec["name"]}
+    if spec.get("zone"):
+        tags |= {"topology.kubernetes.io/zone": spec["zone"], "topology.kubernetes.io/region": "r1"}
+    capacity = {"ephemeral-storage": "100Gi", **(spec.get("capacity") or {})}
+    body: Obj = {"taints": spec["taints"]} if spec.get("taints") else {}
+    if spec.get("unschedulable"):
+        body["unschedulable"] = True
+    ready = {
+        "type": "Ready",
+        "status": "True",
+        "reason": "KubeletReady",
+        "lastHeartbeatTime": now,
+        "lastTransitionTime": now,
+    }
+    return {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": spec["name"], "labels": {**tags, **(spec.get("labels") or {})}},
+        "spec": body,
+        "status": {"capacity": capacity, "allocatable": capacity, "conditions": [ready]},
+    }
+
+
 class SchedulerStory:
     """One run of a scheduler story."""
 
-    def __init__(self, story: Obj, seed: int = 0) -> None:
+    def __init__(self, story: Obj, constants: Constants, seed: int = 0) -> None:
         self._story = story
         self.world = World(seed)
-        self.control = ControlPlane(self.world, masters=1, elect=False, constants=Constants(client_qps=None))
+        self.control = ControlPlane(self.world, masters=1, elect=False, constants=constants)
         host = self.control.hosts[0]
         self.control._start_scheduler(host)
         rt = self.world.start(host, MANAGER)
@@ -63,7 +88,7 @@ class SchedulerStory:
             )
         self._wait(20.0)
         for spec in self._story["cluster"]["nodes"]:
-            self.control.create(self._node(spec))
+            self.control.create(story_node(spec, stamp(EPOCH_S + self.world.loop.time())))
         self._wait(2.0)
         lines = [self._feed(entry) for entry in self._story["pods"]]
         self.world.close()
@@ -73,30 +98,6 @@ class SchedulerStory:
     def _namespaced(obj: Obj) -> bool:
         found = by_kind(obj["apiVersion"], obj["kind"])
         return found is not None and found.namespaced
-
-    def _node(self, spec: Obj) -> Obj:
-        now = stamp(EPOCH_S + self.world.loop.time())
-        tags = {"kubernetes.io/hostname": spec["name"]}
-        if spec.get("zone"):
-            tags |= {"topology.kubernetes.io/zone": spec["zone"], "topology.kubernetes.io/region": "r1"}
-        capacity = {"ephemeral-storage": "100Gi", **(spec.get("capacity") or {})}
-        body: Obj = {"taints": spec["taints"]} if spec.get("taints") else {}
-        if spec.get("unschedulable"):
-            body["unschedulable"] = True
-        ready = {
-            "type": "Ready",
-            "status": "True",
-            "reason": "KubeletReady",
-            "lastHeartbeatTime": now,
-            "lastTransitionTime": now,
-        }
-        return {
-            "apiVersion": "v1",
-            "kind": "Node",
-            "metadata": {"name": spec["name"], "labels": {**tags, **(spec.get("labels") or {})}},
-            "spec": body,
-            "status": {"capacity": capacity, "allocatable": capacity, "conditions": [ready]},
-        }
 
     def _wait(self, seconds: float) -> None:
         """Advance time, then delete terminating pods, because there is no kubelet to do it."""
@@ -180,6 +181,6 @@ class SchedulerStory:
             self._wait(1.0)
 
 
-def run_scheduler_story(story: Obj, seed: int = 0) -> list[Obj]:
+def run_scheduler_story(story: Obj, constants: Constants, seed: int = 0) -> list[Obj]:
     """Run a scheduler story; return its candidate lines."""
-    return SchedulerStory(story, seed).run()
+    return SchedulerStory(story, constants, seed).run()

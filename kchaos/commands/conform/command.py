@@ -12,6 +12,7 @@ import msgspec
 from kchaos.commands.conform.story_files import story_files
 from kchaos.errors import InvalidScenario, KchaosError, Location
 from kchaos.harness.system.output import terminal_safe, write_atomically
+from kchaos.models.conform.differences import as_of
 from kchaos.models.conform.judge import Fact, judge
 from kchaos.models.conform.network.stories import failed_facts, is_network, judge_network, name_of
 from kchaos.models.conform.stories import run_story
@@ -55,7 +56,9 @@ def _write_log(folder: Path, story: Path, lines: list[dict[str, Any]], written: 
         raise InvalidScenario(text, location=Location(str(folder)), hint=hint) from error
 
 
-def conform(paths: tuple[str, ...], as_json: bool, verbose: bool, log: str | None = None) -> int:
+def conform(
+    paths: tuple[str, ...], as_json: bool, verbose: bool, log: str | None = None, version: str | None = None
+) -> int:
     """Check all stories. Exit 1 if any fact does not hold, 2 if there is no story. ``log`` is a folder for logs."""
     written: dict[str, Path] = {}
     groups: dict[str, list[int]] = {}
@@ -64,6 +67,8 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool, log: str | Non
         story = _read(path)
         if story is None:
             continue
+        if version is not None and not is_network(story):
+            story = as_of(story, version)
         failure = ""
         facts: list[Fact] = []
         lines: list[dict[str, Any]] = []

@@ -17,6 +17,11 @@ from kchaos.errors import InvalidScenario
     metavar="self|URL",
     help="Send recorded API requests to kchaos's own server, or to a new one at URL, on which they write and delete.",
 )
+@click.option(
+    "--kubernetes",
+    metavar="VERSION",
+    help="Compare as this version, with what was recorded to differ in it. Default: the version of the recordings.",
+)
 @click.option("--tokens", type=PATH, metavar="FILE", help="With --server URL: each user's token. Default: tokens.json.")
 @click.option("--ca", type=PATH, metavar="FILE", help="With --server URL: the CA of its certificate.")
 @click.option(
@@ -30,6 +35,7 @@ from kchaos.errors import InvalidScenario
 def conform(
     paths: tuple[str, ...],
     server: str | None,
+    kubernetes: str | None,
     tokens: Path | None,
     ca: Path | None,
     as_json: bool,
@@ -46,9 +52,9 @@ def conform(
             raise InvalidScenario("--tokens and --ca are for a server", hint="add --server URL")
         from kchaos.commands.conform.command import conform as of_models
 
-        return of_models(paths, as_json, verbose, log)
+        return of_models(paths, as_json, verbose, log, kubernetes)
     if log is not None:
         raise InvalidScenario("recorded API requests have no log", hint="leave out --log; --json lists what differs")
     from kchaos.commands.conform.server import conform_server
 
-    return conform_server(server, paths, tokens, ca, as_json, verbose)
+    return conform_server(server, paths, tokens, ca, as_json, verbose, kubernetes or "1.34")

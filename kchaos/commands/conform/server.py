@@ -34,7 +34,13 @@ COUNTS = ("of", "status_equal", "body_equal")
 
 
 def conform_server(
-    server: str, paths: Sequence[str], tokens_file: Path | None, authority: Path | None, as_json: bool, verbose: bool
+    server: str,
+    paths: Sequence[str],
+    tokens_file: Path | None,
+    authority: Path | None,
+    as_json: bool,
+    verbose: bool,
+    version: str = "1.34",
 ) -> int:
     """Play all stories. Exit 1 if any answer differs, 2 if there is no story or somebody uses the server."""
     if server == SELF and (tokens_file or authority):
