@@ -147,11 +147,14 @@ def _restart_kubelet(cluster: Cluster, node: str) -> Once:
     """Have each probed container count as not ready until a new kubelet has probed it.
 
     That really takes 0.1 s, but kube-proxy puts the endpoint back only with its next sync, so here it lasts that long.
-    A new kubelet spreads its first probes, so the pods of a workload take turns.
+    A new kubelet spreads its first probes, so the pods of a workload take turns. Since 1.35 it keeps the status that
+    it finds (KEP-4781: ChangeContainerStatusOnKubeletRestart is off).
     """
     world, kubelet = cluster.world, cluster.kubelets[node]
     if not world.hosts[node].up or world.hosts[node].paused:
         return Once({"kubelets_restarted": 0})
+    if cluster.constants.features.minor >= 35:
+        return Once({"kubelets_restarted": 1})
     owner, for_s = world.processes[kubelet.rt.address].owner, cluster.constants.proxy_min_sync_s + 0.1
     turns: Counter[str] = Counter()
     for state in kubelet.pod_states.values():
@@ -226,7 +229,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     Kind(
         name="kubelet-restart",
-        summary="a kubelet restarts; its pods keep running, but those with a readiness probe are briefly not Ready",
+        summary="a kubelet restarts; its pods keep running, but before 1.35 probed ones are briefly not Ready",
         klass="node",
         target="node",
         level1=False,

@@ -6,7 +6,7 @@ kubelet restart; both stop when the host loses power. Registration, node status 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import lru_cache
 
 from kchaos.models.api.errors import ApiError
@@ -20,12 +20,13 @@ from kchaos.models.apiserver.store import key_of
 from kchaos.models.client.client import Client
 from kchaos.models.client.informer import Handler, Informer
 from kchaos.models.controllers.volumes_decide import attachment_name, claims_of, needs_attachment
+from kchaos.models.node.admission import NO_FREE_PORTS, disabled_volume, ports_taken
 from kchaos.models.node.api_callers import PodCalls
 from kchaos.models.node.assumptions import Assumptions
 from kchaos.models.node.eviction import GRACE_S, REJECTED, Eviction, Termination, critical
 from kchaos.models.node.node_status import NodeStatus
 from kchaos.models.node.pod_state import PodState, grace_s
-from kchaos.models.node.runtime import LONG_S, ContainerRuntime, Mark
+from kchaos.models.node.runtime import LONG_S, SANDBOX_S, ContainerRuntime, Mark
 from kchaos.models.node.static_pods import StaticPods
 from kchaos.runtime import Runtime
 
@@ -162,6 +163,8 @@ class Kubelet:
         state.pod = new
         if old is not None and old["spec"] is not new["spec"] and uid(old) == key:
             self.runtime.resize(state, old)
+            if old["spec"].get("activeDeadlineSeconds") != new["spec"].get("activeDeadlineSeconds"):
+                self._arm_deadline(state)  # it can only be shortened
         if state.ended_by is not None and state.finished and terminating(new) and (old is None or not terminating(old)):
             self._gone(state)  # deleted before its end was reported
         elif terminating(new) and (not state.stopping or grace_s(new) < state.grace_s):
@@ -184,7 +187,7 @@ class Kubelet:
             state.pod, state.uid, self._by_key[state.key] = pod, key, key
             self._changed(state)
             return
-        state = PodState.of(pod, pod_key, self._assume(pod))
+        state = PodState.of(pod, pod_key, self._assume(pod), self._constants.features)
         self._by_key[state.key] = key
         self.pod_states[key] = state
         if terminating(pod):
@@ -204,14 +207,29 @@ class Kubelet:
             if state.over:
                 return
         if self.eviction.pressure and not critical(pod):
-            state.ended_by = Termination("Evicted", REJECTED, False)
-            state.finished = True
-            self._gone(state)
-            return
-        if claims_of(pod):
+            self._reject(state, Termination("Evicted", REJECTED, False))
+        elif self.complete_status is not None and ports_taken(pod, self._holders(state)):
+            # Not at once: a ReplicaSet whose template names the node would make new pods without a pause.
+            self.rt.call_later(SANDBOX_S, self._reject, state, NO_FREE_PORTS)
+        elif why := disabled_volume(pod, self._constants.features):
+            state.waiting = why
+            self._changed(state)
+        elif claims_of(pod):
             self.rt.launch(self._wait_for_volumes(state), f"volumes {state.key}")
         else:
             self._admit(state)
+
+    def _holders(self, but: PodState) -> Iterator[Obj]:
+        """Yield the other pods that hold their host ports."""
+        for state in self.pod_states.values():
+            pod = self._pods.get(state.key)
+            if state is not but and pod is not None and uid(pod) == state.uid and not ended(pod) and not state.over:
+                yield pod
+
+    def _reject(self, state: PodState, why: Termination) -> None:
+        if not state.finished:
+            state.ended_by, state.finished = why, True
+            self._gone(state)
 
     def _admit(self, state: PodState) -> None:
         self._addresses += 1

@@ -14,10 +14,14 @@ from operator import attrgetter
 from kchaos.models.api.pods import controller_of, is_true
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.versions import Features
 from kchaos.models.node.assumptions import Assumptions, poststart_s
 from kchaos.models.node.eviction import Termination
+from kchaos.models.node.restart_rules import RESTART_ALL, RestartRules, restart_rules
 
 NEVER = float("inf")
+RESTARTING_ALL = "RestartingAllContainers"
+REMOVED = "The container is removed because RestartAllContainers in place"
 _NORMAL_WAITING = ("ContainerCreating", "PodInitializing", "Pulling")
 """Waiting reasons that are not errors. With these, a container lost in a reboot is still reported as terminated."""
 
@@ -51,6 +55,20 @@ class Container:
     """The terminated state of a container that was found dead after a reboot; cleared when it starts again."""
     holds_next: bool = False
     """Its first postStart hook has not ended, so the containers after it wait."""
+    rules: RestartRules = field(default_factory=RestartRules)
+    message: str = ""
+    """Why it waits, or its termination message."""
+    evaluated: tuple[str, ...] = ()
+    """The kinds of probes whose commands are really run. The results of the others are assumed."""
+    failing: tuple[str, ...] = ()
+    """Those of them that have failed, or not passed yet."""
+
+    @property
+    def comes_back(self) -> bool:
+        """Return whether it is started again after its exit. One that the kubelet killed is, whatever its code."""
+        if self.init and not self.sidecar and not self.exit_code:
+            return self.rules.action(0) == RESTART_ALL
+        return bool(self.rules.action(self.exit_code)) or (self.probe_failed and self.rules.policy != "Never")
 
     @property
     def has_run(self) -> bool:
@@ -71,6 +89,15 @@ class Container:
             self.found, self.last = state["terminated"], last
         else:
             self.found = last
+
+    def remove(self) -> None:
+        """Drop a container that has run, so that its pod can start over."""
+        self.epoch += 1
+        if self.state == "terminated" or self.reason == "CrashLoopBackOff":
+            self.restarts += 1
+            self.last = {"exitCode": 137, "reason": RESTARTING_ALL, "message": REMOVED}
+        self.state, self.backoff_s = "waiting", 0.0
+        self.reason, self.message = (RESTARTING_ALL, REMOVED) if self.last else ("ContainerCreating", "")
 
     def stays_dead(self) -> None:
         """Mark a container that was found dead as terminated, because it will not be restarted."""
@@ -104,34 +131,48 @@ class PodState:
     """The pod waits for a manual start (``manual_start``)."""
     held_epoch: int = 0
     """Counts changes of ``held``: timers of an earlier one are stale."""
+    restarting: bool = False
+    """A restart rule has removed all containers, and none has been started again."""
     sent: tuple[Obj, tuple[object, ...]] | None = None
     """The status on its way to the API server, and the :meth:`facts` that it was made from."""
 
     @classmethod
-    def of(cls, pod: Obj, key: str, assumptions: Assumptions) -> PodState:
+    def of(cls, pod: Obj, key: str, assumptions: Assumptions, features: Features) -> PodState:
         """Return the initial state for a pod that this kubelet has not handled yet."""
         spec = pod["spec"]
-        containers = [
-            Container(c["name"], c.get("image") or "", init=True, sidecar=c.get("restartPolicy") == "Always")
-            for c in spec.get("initContainers") or ()
-        ]
-        containers += [
-            Container(c["name"], c.get("image") or "", holds_next=poststart_s(c, assumptions.start_s) > 0)
-            for c in spec["containers"]
-        ]
-        # After a reboot the old containers are dead. They restart if the restart policy allows (computePodActions).
-        statuses = [
-            *get(pod, "status", "initContainerStatuses", default=()),
-            *get(pod, "status", "containerStatuses", default=()),
-        ]
-        known = {one["name"]: one for one in statuses}
-        policy = spec.get("restartPolicy", "Always")
-        for one in containers:
-            if one.name in known:
-                one.restore(known[one.name])
-            if policy == "Never" or (policy == "OnFailure" and not one.init and (one.found or {}).get("exitCode") == 0):
-                one.stays_dead()
-        return cls(pod, key, pod["metadata"]["uid"], assumptions, containers)
+        policy, containers = spec.get("restartPolicy", "Always"), []
+        for c in spec.get("initContainers") or ():
+            sidecar = c.get("restartPolicy") == "Always"
+            rules = restart_rules(c, "Always" if sidecar else policy, features)
+            containers.append(Container(c["name"], c.get("image") or "", init=True, sidecar=sidecar, rules=rules))
+        for c in spec["containers"]:
+            holds_next, rules = poststart_s(c, assumptions.start_s) > 0, restart_rules(c, policy, features)
+            containers.append(Container(c["name"], c.get("image") or "", holds_next=holds_next, rules=rules))
+        state = cls(pod, key, pod["metadata"]["uid"], assumptions, containers)
+        if get(pod, "status", "containerStatuses"):
+            state._restore(pod["status"])
+        return state
+
+    def _restore(self, status: Obj) -> None:
+        """Take the containers from before a reboot as dead.
+
+        Unless that ends the pod, a new sandbox gets all but those that had to succeed only once (computePodActions).
+        """
+        known = {c["name"]: c for c in (*(status.get("initContainerStatuses") or ()), *status["containerStatuses"])}
+        for c in self.containers:
+            if c.name in known:
+                c.restore(known[c.name])
+        codes = {c.name: c.found.get("exitCode", 255) for c in self.containers if c.found is not None}
+        work = [c for c in self.containers if not c.sidecar]
+        final = [c for c in work if c.name in codes and not c.rules.action(codes[c.name])]
+        ends = (
+            all(c.rules == ("Never", ()) for c in work)
+            or all(c in final for c in self.app)
+            or any(c.init and codes[c.name] for c in final)
+        )
+        for c in self.containers:
+            if ends or (c in final and c.rules.policy == "OnFailure" and not c.init):
+                c.stays_dead()
 
     def copy(self) -> PodState:
         """Return a state that changes independently of this one."""
@@ -152,7 +193,7 @@ class PodState:
 
     @property
     def policy(self) -> str:
-        """Return the restart policy."""
+        """Return the pod's restart policy, which tells whether its containers serve or run to completion."""
         return str(self.pod["spec"].get("restartPolicy", "Always"))
 
     @property
@@ -237,7 +278,7 @@ class PodState:
             return "Failed"
         app = self.app
         for c in self.containers:
-            if c.init and not c.sidecar and c.state == "terminated" and c.exit_code and self.policy == "Never":
+            if c.init and not c.sidecar and c.state == "terminated" and c.exit_code and not c.comes_back:
                 return "Failed"
         for c in app:
             if c.state == "running":
@@ -245,11 +286,8 @@ class PodState:
         if not self.initialised() and not any(c.has_run for c in app):
             return "Pending"
         if all(c.state == "terminated" for c in app):
-            codes = [c.exit_code for c in app]
-            if self.stopping or self.policy == "Never":
-                return "Failed" if any(codes) else "Succeeded"
-            if self.policy == "OnFailure" and not any(codes):
-                return "Succeeded"
+            if self.stopping or not any(c.comes_back for c in app):
+                return "Failed" if any(c.exit_code for c in app) else "Succeeded"
             return "Running"
         return "Running" if any(c.has_run for c in app) else "Pending"
 
@@ -272,7 +310,7 @@ class PodState:
             off = {"reason": "ContainersNotReady", "message": f"containers with unready status: [{' '.join(unready)}]"}
         gates = self.pod["spec"].get("readinessGates")
         gated = gates and not all(is_true(self.pod, gate["conditionType"]) for gate in gates)
-        initialised = phase != "Pending" or self.initialised()
+        initialised = phase == "Running" or self.initialised() or any(c.has_run for c in app)
         status: Obj = {
             "phase": phase,
             "conditions": [
@@ -285,6 +323,10 @@ class PodState:
             "startTime": stamp(epoch_s + self.started_s),
             "containerStatuses": [self._container_status(c, epoch_s) for c in app],
         }
+        if any(rule["action"] == RESTART_ALL for c in self.containers for rule in c.rules.rules):
+            why = {"reason": "RestartAllContainersStarted", "message": "container exited with restart policy rule"}
+            state = {"status": "True", **why} if self.restarting and not done else {"status": "False"}
+            status["conditions"].append({"type": "AllContainersRestarting", **state})
         end = self.ended_by
         if end is not None and phase == "Failed":
             status |= {"reason": end.reason, "message": end.message}
@@ -342,6 +384,7 @@ def ended_state(c: Container, epoch_s: float) -> Obj:
         "reason": reason,
         "startedAt": stamp(epoch_s + c.begun_s),
         "finishedAt": stamp(epoch_s + c.ended_s),
+        **({"message": c.message} if c.message else {}),
     }
 
 

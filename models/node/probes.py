@@ -84,7 +84,8 @@ class Schedule:
     def __init__(self, state: PodState, c: Container) -> None:
         self._spec, self._c, self._pod_s = state.spec_of(c), c, state.started_s
         needs_s = round(c.serves_from_s - c.begun_s, 6)
-        found = impatience(self._spec, needs_s)
+        at_once = {f"{kind}Probe": {"exec": {"command": ["true"]}} for kind in c.evaluated}
+        found = impatience(self._spec | at_once if at_once else self._spec, needs_s)
         self.killer = found.kind if found is not None and found.certain else ""
         """The kind of probe that kills it before it serves."""
         self.hook_ends_s = self.started_s = c.begun_s + poststart_s(self._spec, needs_s)
@@ -93,7 +94,8 @@ class Schedule:
 
     def good_from_s(self, kind: str) -> float:
         """Return from when a probe succeeds. A readiness probe is trusted to tell when the container serves."""
-        at_once = kind != "readiness" and passes_at_once(self._spec, self._spec[f"{kind}Probe"])
+        probe = self._spec[f"{kind}Probe"]
+        at_once = kind != "readiness" and (kind in self._c.evaluated or passes_at_once(self._spec, probe))
         return self._c.begun_s if at_once else self._c.serves_from_s
 
     def ticks(self, kind: str) -> Ticks | None:

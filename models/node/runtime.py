@@ -2,15 +2,12 @@
 
 Follows pkg/kubelet/kuberuntime (order of init containers and sidecars, preStop, SIGTERM, grace period, SIGKILL) and
 pkg/kubelet/prober. The restart back-off is 0, 10, 20 … 300 s and resets after 10 minutes of running.
-
-Individual probes are not simulated. A probe's result changes only when the application starts serving or a fault hits,
-so the time at which it reaches its threshold is computed.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Protocol
 
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import Constants
@@ -18,13 +15,17 @@ from kchaos.models.node.api_callers import PodCalls
 from kchaos.models.node.assumptions import prestop_s, uses_too_much
 from kchaos.models.node.commands import failure_code
 from kchaos.models.node.pod_state import NEVER, Container, PodState, ended_state, grace_s, owner_kind
+from kchaos.models.node.prober import Prober
 from kchaos.models.node.probes import Schedule
+from kchaos.models.node.restart_rules import RESTART_ALL
 from kchaos.runtime import Runtime
 
 LONG_S = 600.0
 """Runs do not wait for longer work: it has no other effects, and whether it ends in time is known in advance."""
-SANDBOX_S, NOTICE_S = 1.0, 0.5
-"""No container starts sooner after its pod's admission; and the kubelet sees that one runs this much later."""
+SANDBOX_S = 1.0
+"""No container starts sooner after its pod's admission."""
+RESET_S = 2.0
+"""From the exit that restarts all containers of a pod to the first start. There is no back-off."""
 RETRY_S = 5.0
 """How often the kubelet looks for an object that a pod lacks."""
 LEAST_GRACE_S = 2.0
@@ -33,14 +34,24 @@ SIGTERMED = 143
 """The exit code of a process that does not handle SIGTERM: 128 + 15."""
 Mark = Callable[..., None]
 Matches = Callable[[Obj], bool]
-Observer = Callable[[PodState, Container, str], None]
-"""Told what happens to a container: pulling, pulled, present, pull-failed, started, unhealthy:PROBE, killing, exited or
-backoff."""
 Ending = Callable[[PodState, Container], tuple[float, int] | None]
 """Returns after how many seconds a container exits (``NEVER`` if it runs on) and with which code; None if not known."""
 
 
-class ContainerRuntime:
+class Programs(Protocol):
+    """Gives containers their volumes and variables, and runs their commands. Only a served cluster has that."""
+
+    def mount(self, state: PodState) -> str:
+        """Set up a pod's volumes. Return why that fails, or an empty string."""
+
+    def create(self, state: PodState, c: Container) -> str:
+        """Set up a container's variables and mounts. Return why that fails, or an empty string."""
+
+    def start(self, runtime: ContainerRuntime, rt: Runtime, state: PodState, c: Container) -> bool:
+        """Start a container's command. Return whether it is followed: then the runtime is told how it ends."""
+
+
+class ContainerRuntime(Prober):
     """Runs pods. Calls ``changed`` when a pod's status may have changed, and ``gone`` when its containers stopped."""
 
     def __init__(
@@ -54,14 +65,12 @@ class ContainerRuntime:
         containers_changed: Callable[[str], None],
         calls: PodCalls | None = None,
     ) -> None:
-        self._rt = rt
+        super().__init__(rt, changed, containers_changed)
         self._calls = calls
         self._node = node
         self._constants = constants
         self._mark = mark
-        self._changed = changed
         self._gone = gone
-        self._containers_changed = containers_changed
         self._images: dict[str, None] = {}
         self.slow_starts: list[tuple[Matches, float]] = []
         self.bad_images: list[Matches] = []
@@ -72,15 +81,13 @@ class ContainerRuntime:
         self.evidence: dict[str, int] = {}
         self.unattended = False
         """No operator is present to do manual starts."""
-        self.observers: list[Observer] = []
-        self.probe_observers: list[Callable[[PodState, float], None]] = []
-        """Told before a pod's probes give another result, and for how many seconds a fault fails them, if one does."""
         self.ending: Ending | None = None
+        self.programs: Programs | None = None
 
     def inherit(self, before: ContainerRuntime) -> None:
         """Carry over the active faults and their evidence from the runtime before a reboot."""
         self.slow_starts, self.bad_images, self.evidence = before.slow_starts, before.bad_images, before.evidence
-        self.unattended, self.waits = before.unattended, before.waits
+        self.unattended, self.waits, self.programs = before.unattended, before.waits, before.programs
 
     def attend(self, states: Iterable[PodState]) -> None:
         """Start the pods that wait for a manual start."""
@@ -95,14 +102,6 @@ class ContainerRuntime:
     def _mark_pod(self, state: PodState, event: str) -> None:
         self._mark("pod", pod=state.key, uid=state.uid, node=self._node, event=event, owner=owner_kind(state.pod))
 
-    def _tell(self, state: PodState, c: Container, what: str) -> None:
-        for observer in self.observers:
-            observer(state, c, what)
-
-    def _tell_probes(self, state: PodState, failing_s: float) -> None:
-        for observer in self.probe_observers:
-            observer(state, failing_s)
-
     def add_image(self, image: str) -> None:
         """Mark an image as already pulled."""
         self._images[image] = None
@@ -116,7 +115,9 @@ class ContainerRuntime:
         for c in state.containers:
             self.add_image(c.image)
             if c.state == "running":
-                self._schedule_exit(state, c)
+                self.assume_exit(state, c)
+                for kind in c.evaluated:  # a command that runs cannot be copied
+                    self._rt.call_soon(self.judge, state, c, kind, None)
         if self._calls is not None and state.assumptions.calls and any(c.state == "running" for c in state.app):
             self._calls.begin(state, self._set_held, adopted=True)
 
@@ -129,7 +130,7 @@ class ContainerRuntime:
     def replace_image(self, state: PodState, c: Container, image: str) -> None:
         """Give a container another image. One that runs is stopped, and restarts if the pod's policy says so."""
         c.image = image
-        self._replace(state, c)
+        self.replace(state, c)
 
     def resize(self, state: PodState, old: Obj) -> None:
         """Restart the containers whose resources differ from those in ``old``, if their resizePolicy asks for it."""
@@ -137,11 +138,15 @@ class ContainerRuntime:
             for rule in spec.get("resizePolicy") or ():
                 paths = [("resources", side, rule["resourceName"]) for side in ("requests", "limits")]
                 if rule["restartPolicy"] == "RestartContainer" and any(get(was, *at) != get(spec, *at) for at in paths):
-                    self._replace(state, c)
+                    self.replace(state, c)
 
-    def _replace(self, state: PodState, c: Container) -> None:
+    def replace(self, state: PodState, c: Container, failed_hook: bool = False) -> None:
+        """Stop a container, so that another takes its place. Only one whose postStart hook has failed backs off."""
         if c.state == "running" and not state.stopping and not c.probe_failed:
-            c.probe_failed, c.backoff_s = True, 0.0
+            if failed_hook:
+                c.ready, c.failing = False, (*c.failing, "startup")
+                self._tell(state, c, "hook-failed")
+            c.probe_failed, c.backoff_s = True, c.backoff_s if failed_hook else 0.0
             self._stop_one(state, c, self._rt.now(), state.full_grace_s)
 
     # -- starting ------------------------------------------------------------------------------------------------------
@@ -154,7 +159,7 @@ class ContainerRuntime:
 
     def start_next(self, state: PodState) -> None:
         """Start the containers that may start now."""
-        if state.stopping or state.finished:
+        if state.stopping or state.finished or state.restarting:
             return
         turn = state.next_init()
         if turn is not None:
@@ -171,10 +176,10 @@ class ContainerRuntime:
         if c.reason == "Pulling":
             return
         if self.waits and (reason := next(filter(None, (waits(state.pod) for waits in self.waits)), "")):
-            if c.reason != reason:
-                c.reason = reason
-                self._changed(state)
-            self._rt.call_later(RETRY_S, self._pull_again, state, c, c.epoch, background=True)
+            self._wait(state, c, reason)
+            return
+        if self.programs is not None and (why := self.programs.mount(state)):
+            self._wait(state, c, "FailedMount", why, "mount-failed")
             return
         if any(matches(state.pod) for matches in self.bad_images) or (
             c.image not in self._images and not self._rt.free_disk_share()
@@ -197,6 +202,14 @@ class ContainerRuntime:
         else:
             self._create(state, c, c.epoch, "present")
 
+    def _wait(self, state: PodState, c: Container, reason: str, message: str = "", what: str = "") -> None:
+        if (c.reason, c.message) != (reason, message):
+            c.reason, c.message = reason, message
+            self._changed(state)
+        if what:
+            self._tell(state, c, what)
+        self._rt.call_later(RETRY_S, self._pull_again, state, c, c.epoch, background=True)
+
     def _pull_again(self, state: PodState, c: Container, epoch: int) -> None:
         if c.epoch == epoch and c.state == "waiting" and not state.stopping:
             self._pull(state, c)
@@ -207,9 +220,11 @@ class ContainerRuntime:
 
     def _create(self, state: PodState, c: Container, epoch: int, image: str) -> None:
         if c.epoch == epoch and c.state == "waiting" and not state.stopping:
-            c.reason = "ContainerCreating"
             self._tell(state, c, image)
-            self._start(state, c)
+            if self.programs is not None and (why := self.programs.create(state, c)):
+                self._wait(state, c, "CreateContainerConfigError", why, "config-failed")
+            else:
+                self._start(state, c)
 
     def _start(self, state: PodState, c: Container) -> None:
         now = self._rt.now()
@@ -218,12 +233,14 @@ class ContainerRuntime:
             c.last, c.found = c.found, None
             c.restarts += 1
         c.state, c.begun_s, c.refuses_from_s, c.reason, c.probe_failed = "running", now, NEVER, "", False
+        c.message, c.evaluated, c.failing = "", (), ()
         extra = sum(more for matches, more in self.slow_starts if matches(state.pod))
         if extra:
             self._count("slow_starts")
         c.serves_from_s = now + state.assumptions.start_s + extra
         self._mark("container", pod=state.key, uid=state.uid, node=self._node, container=c.name, event="started")
         self._tell(state, c, "started")
+        followed = self.programs is not None and self.programs.start(self, self._rt, state, c)
         if self.unattended and state.assumptions.manual_start and not c.init:
             state.awaits_manual_start = True
             self._set_held(state, True)
@@ -233,7 +250,8 @@ class ContainerRuntime:
         else:
             self._rt.call_later(c.serves_from_s - now, self._serves, state, c, c.epoch)
             self._arm_probes(state, c)
-        self._schedule_exit(state, c)
+        if not followed:
+            self.assume_exit(state, c)
         if not c.init and self._calls is not None and state.assumptions.calls:
             self._calls.begin(state, self._set_held)
         if not c.init and uses_too_much(state.spec_of(c), state.assumptions):
@@ -242,16 +260,12 @@ class ContainerRuntime:
         if c.sidecar:
             self.start_next(state)
 
-    def _noticed(self, state: PodState, c: Container, epoch: int) -> None:
-        """Report a container whose postStart hook, if it has one, has ended, and start those that waited for it."""
-        if c.epoch == epoch and c.state == "running":
-            self._changed(state)
-        if c.holds_next:
-            c.holds_next = False
-            self.start_next(state)
+    def exit_at(self, state: PodState, c: Container, when_s: float, code: int) -> None:
+        """Schedule the exit of a container whose command has ended."""
+        self._at(when_s, self._exited, state, c, c.epoch, code)
 
-    def _schedule_exit(self, state: PodState, c: Container) -> None:
-        """Schedule the exit of a container that runs to completion."""
+    def assume_exit(self, state: PodState, c: Container) -> None:
+        """Schedule the exit of a container whose command is not followed, if it runs to completion."""
         known = self.ending(state, c) if self.ending is not None else None
         if known is None and (c.sidecar or (not c.init and state.policy == "Always")):
             return
@@ -270,65 +284,7 @@ class ContainerRuntime:
         if c.epoch == epoch and c.state == "running":
             self._containers_changed(state.key)
 
-    def _set_held(self, state: PodState, held: bool) -> None:
-        """Set whether a pod waits for the API server or a manual start, and schedule the change of its readiness."""
-        held = held or state.awaits_manual_start
-        if state.held == held:
-            return
-        self._tell_probes(state, 0.0)
-        state.held = held
-        state.held_epoch += 1
-        self._containers_changed(state.key)
-        now = self._rt.now()
-        for c in state.app:
-            if c.state == "running" and c.serves_from_s <= now and (ticks := Schedule(state, c).ticks("readiness")):
-                when_s = ticks.fails_s(now) if held else ticks.passes_s(now)
-                self._at(when_s, self._probed, state, c, c.epoch, state.held_epoch, not held)
-
-    def _probed(self, state: PodState, c: Container, epoch: int, turn: int, ready: bool) -> None:
-        if state.held_epoch == turn:
-            self._set_ready(state, c, epoch, ready)
-
-    # -- probes --------------------------------------------------------------------------------------------------------
-
-    def _arm_probes(self, state: PodState, c: Container) -> None:
-        probes = Schedule(state, c)
-        readiness = probes.ticks("readiness")
-        c.started = probes.started_s <= c.begun_s
-        c.ready = c.started and not readiness
-        self._at(max(probes.hook_ends_s, c.begun_s + NOTICE_S), self._noticed, state, c, c.epoch)
-        if not c.started and probes.started_s != NEVER:
-            self._at(probes.started_s, self._started, state, c, c.epoch)
-        if readiness:
-            self._at(readiness.passes_s(c.serves_from_s), self._set_ready, state, c, c.epoch, True)
-        if probes.killer and (ticks := probes.ticks(probes.killer)):
-            self._at(ticks.fails_s(c.begun_s), self._probe_killed, state, c, c.epoch, probes.killer)
-
-    def _at(self, when_s: float, callback: Callable[..., None], *args: Any) -> None:
-        self._rt.call_later(max(0.0, when_s - self._rt.now()), callback, *args)
-
-    def _started(self, state: PodState, c: Container, epoch: int) -> None:
-        if c.epoch != epoch or c.state != "running":
-            return
-        c.started = True
-        if not state.spec_of(c).get("readinessProbe"):
-            c.ready = True
-        self._changed(state)
-        if c.sidecar:
-            self.start_next(state)
-
-    def _set_ready(self, state: PodState, c: Container, epoch: int, ready: bool) -> None:
-        if (
-            c.epoch != epoch
-            or c.state != "running"
-            or c.ready == ready
-            or (ready and (state.held or c.refuses_from_s <= self._rt.now()))
-        ):
-            return
-        c.ready = ready
-        if not ready:
-            self._tell(state, c, "unhealthy:readiness")
-        self._changed(state)
+    # -- ends ----------------------------------------------------------------------------------------------------------
 
     def _probe_killed(self, state: PodState, c: Container, epoch: int, probe: str) -> None:
         """Stop a container whose probe failed too often, with preStop, SIGTERM and grace period (killContainer)."""
@@ -338,30 +294,6 @@ class ContainerRuntime:
             self._tell(state, c, f"unhealthy:{probe}")
             grace = state.spec_of(c)[f"{probe}Probe"].get("terminationGracePeriodSeconds") or state.full_grace_s
             self._stop_one(state, c, self._rt.now(), float(grace))
-
-    def flap(self, state: PodState, for_s: float) -> bool:
-        """Fail all probes of a pod for ``for_s`` seconds. Return whether any reaches its failure threshold."""
-        self._tell_probes(state, for_s)
-        noticed = False
-        now = self._rt.now()
-        for c in state.app:
-            for kind in ("readiness", "liveness") if c.state == "running" else ():
-                ticks = Schedule(state, c).ticks(kind)
-                if ticks is None or ticks.fails_s(now) > now + for_s:
-                    continue
-                noticed = True
-                if kind == "liveness":
-                    self._at(ticks.fails_s(now), self._probe_killed, state, c, c.epoch, kind)
-                else:
-                    self.unready(state, c, ticks.fails_s(now), ticks.passes_s(max(now + for_s, c.serves_from_s)))
-        return noticed
-
-    def unready(self, state: PodState, c: Container, from_s: float, until_s: float) -> None:
-        """Have a container count as not ready between two times."""
-        self._at(from_s, self._set_ready, state, c, c.epoch, False)
-        self._at(until_s, self._set_ready, state, c, c.epoch, True)
-
-    # -- ends ----------------------------------------------------------------------------------------------------------
 
     def kill(self, state: PodState, container: str = "", exit_code: int = 137, reason: str = "Error") -> int:
         """Kill the pod's containers, or the named one. Return how many were running."""
@@ -390,15 +322,36 @@ class ContainerRuntime:
         if state.stopping:
             self._maybe_gone(state)
             return
+        if state.restarting:
+            return
         if state.over:
             if not state.running:
                 self._mark_pod(state, "stopped")
             elif not c.sidecar:
                 self._stop_all(state, state.full_grace_s)
-        elif c.sidecar or (state.policy != "Never" if code else state.policy == "Always" and not c.init):
+        elif c.rules.action(code) == RESTART_ALL:
+            self._restart_all(state, c)
+        elif c.comes_back:
             self._back_off(state, c, since_last_s)
         elif c.init:
             self.start_next(state)
+
+    def _restart_all(self, state: PodState, source: Container) -> None:
+        """Kill the containers without hook or grace period. The pod keeps its address and volumes (KEP-5532)."""
+        state.restarting = True
+        for c in state.containers:
+            self._exited(state, c, c.epoch, 137)
+        for c in state.containers:
+            c.remove()
+        self._mark_pod(state, "restarted")
+        self._rt.call_later(RESET_S, self._start_over, state, source)
+
+    def _start_over(self, state: PodState, _source: Container) -> None:
+        state.restarting = False
+        for c in state.containers:
+            c.reason, c.message = "ContainerCreating", ""
+        self._changed(state)
+        self.start_next(state)
 
     def _back_off(self, state: PodState, c: Container, since_last_s: float) -> None:
         """Schedule a restart. When the kubelet kills a container, it goes by the exit before this one (doBackOff)."""

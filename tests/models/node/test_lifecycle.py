@@ -49,3 +49,12 @@ def test_a_pod_does_not_wait_for_a_force_deleted_one_of_its_name():
     assert node.run(10.0)["phase"] == "Running"
     assert marks(node, "sigkill")[0].t - marks(node, "started")[1].t == pytest.approx(1.0, abs=0.1)
     assert len(node.cluster.kubelets["node-1"].pod_states) == 1
+
+
+def test_a_deadline_can_be_set_later():
+    node = Node({})
+    node.run(20.0)
+    body, options = {"spec": {"activeDeadlineSeconds": 25}}, {"patch_type": "merge"}
+    node.cluster.execute(Request("patch", "pods", "default", "p", "", body, options, USER))
+    assert "reason" not in node.run(4.0)
+    assert node.run(3.0)["reason"] == "DeadlineExceeded"

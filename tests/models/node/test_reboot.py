@@ -10,6 +10,7 @@ import pytest
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.store import Event
 from kchaos.models.cluster.simulated import AssumptionTable, Cluster
 from kchaos.models.node.assumptions import Assumptions
@@ -23,8 +24,9 @@ RANK = {"Pending": 0, "Running": 1, "Succeeded": 2, "Failed": 2}
 class Node:
     """One node with one pod ``p``, and every stored version of that pod."""
 
-    def __init__(self, spec: Obj, **assumed: Any) -> None:
-        self.cluster = Cluster(spread_over_zones(1, 1), assumptions=AssumptionTable(default=Assumptions(**assumed)))
+    def __init__(self, spec: Obj, constants: Constants | None = None, **assumed: Any) -> None:
+        assumptions = AssumptionTable(default=Assumptions(**assumed))
+        self.cluster = Cluster(spread_over_zones(1, 1), constants=constants, assumptions=assumptions)
         self.stored: list[Obj] = []
         self.cluster.control.store.subscribe(self._on_event)
         self.cluster.run_for(5.0)

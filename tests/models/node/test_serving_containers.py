@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import Features
 from kchaos.models.node.assumptions import Assumptions
 from kchaos.models.node.pod_state import PodState
 from tests.support import one, step, system_of
@@ -54,7 +55,7 @@ def test_containers_for_ports(ports: list[tuple[str, int]], names: list[str]) ->
         "metadata": {"uid": "u"},
         "spec": {"initContainers": [{"name": "init"}, PROXY], "containers": [APP, SHIPPER]},
     }
-    assert [c.name for c in PodState.of(pod, "default/p", Assumptions()).containers_for(ports)] == names
+    assert [c.name for c in PodState.of(pod, "default/p", Assumptions(), Features()).containers_for(ports)] == names
 
 
 @pytest.mark.parametrize(
