@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import Protocol
+from functools import partial
+from typing import NamedTuple, Protocol
 
 from kchaos.models.api.errors import ApiError, bad_request, internal_error, no_such_resource, not_found, plain_error
 from kchaos.models.api.times import parse, stamp
@@ -17,11 +18,13 @@ from kchaos.models.autoscaling.metrics import Metrics
 from kchaos.models.containers.logs import ContainerLines, Life, Log, LogOptions, Query, log_options
 from kchaos.models.containers.metrics import MetricsServer
 from kchaos.models.containers.ports import Page, listens
-from kchaos.models.containers.program import CommandBehaviour, command_of, course
+from kchaos.models.containers.processes import Processes
+from kchaos.models.containers.program import Run, command_of, outcome, own_run
 from kchaos.models.containers.shell import Process, Shell
-from kchaos.models.containers.surroundings import REDACTED, Surroundings
+from kchaos.models.containers.surroundings import REDACTED, Surroundings, Volumes
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.node.pod_state import Container, PodState
+from kchaos.models.node.pod_state import NEVER, Container, PodState
+from kchaos.models.node.runtime import LONG_S
 from kchaos.models.security.jwt import Signer
 from kchaos.models.security.rbac import Tables
 from kchaos.models.security.tokens import DEFAULT_LIFE_S, account_token, bound_claims
@@ -33,11 +36,23 @@ Lives = dict[str, dict[str, list[Life]]]
 """The last two runs of each container, by the pod's uid and the container's name."""
 
 
-def _copied(lives: Lives) -> Lives:
-    return {
-        uid: {name: [replace(one, events=[*one.events]) for one in runs] for name, runs in containers.items()}
-        for uid, containers in lives.items()
-    }
+class Kept(NamedTuple):
+    """The logs and files of a moment."""
+
+    lives: Lives
+    volumes: Volumes
+
+    def copy(self) -> Kept:
+        """Return one that changes independently. A command that runs cannot be copied, and is left out."""
+        lives = {
+            uid: {
+                name: [replace(life, events=[*life.events], run=life.run if life.ended_s else None) for life in runs]
+                for name, runs in containers.items()
+            }
+            for uid, containers in self.lives.items()
+        }
+        volumes = {uid: {name: volume.copy() for name, volume in own.items()} for uid, own in self.volumes.items()}
+        return Kept(lives, volumes)
 
 
 def _at_once(callback: Callable[..., object], *args: object) -> None:
@@ -142,27 +157,34 @@ class Containers:
         self._real_now = real_now or (lambda: real_time(wall_s()))
         self._soon = soon
         self._lives: Lives = {}
+        self._processes = Processes(self._surroundings, real_time, self._began)
         self.on_life: list[Callable[[Obj, str, Life], None]] = []
         """Called with a pod, a container's name and its run, when that begins and whenever something happens to it."""
         self.components: Components | None = None
 
     # -- following the cluster -----------------------------------------------------------------------------------------
 
+    def attach_to(self, kubelet: Kubelet) -> None:
+        """Have a kubelet run the commands of its containers here."""
+        kubelet.runtime.programs = self._processes
+
+    def _began(self, state: PodState, container: Container, run: Run) -> None:
+        if get(self._tables("pods").get(state.key), "metadata", "uid") != state.uid:
+            self._processes.forget(state.uid)  # nothing else would ever remove its entry
+            return
+        now_s, lives = self._world_s(), self._lives.setdefault(state.uid, {}).setdefault(container.name, [])
+        if lives and lives[-1].ended_s is None:  # it was lost with its node
+            lives[-1].ended_s = now_s
+        serves = container.sidecar or (not container.init and state.policy == "Always")
+        serves_s = now_s + container.serves_from_s - container.begun_s if serves else None
+        lives[:] = [*lives[-1:], Life(now_s, serves_s, run=run)]
+        self._tell(state.pod, container.name, lives[-1])
+
     def observed(self, state: PodState, container: Container, what: str) -> None:
         """Take note of what a container runtime did."""
         now_s = self._world_s()
-        if what == "started":
-            if get(self._tables("pods").get(state.key), "metadata", "uid") != state.uid:
-                return  # nothing would ever remove its entry
-            lives = self._lives.setdefault(state.uid, {}).setdefault(container.name, [])
-            if lives and lives[-1].ended_s is None:  # it was lost with its node
-                lives[-1].ended_s = now_s
-            serves = container.sidecar or (not container.init and state.policy == "Always")
-            lives[:] = [
-                *lives[-1:],
-                Life(now_s, now_s + container.serves_from_s - container.begun_s if serves else None),
-            ]
-        elif lives := self._lives.get(state.uid, {}).get(container.name, []):
+        self._processes.observed(state, container, what)
+        if what != "started" and (lives := self._lives.get(state.uid, {}).get(container.name, [])):
             if what == "exited":
                 reason = " (out of memory)" if container.reason == "OOMKilled" else ""
                 lives[-1].note(now_s, f"exited with code {container.exit_code}{reason}")
@@ -171,11 +193,15 @@ class Containers:
                 lives[-1].note(now_s, f"the {what.partition(':')[2]} probe failed")
             elif what == "killing" and lives[-1].ended_s is None:
                 lives[-1].note(now_s, "told to stop")
-        if lives:
             self._tell(state.pod, container.name, lives[-1])
 
     def committed(self, event: Event) -> None:
         """Take note of a write: readiness goes into the log, and a pod's logs go with the pod."""
+        if event.type == "DELETED":
+            self._processes.forget(event.obj["metadata"].get("uid", ""))
+        node = event.obj["spec"].get("nodeName") if event.resource == "pods" else None
+        if node in self._tables("nodes") and (kubelet := self._kubelet(node)) is not None:
+            self.attach_to(kubelet)
         if event.resource != "pods" or (known := self._lives.get(event.obj["metadata"]["uid"])) is None:
             return
         if event.type == "DELETED":
@@ -194,13 +220,13 @@ class Containers:
         for callback in self.on_life:
             callback(pod, name, life)
 
-    def keep(self) -> Lives:
-        """Return the logs of now, for :meth:`go_on_from`."""
-        return _copied(self._lives)
+    def keep(self) -> Kept:
+        """Return the logs and files of now, for :meth:`go_on_from`."""
+        return Kept(self._lives, self._processes.volumes).copy()
 
-    def go_on_from(self, lives: Lives) -> None:
-        """Take the logs of the moment that this cluster goes on from."""
-        self._lives = _copied(lives)
+    def go_on_from(self, kept: Kept) -> None:
+        """Take the logs and files of the moment that this cluster goes on from."""
+        self._lives, self._processes.volumes = kept.copy()
 
     # -- finding a container -------------------------------------------------------------------------------------------
 
@@ -245,7 +271,7 @@ class Containers:
         kept = kubelet is not None and kubelet.pod_states.get(target.state.uid) is target.state
         return kept and target.state.running and container.state == "running" and container.restarts == target.restarts
 
-    def _surroundings(self, pod: Obj, spec: Obj) -> Surroundings:
+    def _surroundings(self, pod: Obj, spec: Obj, volumes: Volumes | None = None) -> Surroundings:
         def token(projection: Obj) -> str:
             meta = pod["metadata"]
             account = self._tables("serviceaccounts").get(
@@ -261,7 +287,7 @@ class Containers:
             bound, real_s = bound_claims(self._tables, pod), self._real_now()
             return account_token(self.signer, account, bound, asked, real_s, meta["uid"])
 
-        return Surroundings(self._tables, pod, spec, token, self._ca_pem)
+        return Surroundings(self._tables, pod, spec, token, self._ca_pem, volumes=volumes)
 
     def _stored(self, pod: Obj) -> Obj:
         """Return a pod as it is stored, with the times of the cluster's clock."""
@@ -306,22 +332,21 @@ class Containers:
                 if get(_status(pod, name), "state", "running"):
                     yield pod, name, self._life(pod, name, False)
 
-    def _course(self, spec: Obj, around: Surroundings, started_s: float) -> CommandBehaviour:
-        return course(spec, around, lambda after_s: self._real_time(started_s + after_s))
-
-    def _lines(self, life: Life, spec: Obj, around: Surroundings) -> ContainerLines:
-        return ContainerLines(life, self._course(spec, around, life.started_s), spec.get("image", ""))
+    def _alone(self, life: Life, spec: Obj, around: Surroundings) -> Run:
+        """Return a run of a container's command that has no effect on the cluster."""
+        return own_run(spec, around, lambda after_s: self._real_time(life.started_s + after_s))
 
     def lines_without_secrets(self, pod: Obj, name: str, life: Life) -> ContainerLines:
         """Return what a run writes if its Secrets' values and its tokens are ``REDACTED``."""
         spec = spec_of(pod, name)
         around = Surroundings(self._tables, pod, spec, lambda _: REDACTED, self._ca_pem, redacted=True)
-        return self._lines(life, spec, around)
+        redacted = partial(self._alone, life, spec, around)
+        return ContainerLines(life, life.run or redacted(), spec.get("image", ""), redacted if life.run else None)
 
     def _log(self, pod: Obj, name: str, options: LogOptions) -> Log:
-        spec = spec_of(pod, name)
-        lines = self._lines(self._life(pod, name, options.previous), spec, self._surroundings(pod, spec))
-        return Log(lines, options, self._real_time)
+        spec, life = spec_of(pod, name), self._life(pod, name, options.previous)
+        run = life.run or self._alone(life, spec, self._surroundings(pod, spec))
+        return Log(ContainerLines(life, run, spec.get("image", "")), options, self._real_time)
 
     def log(self, pod: Obj, query: Query) -> Log | None:
         """Return the log that a request asks for, or None if the pod has no node yet. Raises ApiError."""
@@ -340,8 +365,8 @@ class Containers:
 
     def execute(self, target: Target, argv: list[str], tty: bool) -> Process:
         """Start a command in a container."""
-        around = self._surroundings(self._tables("pods").get(target.state.key) or target.state.pod, target.spec)
-        return Shell(around, self._real_now, tty).run(argv)
+        around = self._processes.view(target.state, target.spec)
+        return Shell(around, self._real_now, tty, seed=str(self._real_now())).run(argv)
 
     def attach(self, target: Target, stdin: bool, tty: bool) -> Process | Log:
         """Return the container's own command if it waits for this client's input, else its log from now on.
@@ -349,10 +374,11 @@ class Containers:
         A command that ends by itself is shown from its start: it does not take the time that lets real clients attach.
         """
         pod = self._stored(target.state.pod)
-        own = self._course(target.spec, self._surroundings(pod, target.spec), self.wall_s())
+        own = self._alone(Life(self.wall_s()), target.spec, self._surroundings(pod, target.spec))
+        own.advance(LONG_S, sleeps=10)
         if stdin and own.reads:
             return self.execute(target, command_of(target.spec, self._surroundings(pod, target.spec)), tty)
-        tail = 0 if own.code is None else None
+        tail = None if (outcome(target.spec) or (NEVER,))[0] != NEVER else 0
         return self._log(pod, target.container.name, LogOptions(follow=True, tail_lines=tail))
 
     def end(self, target: Target, code: int) -> None:

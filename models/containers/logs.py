@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import math
 import re
-from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import NamedTuple, Protocol
 
 from kchaos.models.api.errors import ApiError, bad_request
@@ -18,12 +18,13 @@ from kchaos.models.api.gotext import quote
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.times import micro, parse
 from kchaos.models.api.validation.field import forbidden, invalid, status_error
-from kchaos.models.containers.program import CommandBehaviour
+from kchaos.models.containers.program import Run
 
 Query = Mapping[str, list[str]]
 Line = tuple[float, bytes]
 """A time on the cluster's wall clock, and text."""
 MAX_EVENTS = 200
+_NOT_RUN = "kchaos: started; the image {} is not run, so this log tells of the container's simulated life\n"
 _OPTIONS = Resource("", "v1", "PodLogOptions", "")
 
 
@@ -36,6 +37,8 @@ class Life:
     ended_s: float | None = None
     ready: bool = False
     events: list[tuple[float, str]] = field(default_factory=list)
+    run: Run | None = None
+    """That of its command, if its kubelet follows it."""
 
     def note(self, at_s: float, text: str) -> None:
         """Add an event, unless there are too many."""
@@ -113,32 +116,22 @@ class Lines(Protocol):
         """Return what was written up to now and not yet taken, in order."""
 
 
-def _printed(life: Life, course: CommandBehaviour, image: str) -> list[Line]:
-    """Return the lines that are known at a container's start."""
-    lines: list[Line] = []
-    for after_s, data in course.output:
-        for part in data.splitlines(keepends=True):
-            if lines and not lines[-1][1].endswith(b"\n"):
-                lines[-1] = (life.started_s + after_s, lines[-1][1] + part)
-            else:
-                lines.append((life.started_s + after_s, part))
-    if not course.known:
-        begun_s = life.started_s + course.seconds
-        text = f"kchaos: started; the image {image} is not run, so this log tells of the container's simulated life\n"
-        lines.append((begun_s, text.encode(errors="replace")))
-        if life.serves_s is not None:
-            lines.append((max(begun_s, life.serves_s), b"kchaos: accepting connections\n"))
-    return lines
-
-
 class ContainerLines:
-    """The lines of one run of a container."""
+    """The lines of one run of a container. ``run`` is that of its life, or else one that only this drives.
 
-    def __init__(self, life: Life, course: CommandBehaviour, image: str) -> None:
+    ``redacted`` returns a run without Secrets, whose output stands in for all that may tell of one.
+    """
+
+    def __init__(self, life: Life, run: Run, image: str, redacted: Callable[[], Run] | None = None) -> None:
         self._life = life
-        self._waiting = deque(_printed(life, course, image))
-        self._tells_life = not course.known
-        self._ends_s = life.started_s + course.seconds if course.code is not None else None
+        self._run = run
+        self._image = image
+        self._redacted = redacted
+        self._from_s = 0.0
+        self._taken = 0
+        self._open: list[Line] = []
+        """A line without its end."""
+        self._notices: list[Line] | None = None
         self._told = 0
 
     @property
@@ -148,19 +141,49 @@ class ContainerLines:
 
     @property
     def next_s(self) -> float:
-        """Return when the next line is written, unless something happens to the container."""
-        return self._waiting[0][0] if self._waiting else math.inf
+        """Return when the next line may be written, unless something happens to the container."""
+        run = self._run
+        after_s = run.output[self._taken - run.written][0] if self._unread() else run.next_s
+        return min([self._life.started_s + after_s, *(at_s for at_s, _ in self._notices or ())])
+
+    def _unread(self) -> int:
+        self._taken = max(self._taken, self._run.written - len(self._run.output))
+        return self._run.written - self._taken
+
+    def _printed(self, after_s: float) -> list[Line]:
+        run, started_s = self._run, self._life.started_s
+        if run is not self._life.run:
+            run.advance(after_s + 1 if self.ended else after_s)  # the API shows the end in whole seconds
+        lines, self._open = self._open, []
+        for at_s, data in islice(run.output, len(run.output) - self._unread(), None):
+            if at_s > after_s and not (self.ended and (run.code is not None or run is self._life.run)):
+                break
+            if self._redacted is not None and at_s >= run.secret_s:
+                self._run, self._redacted, self._from_s, self._taken = self._redacted(), None, at_s, 0
+                self._open = lines
+                return self._printed(after_s)
+            self._taken += 1
+            for part in data.splitlines(keepends=True) if at_s >= self._from_s else ():
+                begun = lines.pop()[1] if lines and not lines[-1][1].endswith(b"\n") else b""
+                lines.append((started_s + at_s, begun + part))
+        if lines and not lines[-1][1].endswith(b"\n") and self.next_s != math.inf and len(lines[-1][1]) < 16384:
+            self._open = [] if self.ended else [lines.pop()]
+        return lines
 
     def take(self, now_s: float) -> list[Line]:
         """Return what was written up to now and not yet taken, in order."""
         life = self._life
         until_s = now_s if life.ended_s is None else life.ended_s
-        if life.ended_s is not None and self._ends_s is not None and life.ended_s + 1 >= self._ends_s:
-            until_s = self._ends_s  # it ran to its end, which the API shows in whole seconds
-        lines = []
-        while self._waiting and self._waiting[0][0] <= until_s:
-            lines.append(self._waiting.popleft())
-        if self._tells_life:
+        lines, run = self._printed(until_s - life.started_s), life.run or self._run
+        if self._notices is None and not run.known:
+            begun_s = life.started_s + run.at_s
+            text = _NOT_RUN.format(self._image)
+            self._notices = [(begun_s, text.encode(errors="replace"))]
+            if life.serves_s is not None:
+                self._notices.append((max(begun_s, life.serves_s), b"kchaos: accepting connections\n"))
+        if self._notices is not None:
+            while self._notices and self._notices[0][0] <= until_s:
+                lines.append(self._notices.pop(0))
             lines += [(at_s, f"kchaos: {text}\n".encode()) for at_s, text in life.events[self._told :]]
             self._told = len(life.events)
         return sorted(lines, key=lambda line: line[0])

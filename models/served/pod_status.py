@@ -8,7 +8,7 @@ from functools import lru_cache
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.containers.program import outcome
-from kchaos.models.node.pod_state import Container, PodState
+from kchaos.models.node.pod_state import RESTARTING_ALL, Container, PodState
 
 OWN_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
 
@@ -40,6 +40,7 @@ def complete(state: PodState, pod: Obj, status: Obj, host_ip: str, wall_s: float
     if not state.admitted:
         out["startTime"] = get(pod, "status", "startTime") or stamp(wall_s)
     out["conditions"] = [{**one, **seen} if one["type"] in OWN_CONDITIONS else one for one in status["conditions"]]
+    out["conditions"] = [_explained(state, one, status["phase"]) for one in out["conditions"]]
     containers = {c.name: c for c in state.containers}
     for field, group in (("containerStatuses", "containers"), ("initContainerStatuses", "initContainers")):
         if field in status:
@@ -60,8 +61,25 @@ def complete(state: PodState, pod: Obj, status: Obj, host_ip: str, wall_s: float
     return out
 
 
+def _done(c: Container) -> bool:
+    return c.started if c.sidecar else c.state == "terminated" and not c.exit_code
+
+
+def _explained(state: PodState, condition: Obj, phase: str) -> Obj:
+    if condition["type"] == "Initialized" and condition["status"] == "False":
+        names = " ".join(c.name for c in state.containers if c.init and not _done(c))
+        return {**condition, "message": f"containers with incomplete status: [{names}]"}
+    return (
+        {**condition, "reason": "PodCompleted"}
+        if (condition["type"], phase) == ("Initialized", "Succeeded")
+        else condition
+    )
+
+
 def _container(state: PodState, c: Container, spec: Obj, status: Obj, before: Obj) -> Obj:
     out = {"imageID": "", "lastState": {}, **status}
+    if c.init and not c.sidecar and _done(c):
+        out["ready"] = True
     waiting, resources = status["state"].get("waiting"), spec.get("resources") or {}
     if waiting is not None:
         out["state"] = {"waiting": _waiting(state, c, waiting["reason"])}
@@ -95,6 +113,8 @@ def _of_run(state: Obj, ident: str, before: Obj) -> Obj:
 def _waiting(state: PodState, c: Container, reason: str) -> Obj:
     if reason == "ImagePullBackOff":
         return {"reason": reason, "message": f'Back-off pulling image "{c.image}"'}
+    if reason in ("CreateContainerConfigError", RESTARTING_ALL):
+        return {"reason": reason, "message": c.message} if c.message else {"reason": reason}
     if reason == "CrashLoopBackOff":
         return {"reason": reason, "message": f"back-off restarting failed container={c.name} pod={pod_name(state)}"}
     return {"reason": "PodInitializing" if state.containers[0].init else "ContainerCreating"}
