@@ -1,95 +1,77 @@
-"""Generates the data files of models/openapi from a real API server's OpenAPI and discovery documents.
+"""Reads discovery and OpenAPI from the source of a release of Kubernetes, for tools/api_facts.py.
 
-    python tools/openapi.py RECORDED KUBERNETES GATED
-
-RECORDED holds v2.json.gz, v3-index.json, v3/ and aggregated-discovery-{api,apis}.json.gz, all without descriptions.
-KUBERNETES is the source of the same release, which has them: the "Dir" of `go mod download -json
-k8s.io/kubernetes@v1.34.4`. GATED is the file /openapi/v3/apis/admissionregistration.k8s.io/v1beta1 of a server with the
-feature gate MutatingAdmissionPolicy. The same input gives the same bytes.
+The documents there describe a server with all API versions. A real one serves the stable versions by default.
 """
 
 from __future__ import annotations
 
-import argparse
-import base64
-import gzip
-import hashlib
 import json
 import re
 from pathlib import Path
 from typing import Any
 
-OUT = Path(__file__).resolve().parent.parent / "models" / "openapi"
-STORED_AS = {
-    "events": "/v1",
-    "horizontalpodautoscalers": "autoscaling/v2",
-    "volumeattributesclasses": "storage.k8s.io/v1beta1",
-    "customresourcedefinitions": "apiextensions.k8s.io/v1beta1",
-    "deviceclasses": "resource.k8s.io/v1beta2",
-    "resourceclaims": "resource.k8s.io/v1beta2",
-    "resourceclaimtemplates": "resource.k8s.io/v1beta2",
-    "resourceslices": "resource.k8s.io/v1beta2",
-}
-"""Kinds that etcd holds in another version than the served one. Aggregated discovery does not tell."""
+STABLE = re.compile(r"v[0-9]+")
+GATED = "io.k8s.api.admissionregistration.v1beta1.Mutating"
+"""The schemas that a feature gate adds up to 1.35."""
 STREAMS = ("attach", "exec", "log", "portforward", "proxy")
 """Subresources whose paths follow no pattern."""
 CREDIT = "Descriptions: Copyright The Kubernetes Authors, Apache License 2.0, from github.com/kubernetes/kubernetes."
 
 
 def load(path: Path) -> Any:
-    data = path.read_bytes()
-    return json.loads(gzip.decompress(data) if path.suffix == ".gz" else data)
+    return json.loads(path.read_bytes())
 
 
-def compact(value: Any) -> str:
-    return json.dumps(value, separators=(",", ":"), sort_keys=True)
-
-
-def write(name: str, value: Any) -> None:
-    (OUT / name).write_bytes(gzip.compress(compact(value).encode(), mtime=0))
-
-
-def kinds(recorded: Path) -> list[Any]:
+def kinds(source: Path) -> list[Any]:
     """Return a row for each kind, in the order of discovery. models/openapi/builtin.py reads them."""
-    rows = []
-    for name in ("api", "apis"):
-        for item in load(recorded / f"aggregated-discovery-{name}.json.gz")["items"]:
-            for version in item["versions"]:
-                rows += [_row(item["metadata"].get("name", ""), version["version"], r) for r in version["resources"]]
+    folder, rows = source / "api/discovery", []
+    groups = [one["groupVersion"] for group in load(folder / "apis.json")["groups"] for one in group["versions"]]
+    for api_version in ("v1", *groups):
+        group, _, version = api_version.rpartition("/")
+        if STABLE.fullmatch(version):
+            listed = load(folder / (f"apis__{group}__{version}.json" if group else "api__v1.json"))["resources"]
+            rows += [_row(group, version, resource, listed) for resource in listed if "/" not in resource["name"]]
     return rows
 
 
-def _row(group: str, version: str, resource: Any) -> list[Any]:
-    kind, verbs = resource["responseKind"]["kind"], resource["verbs"]
-    stored = STORED_AS.get(resource["resource"], f"{group}/{version}")
-    digest = base64.b64encode(hashlib.sha256(f"{stored}/{kind}".encode()).digest()[:8]).decode()
+def _row(group: str, version: str, resource: Any, listed: list[Any]) -> list[Any]:
     subresources = []
-    for one in resource.get("subresources", ()):
-        answer = one["responseKind"]
-        other = f"{answer['group']}/{answer['version']}" if answer["version"] else ""
-        subresources.append([one["subresource"], other, answer["kind"], " ".join(one["verbs"])])
+    for below in listed:
+        if below["name"].startswith(resource["name"] + "/"):
+            other = f"{below['group']}/{below['version']}" if "version" in below else ""
+            subresources.append([below["name"].partition("/")[2], other, below["kind"], " ".join(below["verbs"])])
     return [
         group,
         version,
-        kind,
-        resource["resource"],
-        resource["singularResource"],
-        resource["scope"] == "Namespaced",
-        " ".join(verbs),
+        resource["kind"],
+        resource["name"],
+        resource["singularName"],
+        resource["namespaced"],
+        " ".join(resource["verbs"]),
         " ".join(resource.get("shortNames", ())),
         " ".join(resource.get("categories", ())),
-        digest if "watch" in verbs else "",
+        resource.get("storageVersionHash", ""),
         subresources,
     ]
 
 
-def definitions(documents: dict[str, Any]) -> dict[str, Any]:
-    """Return each schema of the v3 documents once, with plain references."""
-    return {
-        name: _plain(schema)
-        for document in documents.values()
-        for name, schema in document["components"].get("schemas", {}).items()
-    }
+def schemas(source: Path) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the v3 schemas with plain references, and by schema the description of each property and of itself."""
+    every, wanted = {}, []
+    for file in sorted((source / "api/openapi-spec/v3").glob("*.json")):
+        found = load(file)["components"].get("schemas", {})
+        every |= {name: _plain(schema) for name, schema in found.items()}
+        is_stable = not re.search(r"__v\d+(alpha|beta)", file.name)
+        wanted += [name for name in found if is_stable or name.startswith(GATED)]
+    _add_enumerations(every, source)
+    definitions, descriptions = {}, {}
+    while wanted:
+        if (name := wanted.pop()) not in definitions:
+            schema = definitions[name] = every[name]
+            parts = {"": schema, **schema.get("properties", {})}
+            descriptions[name] = {key: part.pop("description") for key, part in parts.items() if "description" in part}
+            wanted += re.findall(r'"\$ref": "(.*?)"', json.dumps(schema))
+    return definitions, descriptions
 
 
 def _plain(schema: Any) -> Any:
@@ -104,79 +86,43 @@ def _plain(schema: Any) -> Any:
     return out | {key: _plain(out[key]) for key in ("items", "additionalProperties") if key in out}
 
 
-def _bare(schema: Any) -> Any:
-    out = {key: one for key, one in schema.items() if key != "description"}
-    return out | (
-        {"properties": {k: _bare(one) for k, one in out["properties"].items()}} if "properties" in out else {}
-    )
-
-
-def descriptions(names: list[str], swagger: Any, source: Path) -> dict[str, Any]:
-    """Return, by schema, the description of each property, and the schema's own under ""."""
-    out = {}
-    for name in names:
-        schema = swagger["definitions"][name]
-        parts = {"": schema, **schema.get("properties", {})}
-        out[name] = {key: one["description"] for key, one in parts.items() if "description" in one}
-    # A server adds the values of enumerations, which the published specification leaves out.
-    name = key = ""
+def _add_enumerations(every: dict[str, Any], source: Path) -> None:
+    """Add the values of enumerations, which a server has and the published specification leaves out."""
+    properties: dict[str, Any] = {}
+    field: dict[str, Any] = {}
     for line in (source / "pkg/generated/openapi/zz_generated.openapi.go").read_text().splitlines():
         if found := re.match(r"func schema_(\w+)\(", line):
             name = found[1].replace("k8sio_", "io_k8s_").replace("_", ".")
             name = name.replace("pkg.apis.apiextensions", "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions")
+            properties, field = every.get(name, {}).get("properties", {}), {}
         elif found := re.fullmatch(r'\t{5}"([\w-]+)": \{', line):
-            key = found[1]
-        elif name in out and (found := re.fullmatch(r'\t{7}Description: +(".*Possible enum values:.*"),', line)):
-            out[name][key] = json.loads(found[1])
-    return out
+            field = properties.get(found[1], {})
+        elif found := re.fullmatch(r'\t{7}Description: +(".*Possible enum values:.*"),', line):
+            field["description"] = json.loads(found[1])
+        elif found := re.fullmatch(r"(\t+)Enum: +\[\]interface\{\}\{(.*)\},", line):
+            below = field.get("items") or field.get("additionalProperties") or {}
+            (field if len(found[1]) == 7 else below)["enum"] = json.loads(f"[{found[2]}]")
 
 
-def routes(v2: Any, swagger: Any) -> dict[str, Any]:
+def routes(source: Path, version: str) -> dict[str, Any]:
     """Return what models/openapi/paths.py cannot derive from the kinds, in the form of OpenAPI v2."""
-    shared = {key: swagger["parameters"][key] for key in v2["parameters"]}
+    swagger = load(source / "api/openapi-spec/swagger.json")
     create = swagger["paths"]["/api/v1/namespaces"]["post"]["parameters"]
     paths, answers = {}, []
-    for path, item in v2["paths"].items():
+    for path, item in swagger["paths"].items():
+        if path.startswith("/logs/") or re.search(r"/v\d+(alpha|beta)", path):
+            continue
         if re.fullmatch(r"/apis?/|/(?!api).*", path) or path.removesuffix("/{path}").rpartition("/")[2] in STREAMS:
-            paths[path] = _described(item, swagger["paths"][path])
+            paths[path] = item
         elif item.get("delete", {}).get("x-kubernetes-action") == "delete":
             answer = item["delete"]["responses"]["200"]["schema"]["$ref"].rpartition("/")[2]
             answers += [] if answer.endswith(".Status") else [answer]
+    text = json.dumps(paths).replace(', "application/cbor"', "")  # behind a feature gate
     return {
-        "info": v2["info"],
-        "shared": shared,
+        "credit": CREDIT,
+        "info": {"title": "Kubernetes", "version": version},
+        "shared": {key: one for key, one in swagger["parameters"].items() if one["name"] != "logpath"},
         "inline": {one["name"]: one for one in create if one.get("in") == "query"},
-        "paths": paths,
+        "paths": json.loads(text),
         "returned_by_delete": sorted(answers),
     }
-
-
-def _described(value: Any, source: Any) -> Any:
-    """Return ``value`` with the descriptions that ``source`` has in the same places."""
-    if isinstance(value, list):
-        return [_described(one, other) for one, other in zip(value, source, strict=False)]
-    if not isinstance(value, dict):
-        return value
-    out = {key: _described(one, source[key]) for key, one in value.items()}
-    return out | ({"description": source["description"]} if "description" in source else {})
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("recorded", type=Path)
-    parser.add_argument("kubernetes", type=Path)
-    parser.add_argument("gated", type=Path)
-    arguments = parser.parse_args()
-    recorded, source = arguments.recorded, arguments.kubernetes
-    index = load(recorded / "v3-index.json")["paths"]
-    schemas = definitions({path: load(recorded / entry["file"]) for path, entry in index.items()})
-    schemas = {name: _bare(one) for name, one in definitions({"": load(arguments.gated)}).items()} | schemas
-    swagger = load(source / "api/openapi-spec/swagger.json")
-    write("kinds.json.gz", kinds(recorded))
-    write("definitions.json.gz", schemas)
-    write("descriptions.json.gz", {"credit": CREDIT, "schemas": descriptions(list(schemas), swagger, source)})
-    write("routes.json.gz", {"credit": CREDIT, **routes(load(recorded / "v2.json.gz"), swagger)})
-
-
-if __name__ == "__main__":
-    main()

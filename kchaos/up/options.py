@@ -35,6 +35,8 @@ class UpOptions(NamedTuple):
     port: int | None = None
     kubeconfig: Path | None = None
     tokens: Mapping[str, Identity] = {}
+    version: str = ""
+    """The version that the user has asked for, if any. A saved cluster and a replay have their own."""
     gates: Mapping[str, bool] = {}
     webhooks: AllowedHosts | None = AllowedHosts()
     """None if no webhook is to be called."""

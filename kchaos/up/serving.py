@@ -14,6 +14,7 @@ from typing import Any, NoReturn, Protocol
 from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.system.signals import cancel_on_signal, handling_signals
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import DEFAULT, Constants, constants
 from kchaos.models.audit.events import Log
 from kchaos.models.cluster.boot_image import Image
 from kchaos.pki.served import Pki, given_pki, has_authority, make_pki, stored_pki
@@ -88,6 +89,7 @@ class Run:
         self._folder = stack.enter_context(state.opened(options.state)) if options.state is not None else None
         self._keys = Keys(options.encryption, self._folder, listener.warn)
         self._saved = self._keys.saved
+        self._constants = self._version()
         self._application, self._image = self._restored()
         self._socket = stack.enter_context(self._listen())
         self._port: int = self._socket.getsockname()[1]
@@ -129,6 +131,22 @@ class Run:
 
         return self._stack.enter_context(opened(options.audit_log, options.audit_policy, self._listener.warn))
 
+    def _version(self) -> Constants:
+        """Return the version and gates: those of a saved cluster, else those of the options and files."""
+        options, saved = self._options, self._saved
+        if saved is not None and options.state is not None:
+            version = saved.own_version
+            if options.version not in ("", version):
+                raise InvalidScenario(
+                    f"the saved cluster has Kubernetes {version}, and keeps it; {options.version} was asked for",
+                    location=Location(str(options.state)),
+                    hint=f"write --kubernetes {version}, or give --state another folder",
+                )
+            return constants(version, {**saved.feature_gates, **options.gates})
+        if options.application is not None:
+            return options.application.constants
+        return constants(options.version or DEFAULT, options.gates if options.replay is None else {})
+
     def _restored(self) -> tuple[Application | None, Image | None]:
         given, saved, folder = self._options.application, self._saved, self._folder
         if saved is None or folder is None:
@@ -142,7 +160,7 @@ class Run:
                     given = Application.of(build({"nodes": []}, saved.inputs))
                 except InvalidScenario as error:
                     raise folder.damaged(error.message) from error
-            given = given._replace(topology=saved.topology)
+            given = given._replace(topology=saved.topology, constants=self._constants)
         try:
             return given, state.image_of(saved, given)
         except ValueError as error:
@@ -173,7 +191,7 @@ class Run:
 
             return boot_replay(options.replay, self._port, options.speed, stack)
         if application is None:
-            return boot_api_only(self._port, self._image, options.speed, stack)
+            return boot_api_only(self._port, self._image, options.speed, stack, self._constants.features)
         if options.etcd is None:
             return boot_in_memory(application, self._port, self._image, options.speed, stack)
         from kchaos.up.cluster.etcd import boot_on_etcd
@@ -229,12 +247,15 @@ class Run:
         if self._folder is None:
             return None
         system = self._application.system if self._application is not None else None
+        features = self._constants.features
         base = state.Saved(
             port=self._port,
             signing_key=self._key,
             layout=self._saved.layout if self._saved is not None else dict(self._options.layout),
             topology=None,
-            inputs=dict(system.inputs) if system is not None else None,
+            inputs={**system.inputs, "kubernetes": features.version} if system is not None else None,
+            kubernetes=features.version,
+            feature_gates={gate: gate in features for gate in sorted(features.switched)},
         )
         saver = self._stack.enter_context(closing(Saver(self._folder, self.stage.live, base, self._keys)))
         saver.save(final=False)

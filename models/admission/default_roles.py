@@ -28,12 +28,12 @@ def _managed_fields(obj: Obj, now: str) -> list[Obj]:
     return [*rules, _entry(obj, "kube-apiserver", "Update", now, fields)]
 
 
-def default_roles(now: str, controllers: bool) -> Iterator[tuple[str, str, Obj]]:
+def default_roles(now: str, controllers: bool, minor: int) -> Iterator[tuple[str, str, Obj]]:
     """Yield (table, key, object) for each, created at ``now``.
 
     Without ``controllers``, nobody has aggregated the roles admin, edit and view, and there is no CSI driver.
     """
-    for table, default in bootstrap_objects():
+    for table, default in bootstrap_objects(minor):
         if controllers or not is_add_on(default):
             obj = {key: value for key, value in default.items() if value}
             if "aggregationRule" in obj and not controllers:

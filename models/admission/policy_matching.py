@@ -17,7 +17,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import StoreView
 from kchaos.models.crd.conversion import converted
 from kchaos.models.crd.kinds import kinds_of
-from kchaos.models.openapi.builtin import builtin_kinds, gated_kinds
+from kchaos.models.openapi.builtin import every_kind
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.security.attributes import VIRTUAL
 from kchaos.models.security.request_stages import Security
@@ -68,7 +68,7 @@ def param_kind(store: StoreView, wanted: Obj) -> Kind | None:
     api_version, name = wanted["apiVersion"], wanted["kind"]
     definitions = store.table("customresourcedefinitions").values()
     custom = (kind for crd in definitions if crd["spec"]["names"]["kind"] == name for kind in kinds_of(crd))
-    kinds = (*builtin_kinds(), *gated_kinds(), *custom)
+    kinds = (*every_kind(), *custom)
     return next((one for one in kinds if one.resource.kind == name and one.api_version == api_version), None)
 
 

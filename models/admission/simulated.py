@@ -17,7 +17,7 @@ from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj, drop, get
 from kchaos.models.api.validation import status_error
 from kchaos.models.apiserver.store import StoreView
-from kchaos.models.openapi.builtin import builtin_kinds, gated_kinds
+from kchaos.models.openapi.builtin import every_kind
 from kchaos.models.security.request_stages import Security
 
 _SETTLED = ("name", "namespace", "uid", "creationTimestamp")
@@ -87,7 +87,7 @@ class _Evaluator:
     """Describes the writes of a simulation to expressions."""
 
     def __init__(self) -> None:
-        self._kinds = {(one.table, one.api_version): one for one in (*builtin_kinds(), *gated_kinds())}
+        self._kinds = {(one.table, one.api_version): one for one in every_kind()}
 
     def _write(
         self, store: StoreView, security: Security, request: Request, new: Obj | None, old: Obj | None

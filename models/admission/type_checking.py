@@ -14,7 +14,7 @@ from kchaos.models.api.request import service_account
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.crd.kinds import kinds_of
-from kchaos.models.openapi.builtin import builtin_kinds
+from kchaos.models.openapi.builtin import every_kind
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.openapi.schemas import META, definition, definition_name
 
@@ -49,7 +49,7 @@ class PolicyStatus(Controller):
             return
         custom = (kind for _, crd in sorted(self._definitions.items.items()) for kind in kinds_of(crd))
         status = {**policy.get("status", {}), "observedGeneration": policy["metadata"]["generation"]}
-        if (checked := type_checking(policy["spec"], [*builtin_kinds(), *custom])) is not None:
+        if (checked := type_checking(policy["spec"], [*every_kind(), *custom])) is not None:
             status["typeChecking"] = checked
         await self.api.update(_POLICIES, put(policy, status, "status"), "status")
 

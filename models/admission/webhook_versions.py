@@ -21,7 +21,7 @@ from kchaos.models.strategies.builtin import builtin_strategy
 
 def other_versions(kind: Kind) -> list[Kind]:
     """Return the other served versions of a kind."""
-    known = builtin_kinds() if kind.definition is None else kinds_of(kind.definition)
+    known = builtin_kinds(kind.features) if kind.definition is None else kinds_of(kind.definition)
     return [one for one in known if one.table == kind.table and one.api_version != kind.api_version]
 
 

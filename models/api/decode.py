@@ -15,7 +15,7 @@ from typing import Any
 
 from kchaos.models.api.decode_scalars import format_bytes, format_time, parse_bytes, parse_time
 from kchaos.models.api.gotext import json_type
-from kchaos.models.api.gotypes import members, struct_of
+from kchaos.models.api.gotypes import ANY, members, struct_of
 from kchaos.models.api.quantity import MALFORMED, canonical_text
 from kchaos.models.api.schema import shape_of
 from kchaos.models.api.tree import Obj
@@ -34,16 +34,18 @@ class DecodeError(Exception):
     """Go's decoder refuses the object. The text is its message."""
 
 
-def decode(struct: str, tree: Any, *, whole_floats: bool = False, unstructured: bool = False) -> tuple[Any, list[str]]:
+def decode(
+    struct: str, tree: Any, *, whole_floats: bool = False, unstructured: bool = False, minor: int = ANY
+) -> tuple[Any, list[str]]:
     """Return a tree without unknown and null fields, and the paths of the unknown ones. Raises DecodeError.
 
     Null items become zero values, and quantities, times and bytes take the form that the server writes. What needs no
     change is shared with ``tree``. With ``whole_floats``, 2.0 counts as 2. ``unstructured`` follows Go's conversion of
     a parsed tree instead of its decoder of text: that takes whole floats too, and has messages of its own.
     """
-    if _check(struct)(tree):
+    if _check(struct, minor)(tree):
         return tree, []
-    decoder = _Decoder(whole_floats or unstructured, unstructured)
+    decoder = _Decoder(whole_floats or unstructured, unstructured, minor)
     try:
         out = decoder.value(tree, struct, "")
     except RecursionError:
@@ -100,14 +102,14 @@ def _zero(type_: str) -> Any:
 
 
 @cache
-def _check(type_: str) -> Check:
+def _check(type_: str, minor: int = ANY) -> Check:
     shape, arg = shape_of(type_)
     if arg.startswith(_SCHEMA):  # they nest without limit: checking at each level would take quadratic time
         return lambda _: False
     if shape == "struct":
-        return _check_struct(arg)
+        return _check_struct(arg, minor)
     if shape in ("list", "map"):
-        return _check_items(list if shape == "list" else dict, arg)
+        return _check_items(list if shape == "list" else dict, arg, minor)
     if arg in _PLAIN:
         plain = _PLAIN[arg]
         return lambda value: type(value) is plain
@@ -133,8 +135,8 @@ def _is_canonical(value: Any) -> bool:
         return False
 
 
-def _check_struct(struct: str) -> Check:
-    known = members(struct)
+def _check_struct(struct: str, minor: int) -> Check:
+    known = members(struct, minor)
     shapes = {name: shape_of(field.type) for name, field in known.items()}
     plain = {name: _PLAIN.get(arg) for name, (shape, arg) in shapes.items() if shape == "scalar"}
     below: dict[str, Check] = {}
@@ -148,7 +150,7 @@ def _check_struct(struct: str) -> Check:
                 if inner is None:
                     if key not in known:
                         return False
-                    inner = below[key] = _check(known[key].type)
+                    inner = below[key] = _check(known[key].type, minor)
                 if not inner(member):
                     return False
         return True
@@ -156,8 +158,8 @@ def _check_struct(struct: str) -> Check:
     return check
 
 
-def _check_items(container: type, item: str) -> Check:
-    inner = _check(item)
+def _check_items(container: type, item: str, minor: int) -> Check:
+    inner = _check(item, minor)
     if container is list:
         return lambda value: type(value) is list and all(map(inner, value))
     return lambda value: type(value) is dict and all(map(inner, value.values()))
@@ -169,7 +171,8 @@ def _check_items(container: type, item: str) -> Check:
 class _Decoder:
     """One pass over a tree. Like Go's, it goes on after a wrong type, but stops where a type's own decoder fails."""
 
-    def __init__(self, whole_floats: bool, unstructured: bool) -> None:
+    def __init__(self, whole_floats: bool, unstructured: bool, minor: int) -> None:
+        self.minor = minor
         self.whole_floats = whole_floats
         self.unstructured = unstructured
         self.error = ""
@@ -183,7 +186,7 @@ class _Decoder:
         shape, arg = shape_of(type_)
         if value is None:
             return "0" if arg == _QUANTITY and shape == "special" else _zero(type_)
-        if _check(type_)(value):
+        if _check(type_, self.minor)(value):
             return value
         if shape == "list":
             if type(value) is not list:
@@ -202,7 +205,7 @@ class _Decoder:
         return self._own(value, arg, path)
 
     def _struct(self, value: Obj, struct: str, path: str) -> Obj:
-        known, outer, out = members(struct), self.holder, {}
+        known, outer, out = members(struct, self.minor), self.holder, {}
         for key, member in value.items():
             at = f"{path}.{key}" if path else key
             if key not in known:

@@ -1,4 +1,4 @@
-"""API server defaulting: what a manifest leaves out, filled in and written as a 1.34 server does.
+"""API server defaulting: what a manifest leaves out, filled in and written as the server does.
 
 Sources: defaults.go of each group under pkg/apis (core, apps, batch, autoscaling, networking, storage, discovery,
 scheduling) and the strategies' PrepareForCreate where it fills what users see (Namespace finalizer,
@@ -25,6 +25,7 @@ from kchaos.models.api.defaults_pod import (
 )
 from kchaos.models.api.defaults_rules import RULE_DEFAULTS
 from kchaos.models.api.tree import Obj, drop, get, put
+from kchaos.models.api.versions import Features
 from kchaos.models.api.wire import normalise
 
 _RETAIN: Obj = {"whenDeleted": "Retain", "whenScaled": "Retain"}
@@ -56,6 +57,20 @@ def with_defaults(obj: Obj, as_sent: bool = False, normal: Obj | None = None) ->
     function = _BY_KIND.get(obj.get("kind", ""))
     out = normalise(obj, as_sent, normal)
     return out if function is None else function(out)
+
+
+def with_gated_defaults(obj: Obj, features: Features) -> Obj:
+    """Return an object that has the defaults of all versions with those that depend on a feature gate."""
+    kind = obj.get("kind")
+    if kind == "StatefulSet" and "MaxUnavailableStatefulSet" in features:
+        rolling = get(obj, "spec", "updateStrategy", "rollingUpdate")
+        if rolling is not None and "partition" in rolling and "maxUnavailable" not in rolling:
+            return put(obj, 1, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable")
+    elif kind == "CSIDriver" and "VolumeLimitScaling" in features:
+        return within(obj, "spec", lambda spec: fill(spec, {"preventPodSchedulingIfMissing": False}))
+    elif kind == "CSINode" and features.minor >= 37:
+        return fill(obj, {"status": {}})
+    return obj
 
 
 def within_pod_spec(obj: Obj, change: Callable[[Obj], Obj]) -> Obj:
@@ -136,20 +151,8 @@ def _daemonset(spec: Obj) -> Obj:
     return fill(spec, {"revisionHistoryLimit": 10})
 
 
-def _without_restart_rules(obj: Obj) -> Obj:
-    """Drop the field behind the ContainerRestartRules gate, off in 1.34 (pkg/api/pod/util.go: dropDisabledFields)."""
-
-    def change(spec: Obj) -> Obj:
-        if not any("restartPolicy" in one for one in spec.get("containers") or ()):
-            return spec
-        return {**spec, "containers": [without(one, "restartPolicy") for one in spec["containers"]]}
-
-    return within_pod_spec(obj, change)
-
-
 def _daemonset_object(obj: Obj) -> Obj:
     """Add the template generation annotation (pkg/apis/apps/v1/conversion.go)."""
-    obj = _without_restart_rules(obj)
     meta = obj.get("metadata") or {}
     annotations = meta.get("annotations") or {}
     if DAEMON_GENERATION in annotations:
@@ -194,7 +197,7 @@ def with_template_labels(obj: Obj) -> Obj:
 
 
 def _job(obj: Obj) -> Obj:
-    out = job_selector(_without_restart_rules(obj))
+    out = job_selector(obj)
     return with_template_labels(out) if _template_labels(obj.get("spec") or {}) else out
 
 
@@ -479,7 +482,6 @@ def _without_empty_kind(crd: Obj) -> Obj:
 
 
 _PREPARED: dict[str, Callable[[Obj], Obj]] = {
-    **dict.fromkeys(POD_SPECS, _without_restart_rules),
     "DaemonSet": _daemonset_object,
     "Job": _job,
     "HorizontalPodAutoscaler": _v1_target,

@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from kchaos.canonical import encode
+from kchaos.models.api.by_version import OLDEST
 from kchaos.models.api.gotypes import members, types
 from kchaos.models.api.quantity import canonical_text, exact
 from kchaos.models.api.tree import Obj
@@ -46,14 +47,14 @@ def _fnv32(data: bytes) -> int:
     return value
 
 
-def pod_template_hash(template: Obj, collision_count: int | None = None) -> str:
-    """Return the pod-template-hash of a defaulted pod template."""
-    return _template_hash(encode(template), collision_count)
+def pod_template_hash(template: Obj, collision_count: int | None = None, minor: int = OLDEST) -> str:
+    """Return the pod-template-hash of a defaulted pod template. It covers all fields that the version has."""
+    return _template_hash(encode(template), collision_count, minor)
 
 
 @lru_cache(maxsize=256)
-def _template_hash(encoded: bytes, collision_count: int | None) -> str:
-    data = dump(msgspec.json.decode(encoded), "core/v1.PodTemplateSpec{}").encode()
+def _template_hash(encoded: bytes, collision_count: int | None, minor: int) -> str:
+    data = dump(msgspec.json.decode(encoded), "core/v1.PodTemplateSpec{}", minor).encode()
     if collision_count is not None:
         data += int(collision_count).to_bytes(4, "little") + b"\0\0\0\0"
     return _safe_encode(str(_fnv32a(data)))
@@ -77,9 +78,9 @@ def revision_hash(data: Obj, collision_count: int | None = None) -> str:
 # -- spew's %#v --------------------------------------------------------------------------------------------------------
 
 
-def dump(value: Any, go_type: str) -> str:
+def dump(value: Any, go_type: str, minor: int = OLDEST) -> str:
     """Return what spew prints for ``value`` (JSON) as a Go value of ``go_type``: the type, then the value."""
-    return f"({_type_name(go_type)}){_body(value, go_type)}"
+    return f"({_type_name(go_type)}){_body(value, go_type, minor)}"
 
 
 @cache
@@ -104,20 +105,20 @@ def _type_name(go_type: str) -> str:
     return prefix + go_type.removesuffix("{}").rpartition("/")[2]
 
 
-def _body(value: Any, go_type: str) -> str:
+def _body(value: Any, go_type: str, minor: int) -> str:
     if go_type.startswith("*"):
-        return "<nil>" if value is None else _body(value, go_type[1:])
+        return "<nil>" if value is None else _body(value, go_type[1:], minor)
     if go_type.startswith("[]"):
         if not value:
             return "<nil>"  # objects reach controllers by protobuf, which can't tell empty from nil
-        return "[" + " ".join(_body(one, go_type[2:]) for one in value) + "]"
+        return "[" + " ".join(_body(one, go_type[2:], minor) for one in value) + "]"
     named_map = "=map" in go_type
     if go_type.startswith("map[") or named_map:
         if not value:
             return "<nil>"
         inner = go_type.partition("=map[")[2] if named_map else go_type
         inner = inner.partition("]")[2]
-        return "map[" + " ".join(f"{key}:{_body(value[key], inner)}" for key in sorted(value)) + "]"
+        return "map[" + " ".join(f"{key}:{_body(value[key], inner, minor)}" for key in sorted(value)) + "]"
     if not go_type.endswith("{}"):
         return _scalar(value, go_type.rpartition("=")[2])
     struct = go_type[:-2]
@@ -130,14 +131,14 @@ def _body(value: Any, go_type: str) -> str:
     if struct.endswith("/v1.FieldsV1"):  # raw JSON, in a template that was copied with its managedFields
         raw = json.dumps(value, separators=(",", ":"), sort_keys=True).encode()
         return f"{{Raw:([]uint8)[{' '.join(map(str, raw))}]}}"
-    fields = types().structs[struct]
+    fields = types(minor).structs[struct]
     table = value or {}
     shown = []
     for field in fields:
         below: Any = table if field.json == "" else table.get(field.json)
         if field.json == "" and field.type.startswith("*"):
             below = table if any(name in table for name in members(field.type[1:-2])) else None
-        shown.append(f"{field.go}:({_type_name(field.type)}){_body(below, field.type)}")
+        shown.append(f"{field.go}:({_type_name(field.type)}){_body(below, field.type, minor)}")
     return "{" + " ".join(shown) + "}"
 
 

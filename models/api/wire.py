@@ -1,6 +1,6 @@
 """The form in which the API server writes an object: no nulls or empty members, zeros added.
 
-Source: the ``json`` tags of k8s.io/api 0.34 (``types.json``): ``omitempty`` members vanish when empty, others are
+Source: the ``json`` tags of k8s.io/api (``types.json``): ``omitempty`` members vanish when empty, others are
 always written; a struct that is no pointer is written even when empty; quantities are written in canonical form.
 """
 
@@ -153,6 +153,8 @@ def _struct(struct: str, as_sent: bool = False) -> Handler:
         rule = (_KEEP if field.type.startswith("*") else _DROP) if vanishes else _SET
         if (struct, name) == ("autoscaling/v2.HPAScalingRules", "policies"):
             rule = _KEEP  # an empty list there is not the same as none
+        if (struct, name) == ("storage/v1.CSINode", "status"):
+            vanishes = True  # defaults.py adds it in the versions that have it
         if field.type in _TIMES and name == "creationTimestamp":
             vanishes, rule = True, _DROP
         table[name] = (_handler(field.type, as_sent), rule)

@@ -9,7 +9,7 @@ from functools import lru_cache, partial
 from typing import Any
 
 from kchaos.models.api.decode import decode_error, without_null_items
-from kchaos.models.api.defaults import default_object
+from kchaos.models.api.defaults import default_object, with_gated_defaults
 from kchaos.models.api.errors import (
     ApiError,
     already_exists,
@@ -19,8 +19,10 @@ from kchaos.models.api.errors import (
     no_such_resource,
     not_found,
 )
+from kchaos.models.api.gated_fields import without_disabled
 from kchaos.models.api.hash import rand_suffix
 from kchaos.models.api.patch import json_patch, merge_patch, strategic_merge_patch
+from kchaos.models.api.pods import controller_of
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.resources import BY_PLURAL, Resource
 from kchaos.models.api.selector_text import parse_fields, parse_labels
@@ -149,7 +151,7 @@ class Registry:
         meta["uid"] = self._uid()
         meta["creationTimestamp"] = stamp(self._rt.wall())
         obj = {**body, "apiVersion": resource.api_version, "kind": resource.kind, "metadata": meta}
-        obj = default_object(obj)
+        obj = self._gated(default_object(obj))
         obj = prepare_create(resource, obj)
         name = meta.get("name", "")
         write = admission.Proposal(self._store, request, resource, None)
@@ -179,6 +181,14 @@ class Registry:
         if request.options.get("dry_run"):
             return obj
         return self._store.put(resource.plural, key, obj, request.identity.actor)
+
+    def _gated(self, obj: Obj, old: Obj | None = None) -> Obj:
+        """Return an object with the defaults and without the fields that depend on feature gates."""
+        from_template = old is None and obj["kind"] == "Pod" and controller_of(obj) is not None
+        if from_template or (old is not None and "spec" in old and obj.get("spec") is old["spec"]):
+            return obj  # its spec has been here before
+        features = self._security.features
+        return with_gated_defaults(without_disabled(obj, features), features)
 
     def _allocated(self, request: Request, new: Obj, old: Obj | None) -> Obj:
         self._services.reserved = request.options.get("reserved", ())
@@ -219,7 +229,7 @@ class Registry:
         if request.subresource != "status":
             # What admission adds to a pod, and what a webhook or a policy adds to any object, is stored as it comes.
             as_defaulted = resource.plural != "pods" and not self._has_outside_admission()
-            new = chain.mutate_changed(write, default_object(new, old if as_defaulted else None))
+            new = chain.mutate_changed(write, self._gated(default_object(new, old if as_defaulted else None), old))
             if resource.has_status and "status" in old:
                 new = {**new, "status": old["status"]}
             if resource.group == RBAC:

@@ -319,7 +319,8 @@ class DaemonSetController(Controller):
         return current, old
 
     async def _snapshot(self, owner: Obj, data: Obj, number: int) -> Obj:
-        digest = pod_template_hash(owner["spec"]["template"], get(owner, "status", "collisionCount"))
+        collisions = get(owner, "status", "collisionCount")
+        digest = pod_template_hash(owner["spec"]["template"], collisions, self.ctx.constants.features.minor)
         meta: Obj = {
             "name": f"{name(owner)}-{digest}",
             "namespace": namespace(owner),

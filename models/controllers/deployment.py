@@ -248,7 +248,8 @@ class DeploymentController(Controller):
 
     def _new_set(self, deployment: Obj, sets: list[Obj]) -> Obj:
         template = deployment["spec"]["template"]
-        digest = pod_template_hash(template, get(deployment, "status", "collisionCount"))
+        collisions = get(deployment, "status", "collisionCount")
+        digest = pod_template_hash(template, collisions, self.ctx.constants.features.minor)
         pod_labels = {**((template.get("metadata") or {}).get("labels") or {}), HASH: digest}
         selector = deployment["spec"]["selector"]
         chosen = {**selector, "matchLabels": {**(selector.get("matchLabels") or {}), HASH: digest}}

@@ -112,7 +112,8 @@ class EtcdControlPlane(ControlPlane):
 
     def _write_default_roles(self) -> None:
         objects: dict[tuple[str, Key], Obj] = {}
-        make_bootstrap(lambda resource, key, obj, _actor: objects.update({(resource, key): obj}))
+        minor = self.constants.features.minor
+        make_bootstrap(lambda resource, key, obj, _actor: objects.update({(resource, key): obj}), minor)
         self.write({at: obj for at, obj in objects.items() if self.store.get(*at) is None})
 
     def write(self, objects: Mapping[tuple[str, Key], Obj | None]) -> None:

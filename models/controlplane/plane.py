@@ -68,6 +68,7 @@ class ControlPlane:
         self.constants = constants or Constants()
         self._bootstrap()
         self.security = security or Security(self.store.table)
+        self.security.features = self.constants.features
         self.store.subscribe(self.security.committed)
         self._events = events
         self._elect = elect
@@ -95,7 +96,7 @@ class ControlPlane:
 
     def _bootstrap(self) -> None:
         if not self.store.table("clusterroles"):
-            make_bootstrap(self.store.put)
+            make_bootstrap(self.store.put, self.constants.features.minor)
 
     # -- processes -----------------------------------------------------------------------------------------------------
 

@@ -33,6 +33,7 @@ _GROUP_PRIORITIES = {
     "discovery.k8s.io": 16200,
     "resource.k8s.io": 16200,
     "flowcontrol.apiserver.k8s.io": 16100,
+    "storagemigration.k8s.io": 15800,
 }
 _VERSION_PRIORITIES = {"v1.": 1, "v2.autoscaling": 30, "v1.resource.k8s.io": 21, "v1.flowcontrol.apiserver.k8s.io": 21}
 LOCAL = state("Available", True, "Local", "Local APIServices are always available")

@@ -135,7 +135,9 @@ class ApiServiceController(_InServer):
         self.apiservices.add_index("service", service_of)
         self.services, self.slices = ctx.informer("services"), ctx.informer("endpointslices")
         self.slices.add_index("backed", backed_by)
-        self._at_start = {one["metadata"]["name"]: one for one in local_apiservices(builtin_kinds())}
+        self._at_start = {
+            one["metadata"]["name"]: one for one in local_apiservices(builtin_kinds(ctx.constants.features))
+        }
         self.apiservices.add_handler(lambda old, new: self.queue.add((new or old or {})["metadata"]["name"]))
         self.definitions.add_handler(self._defined)
         self.services.add_handler(self._service_changed)

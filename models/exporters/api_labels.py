@@ -53,9 +53,9 @@ def names_of(table: str, custom: Mapping[str, str]) -> tuple[str, str, str]:
     plural, _, group = table.partition(".")
     if group or table in custom:
         return group or custom[table], "", plural
-    from kchaos.models.openapi.builtin import builtin_kinds  # slow to load, and few simulations come here
+    from kchaos.models.openapi.builtin import every_kind  # slow to load, and few simulations come here
 
-    found = next((one.resource for one in builtin_kinds() if one.table == table), None)
+    found = next((one.resource for one in every_kind() if one.table == table), None)
     return ("", "", table) if found is None else (found.group, found.version, found.plural)
 
 

@@ -128,7 +128,8 @@ class PlaneExporters:
         if (host, process) not in self._running:
             self._targets += self._targets_of(host, process)
         world = self._control.world
-        self._running[host, process] = exporter, ProcessInfo(self._real_s(world.epoch_s + world.loop.time()))
+        started_s = self._real_s(world.epoch_s + world.loop.time())
+        self._running[host, process] = exporter, ProcessInfo(started_s, self._control.constants.features.minor)
 
     def _targets_of(self, host: str, process: str) -> list[Target]:
         """Return the targets with the labels of kube-prometheus. etcd's rules allow for no label but the instance."""

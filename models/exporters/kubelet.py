@@ -62,9 +62,11 @@ _PLUGINS = {
 class KubeletMetrics:
     """Counts for one process from now on. ``certificate_s`` returns how long its certificate lasts."""
 
-    def __init__(self, kubelet: Kubelet, store: Store, started_s: float, certificate_s: Callable[[], float]) -> None:
+    def __init__(
+        self, kubelet: Kubelet, store: Store, started_s: float, certificate_s: Callable[[], float], minor: int
+    ) -> None:
         self._kubelet, self._store, self._certificate_s = kubelet, store, certificate_s
-        self._process, self._client = ProcessInfo(started_s), RestClient(kubelet.client)
+        self._process, self._client = ProcessInfo(started_s, minor), RestClient(kubelet.client)
         self._operation_time = Histograms(OPERATION_TIME)
         self._pending_since: dict[str, float] = {}
         """By uid."""

@@ -71,7 +71,13 @@ class NodeExporters:
         if node not in self._specs:
             return
         usage = self._usage[node] = Usage(started, self._specs[node], self._samples, self._real_s, self._now_s)
-        own = kubelet.KubeletMetrics(started, cluster.control.store, self._now_s(), partial(self._certificate_s, node))
+        own = kubelet.KubeletMetrics(
+            started,
+            cluster.control.store,
+            self._now_s(),
+            partial(self._certificate_s, node),
+            cluster.constants.features.minor,
+        )
         endpoints = (own.families, usage.cadvisor, Probes(started).families, usage.resource)
         self._endpoints[node] = dict(zip(KUBELET_PATHS, endpoints, strict=True))
         instance = f"{new_lease(node, cluster.machines.numbers[node]).public_ip}:10250"
@@ -81,7 +87,9 @@ class NodeExporters:
 
     def _proxy_started(self, node: str, started: Proxy) -> None:
         world = self._cluster.world
-        metrics = proxy.ProxyMetrics(started, lambda: world.epoch_s + world.loop.time(), self._now_s)
+        metrics = proxy.ProxyMetrics(
+            started, lambda: world.epoch_s + world.loop.time(), self._now_s, self._cluster.constants.features.minor
+        )
         self._endpoints[node][PROXY] = metrics.families
         self._targets[node].append(Target(PROXY, node, partial(self.scrape, node, PROXY)))
 

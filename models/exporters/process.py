@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from kchaos.models.api.by_version import release
 from kchaos.models.exporters.counting import Declared, Numbers, counted, names
 from kchaos.models.exporters.families import Family, Wanted
-from kchaos.models.served.nodes import VERSION
 
 BUILD = Declared("kubernetes_build_info", "gauge", "The version of Kubernetes; always 1.", "git_version major minor")
 STARTED = Declared("process_start_time_seconds", "gauge", "When the process and its counters began, in Unix time.")
@@ -16,9 +16,10 @@ class ProcessInfo:
 
     NAMES = names(BUILD, STARTED)
 
-    def __init__(self, started_s: float) -> None:
+    def __init__(self, started_s: float, minor: int) -> None:
         self._build, self._started = Numbers(BUILD), Numbers(STARTED)
-        self._build.values[(VERSION, *VERSION[1:].split(".")[:2])] = 1
+        version = release(minor)
+        self._build.values[(version, *version[1:].split(".")[:2])] = 1
         self._started.values[()] = started_s
 
     def families(self, wanted: Wanted) -> list[Family]:

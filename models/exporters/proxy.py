@@ -41,10 +41,10 @@ _V4 = ("IPv4",)
 class ProxyMetrics:
     """Counts for one process from now on. ``wall_s`` is the cluster's clock, and ``now_s`` the scraper's."""
 
-    def __init__(self, proxy: Proxy, wall_s: Callable[[], float], now_s: Callable[[], float]) -> None:
+    def __init__(self, proxy: Proxy, wall_s: Callable[[], float], now_s: Callable[[], float], minor: int) -> None:
         self._wall_s, self._now_s = wall_s, now_s
         self._since_s = wall_s() // 1
-        self._process, self._client = ProcessInfo(now_s()), RestClient(proxy.client)
+        self._process, self._client = ProcessInfo(now_s(), minor), RestClient(proxy.client)
         self._numbers = {one: Numbers(one) for one in _NUMBERS}
         self._duration, self._programming = Histograms(DURATION), Histograms(PROGRAMMING)
         self._changed_s: dict[str, float] = {}

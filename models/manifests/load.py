@@ -17,6 +17,7 @@ from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
 from kchaos.models.api.schema import QUOTE_IT, schema_errors
 from kchaos.models.api.tree import Obj, as_mapping, drop, get, put
+from kchaos.models.api.versions import DEFAULT, Features
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import is_custom, is_namespaced
 from kchaos.models.manifests.deployers import RENDER_IT, with_pods
@@ -48,7 +49,7 @@ _LIST_KINDS = frozenset(one.kind + "List" for one in RESOURCES) | {"List"}
 def load(
     texts: Iterable[Text],
     namespace: str = "default",
-    kubernetes: str = "1.34",
+    kubernetes: str | Features = DEFAULT,
     customs: Mapping[str, bool] = MappingProxyType({}),
     redacted: bool = True,
     stand_ins: StandIns | None = None,
@@ -61,10 +62,11 @@ def load(
     an earlier load, so that equal Secrets stay equal. ``all_hooks`` keeps the hooks that an install does not run.
     """
     texts = list(texts)
+    features = Features(kubernetes) if isinstance(kubernetes, str) else kubernetes
     hidden = (stand_ins or StandIns()) if redacted else None
 
     def read(homes: Mapping[tuple[str, int], str]) -> _Loader:
-        loader = _Loader(namespace, kubernetes, customs, hidden, Variables(texts, namespace))
+        loader = _Loader(namespace, features, customs, hidden, Variables(texts, namespace))
         loader.all_hooks, loader.homes = all_hooks, homes
         for text in texts:
             loader.read(text)
@@ -88,14 +90,14 @@ class _Loader:
     """The namespaces of single objects that state none, by their text and their index in it."""
 
     def __init__(
-        self, space: str, version: str, customs: Mapping[str, bool], hide: StandIns | None, variables: Variables
+        self, space: str, features: Features, customs: Mapping[str, bool], hide: StandIns | None, variables: Variables
     ) -> None:
         self._variables = variables
         self._filled: tuple[Filled, ...] = ()
         self._above = 0  # the lines of the file above the text that is being read
         self._stand_ins = hide
         self._namespace = space
-        self._kubernetes = version
+        self._features = features
         self._customs = customs
         self._notes: list[Note] = []
         self._found: dict[str, Manifest] = {}
@@ -335,7 +337,7 @@ class _Loader:
             since, instead, also = gone
             hint = f"write apiVersion: {instead}" + (f"; {also}" if also else "") if instead else also
             summary = (
-                f"{label} uses {api_version}, which Kubernetes {since} removed: {self._kubernetes} refuses it, "
+                f"{label} uses {api_version}, which Kubernetes {since} removed: {self._features.version} refuses it, "
                 f"and the application runs without it"
             )
             self._note("KC303", "error", file, line_of(node, "apiVersion"), summary, hint, self._ident(obj))

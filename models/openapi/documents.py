@@ -34,7 +34,7 @@ def openapi_v3_index(kinds: Sequence[Kind]) -> Obj:
     """Return the document at /openapi/v3. The hash in an address changes with the document there."""
     return {
         "paths": {
-            name: {"serverRelativeURL": f"/openapi/v3/{name}?hash={_v3(name, members)[1]}"}
+            name: {"serverRelativeURL": f"/openapi/v3/{name}?hash={_v3(name, members, _minor(kinds))[1]}"}
             for name, members in _sections(tuple(kinds)).items()
         }
     }
@@ -44,7 +44,11 @@ def openapi_v3(path: str, kinds: Sequence[Kind]) -> Obj | None:
     """Return the document for ``apis/apps/v1``, with or without ``/openapi/v3/`` before it, or None."""
     name = path.removeprefix("/openapi/v3").strip("/")
     members = _sections(tuple(kinds)).get(name)
-    return None if members is None else _v3(name, members)[0]
+    return None if members is None else _v3(name, members, _minor(kinds))[0]
+
+
+def _minor(kinds: Sequence[Kind]) -> int:
+    return kinds[0].features.minor  # the built-in kinds come first
 
 
 @lru_cache(maxsize=2)
@@ -60,9 +64,9 @@ def _sections(kinds: tuple[Kind, ...]) -> dict[str, tuple[Kind, ...]]:
     return dict(sorted(out.items()))
 
 
-def _paths(name: str, members: tuple[Kind, ...]) -> dict[str, Obj]:
+def _paths(name: str, members: tuple[Kind, ...], minor: int) -> dict[str, Obj]:
     """Return the paths of a section."""
-    irregular = recorded()["paths"]
+    irregular = recorded(minor)["paths"]
     if not members:
         return {f"/{name}/": irregular.get(f"/{name}/") or group_path(name.removeprefix("apis/"))}
     out = {path: item for path, item in irregular.items() if path.startswith(f"/{name}/")}
@@ -94,25 +98,26 @@ def _rewritten(schema: Obj, rule: Callable[[Obj], Obj]) -> Obj:
 
 @lru_cache(maxsize=2)
 def _v2(kinds: tuple[Kind, ...]) -> Obj:
-    paths = {path: item for section in _sections(kinds).items() for path, item in _v2_paths(*section).items()}
+    minor = _minor(kinds)
+    paths = {path: item for section in _sections(kinds).items() for path, item in _v2_paths(*section, minor).items()}
     custom = {name: _rewritten(one, _v2_schema) for name, one in _custom(kinds, v2=True).items()}
-    builtin = _v2_builtin()
+    builtin = _v2_builtin(minor)
     if gated_kinds()[0] not in kinds:
         builtin = {name: one for name, one in builtin.items() if not name.startswith(GATED)}
     return {
         "swagger": "2.0",
-        "info": recorded()["info"],
+        "info": recorded(minor)["info"],
         "paths": paths,
         "definitions": dict(sorted({**custom, **builtin}.items())),
-        "parameters": recorded()["shared"],
+        "parameters": recorded(minor)["shared"],
         "securityDefinitions": {"BearerToken": _TOKEN},
         "security": [{"BearerToken": []}],
     }
 
 
 @cache
-def _v2_builtin() -> dict[str, Obj]:
-    return {name: _rewritten(described(name), _v2_schema) for name in definitions()}
+def _v2_builtin(minor: int) -> dict[str, Obj]:
+    return {name: _rewritten(described(name, minor), _v2_schema) for name in definitions(minor)}
 
 
 def _v2_schema(schema: Obj) -> Obj:
@@ -125,9 +130,9 @@ def _v2_schema(schema: Obj) -> Obj:
 
 
 @lru_cache(maxsize=512)
-def _v2_paths(name: str, members: tuple[Kind, ...]) -> dict[str, Obj]:
+def _v2_paths(name: str, members: tuple[Kind, ...], minor: int) -> dict[str, Obj]:
     shared: dict[str, list[tuple[str, Obj]]] = {}
-    for key, one in recorded()["shared"].items():
+    for key, one in recorded(minor)["shared"].items():
         shared.setdefault(one["name"], []).append((key, one))
 
     def short(parameter: Obj) -> Obj:
@@ -138,36 +143,36 @@ def _v2_paths(name: str, members: tuple[Kind, ...]) -> dict[str, Obj]:
         out: Obj = {key: shortened(value) if key in METHODS else value for key, value in holder.items()}
         return out | ({"parameters": [short(one) for one in out["parameters"]]} if "parameters" in out else {})
 
-    return {path: shortened(item) for path, item in _paths(name, members).items()}
+    return {path: shortened(item) for path, item in _paths(name, members, minor).items()}
 
 
 # -- v3 ----------------------------------------------------------------------------------------------------------------
 
 
 @lru_cache(maxsize=512)
-def _v3(name: str, members: tuple[Kind, ...]) -> tuple[Obj, str]:
+def _v3(name: str, members: tuple[Kind, ...], minor: int) -> tuple[Obj, str]:
     """Return a document and its hash."""
     used: set[str] = set()
-    paths = {path: _v3_item(item, used) for path, item in _paths(name, members).items()}
+    paths = {path: _v3_item(item, used, minor) for path, item in _paths(name, members, minor).items()}
     custom = _custom(members, v2=False)
     schemas: dict[str, Obj] = {}
     waiting = sorted(used)
     while waiting:
         one = waiting.pop()
         if one not in schemas:
-            schemas[one], needs = _v3_schema(custom[one]) if one in custom else _v3_builtin(one)
+            schemas[one], needs = _v3_schema(custom[one]) if one in custom else _v3_builtin(one, minor)
             waiting += needs
     components: Obj = {"schemas": dict(sorted(schemas.items()))} if schemas else {}
     if not custom:
         components["securitySchemes"] = {"BearerToken": _TOKEN}
-    info = _CUSTOM_INFO if custom else recorded()["info"]
+    info = _CUSTOM_INFO if custom else recorded(minor)["info"]
     document = {"openapi": "3.0.0", "info": info, "paths": paths, "components": components}
     return document, hashlib.sha512(msgspec.json.encode(document)).hexdigest().upper()
 
 
 @cache
-def _v3_builtin(name: str) -> tuple[Obj, list[str]]:
-    return _v3_schema(described(name))
+def _v3_builtin(name: str, minor: int) -> tuple[Obj, list[str]]:
+    return _v3_schema(described(name, minor))
 
 
 def _v3_schema(schema: Obj) -> tuple[Obj, list[str]]:
@@ -184,12 +189,12 @@ def _v3_schema(schema: Obj) -> tuple[Obj, list[str]]:
     return _rewritten(schema, rule), needs
 
 
-def _v3_item(item: Obj, used: set[str]) -> Obj:
-    out = {method: _v3_operation(item[method], used) for method in METHODS if method in item}
-    return out | _v3_parameters(item)
+def _v3_item(item: Obj, used: set[str], minor: int) -> Obj:
+    out = {method: _v3_operation(item[method], used, minor) for method in METHODS if method in item}
+    return out | _v3_parameters(item, minor)
 
 
-def _v3_operation(operation: Obj, used: set[str]) -> Obj:
+def _v3_operation(operation: Obj, used: set[str], minor: int) -> Obj:
     def content(schema: Obj, media_types: list[str]) -> Obj:
         if "$ref" in schema:
             used.add(schema["$ref"].removeprefix(_V2))
@@ -203,24 +208,24 @@ def _v3_operation(operation: Obj, used: set[str]) -> Obj:
         else one
         for code, one in operation["responses"].items()
     }
-    for one in _written_out(operation):
+    for one in _written_out(operation, minor):
         if one["in"] == "body":
             out["requestBody"] = content(one["schema"], operation["consumes"]) | _only(one, "required")
-    return out | _v3_parameters(operation)
+    return out | _v3_parameters(operation, minor)
 
 
-def _v3_parameters(holder: Obj) -> Obj:
+def _v3_parameters(holder: Obj, minor: int) -> Obj:
     listed = [
         {**_only(one, "name", "in", "description", "required"), "schema": _only(one, "type", "uniqueItems")}
-        for one in _written_out(holder)
+        for one in _written_out(holder, minor)
         if one["in"] != "body"
     ]
     return {"parameters": listed} if listed else {}
 
 
-def _written_out(holder: Obj) -> Iterator[Obj]:
+def _written_out(holder: Obj, minor: int) -> Iterator[Obj]:
     for one in holder.get("parameters", ()):
-        yield recorded()["shared"][one["$ref"].removeprefix("#/parameters/")] if "$ref" in one else one
+        yield recorded(minor)["shared"][one["$ref"].removeprefix("#/parameters/")] if "$ref" in one else one
 
 
 def _only(value: Obj, *keys: str) -> dict[str, Any]:

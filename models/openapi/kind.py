@@ -7,6 +7,9 @@ from dataclasses import dataclass, field
 
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import BASE, Features
+
+_BASE = Features(BASE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +39,8 @@ class Kind:
     """The entry for this version in the definition's ``spec.versions``."""
     storage_hash: str = ""
     """The ``storageVersionHash`` of a built-in kind that is stored."""
+    features: Features = _BASE
+    """Of the server that has this built-in kind."""
 
     @property
     def api_version(self) -> str:

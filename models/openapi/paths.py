@@ -8,12 +8,11 @@ from __future__ import annotations
 
 import re
 from functools import cache
-from importlib import resources
 from typing import NamedTuple
 
+from kchaos.models.api.by_version import NEWEST, read
 from kchaos.models.api.tree import Obj
 from kchaos.models.openapi.custom import schema_name
-from kchaos.models.openapi.data import read
 from kchaos.models.openapi.kind import Kind, Subresource
 from kchaos.models.openapi.schemas import META, definition_name
 
@@ -25,6 +24,7 @@ _PATCHES = ["json-patch+json", "merge-patch+json", "strategic-merge-patch+json",
 _OUTCOMES = {"200": "OK", "201": "Created", "202": "Accepted"}
 _SELECT = (
     "continue fieldSelector labelSelector limit resourceVersion resourceVersionMatch sendInitialEvents timeoutSeconds"
+    " shardSelector"
 )
 _LIST = f"{_SELECT} allowWatchBookmarks watch"
 _WRITE = "dryRun fieldManager fieldValidation"
@@ -77,16 +77,16 @@ _CUSTOM_ACTIONS = {
 
 
 @cache
-def recorded() -> Obj:
+def recorded(minor: int = NEWEST) -> Obj:
     """Return what cannot be derived: the parameters, and the paths that follow no pattern."""
-    found: Obj = read(resources.files(__package__).joinpath("routes.json.gz"))
+    found: Obj = read(__package__, "routes.json.gz", minor)
     return found
 
 
 @cache
-def _parameters() -> dict[str, Obj]:
-    out: dict[str, Obj] = dict(recorded()["inline"])
-    for one in recorded()["shared"].values():
+def _parameters(minor: int) -> dict[str, Obj]:
+    out: dict[str, Obj] = dict(recorded(minor)["inline"])
+    for one in recorded(minor)["shared"].values():
         for_patches = one["name"] == "fieldManager" and "apply" in one["description"]
         out["fieldManager/patch" if for_patches else one["name"]] = one
     out["resourceVersion/get"] = out["resourceVersion"]
@@ -167,7 +167,7 @@ def _operation(kind: Kind, path: str, part: Subresource, action: str) -> Obj:
         "schemes": ["https"],
         "tags": [_tag(resource.group, resource.version)],
         "operationId": rules.operation + _operation_name(kind, path, part.name, action),
-        "parameters": _parameters_of(path, named, rules, body),
+        "parameters": _parameters_of(path, named, rules, body, kind.features.minor),
         "responses": _responses(rules.codes, answer),
         "x-kubernetes-action": action,
         "x-kubernetes-group-version-kind": {"group": group, "version": version, "kind": named},
@@ -180,7 +180,9 @@ def _bodies(kind: Kind, part: Subresource, action: str) -> tuple[str, str]:
     own = kind.definition is not None and part.api_version == kind.api_version
     schema = schema_name(kind, name) if own else str(definition_name(part.api_version, name))
     if action == "delete":
-        return f"{META}DeleteOptions", schema if schema in recorded()["returned_by_delete"] else f"{META}Status"
+        return f"{META}DeleteOptions", schema if schema in recorded(kind.features.minor)[
+            "returned_by_delete"
+        ] else f"{META}Status"
     if action == "deletecollection":
         return "" if own else f"{META}DeleteOptions", f"{META}Status"
     if action.startswith("watch"):
@@ -188,13 +190,13 @@ def _bodies(kind: Kind, part: Subresource, action: str) -> tuple[str, str]:
     return {"patch": f"{META}Patch", "post": schema, "put": schema}.get(action, ""), schema
 
 
-def _parameters_of(path: str, kind: str, rules: _Action, body: str) -> list[Obj]:
+def _parameters_of(path: str, kind: str, rules: _Action, body: str, minor: int) -> list[Obj]:
     names = rules.parameters.replace("fieldManager", "fieldManager/patch" if rules.verb == "patch" else "fieldManager")
-    out = [_parameters()[name] for name in ("pretty", *names.split())]
+    out = [_parameters(minor)[name] for name in ("pretty", *names.split()) if name in _parameters(minor)]
     if "{namespace}" in path:
-        out.append(_parameters()["namespace"])
+        out.append(_parameters(minor)["namespace"])
     if "{name}" in path:
-        out.append({**_parameters()["namespace"], "name": "name", "description": f"name of the {kind}"})
+        out.append({**_parameters(minor)["namespace"], "name": "name", "description": f"name of the {kind}"})
     if body:
         required = {} if rules.method == "delete" else {"required": True}
         out.append({"name": "body", "in": "body", **required, "schema": {"$ref": f"#/definitions/{body}"}})

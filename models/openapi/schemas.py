@@ -10,10 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import cache
-from importlib import resources
 
+from kchaos.models.api.by_version import NEWEST, read
 from kchaos.models.api.tree import Obj
-from kchaos.models.openapi.data import read
 
 META = "io.k8s.apimachinery.pkg.apis.meta.v1."
 """What the names of ObjectMeta, Status and their like begin with."""
@@ -22,9 +21,9 @@ GATED = "io.k8s.api.admissionregistration.v1beta1."
 
 
 @cache
-def definitions() -> Mapping[str, Obj]:
+def definitions(minor: int = NEWEST) -> Mapping[str, Obj]:
     """Return all schemas by name."""
-    found: dict[str, Obj] = read(resources.files(__package__).joinpath("definitions.json.gz"))
+    found: dict[str, Obj] = read(__package__, "definitions.json.gz", minor)
     return found
 
 
@@ -49,9 +48,9 @@ def _names() -> dict[tuple[str, str, str], str]:
 
 
 @cache
-def described(name: str) -> Obj:
+def described(name: str, minor: int = NEWEST) -> Obj:
     """Return a schema with its descriptions. They are read only when someone asks for an OpenAPI document."""
-    schema, texts = definition(name), _descriptions()[name]
+    schema, texts = definitions(minor)[name], _descriptions(minor)[name]
 
     def with_text(part: Obj, key: str) -> Obj:
         return {"description": texts[key], **part} if key in texts else part
@@ -62,6 +61,6 @@ def described(name: str) -> Obj:
 
 
 @cache
-def _descriptions() -> dict[str, dict[str, str]]:
-    found: dict[str, dict[str, str]] = read(resources.files(__package__).joinpath("descriptions.json.gz"))["schemas"]
+def _descriptions(minor: int) -> dict[str, dict[str, str]]:
+    found: dict[str, dict[str, str]] = read(__package__, "descriptions.json.gz", minor)["schemas"]
     return found

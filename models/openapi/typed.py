@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from kchaos.models.api.decode import DecodeError, decode
-from kchaos.models.api.gotypes import wire_struct
+from kchaos.models.api.gotypes import ANY, wire_struct
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.wire import normalise_struct
 
@@ -14,7 +14,9 @@ __all__ = ["DecodeError", "decode_metadata", "decode_typed"]
 _METADATA = "meta/v1.ObjectMeta"
 
 
-def decode_typed(api_version: str, kind: str, tree: Any, *, unstructured: bool = False) -> tuple[Obj, list[str]]:
+def decode_typed(
+    api_version: str, kind: str, tree: Any, *, unstructured: bool = False, minor: int = ANY
+) -> tuple[Obj, list[str]]:
     """Return the object, with this apiVersion and kind, and the paths of its unknown fields. Raises DecodeError.
 
     ``unstructured`` is for the result of a strategic merge patch, which the real server converts without writing it as
@@ -23,7 +25,7 @@ def decode_typed(api_version: str, kind: str, tree: Any, *, unstructured: bool =
     struct = wire_struct(api_version, kind)
     if struct is None:
         raise DecodeError(f'no kind "{kind}" is registered for version "{api_version}"')
-    obj, unknown = decode(struct, tree, unstructured=unstructured)
+    obj, unknown = decode(struct, tree, unstructured=unstructured, minor=minor)
     if obj.get("kind") != kind or obj.get("apiVersion") != api_version:
         obj = {**obj, "kind": kind, "apiVersion": api_version}
     return obj, unknown

@@ -12,6 +12,7 @@ from kchaos.models.api.errors import ApiError, conflict, forbidden, internal_err
 from kchaos.models.api.request import Request
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import Features
 from kchaos.models.apiserver.cluster_ips_and_node_ports import ServiceAllocator
 from kchaos.models.apiserver.store import Key, StoreView, at_version
 from kchaos.models.crd.conversion import by_webhook, converted
@@ -109,6 +110,11 @@ class Call:
             self.services = ServiceAllocator(lambda: dialogue.rt.random("service-allocator"))
         if self.converts:
             self.strategy = cast("CustomStrategy", self.strategy).asking(dialogue)
+
+    @property
+    def features(self) -> Features:
+        """The version of the server."""
+        return self.machinery.catalog.features
 
     def once(self, key: str, make: Callable[[], T]) -> T:
         """Return what ``make`` returned the first time that this request was decided."""

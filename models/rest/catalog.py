@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, cast
 from kchaos.models.admission.policy_expressions import with_expression_checks
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import Features
 from kchaos.models.crd.kinds import kind_of, kinds_of
-from kchaos.models.openapi.builtin import builtin_kinds, gated_kinds
+from kchaos.models.openapi.builtin import STABLE_SINCE, builtin_kinds, gated_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.strategies.base import Strategy
 from kchaos.models.strategies.builtin import builtin_strategy
@@ -49,9 +50,10 @@ class Catalog:
     It has the kinds behind feature gates too, unless it is the one that clients see, and their gate is off.
     """
 
-    def __init__(self, tables: Callable[[str], Mapping[str, Obj]]) -> None:
+    def __init__(self, tables: Callable[[str], Mapping[str, Obj]], features: Features) -> None:
+        self.features = features
         self._tables = tables
-        self._builtin = _Index(builtin_kinds() + gated_kinds())
+        self._builtin = _Index(builtin_kinds(features) + (gated_kinds() if features.minor < STABLE_SINCE else ()))
         self._custom = _Index(())
         self._all = self._builtin.kinds
         self._definitions: list[Obj] = []
@@ -60,7 +62,7 @@ class Catalog:
 
     def hide_gated(self) -> None:
         """Leave out the kinds behind feature gates from now on."""
-        self._builtin = _Index(builtin_kinds())
+        self._builtin = _Index(builtin_kinds(self.features))
         self._all = self._builtin.kinds + self._custom.kinds
 
     def find(self, group: str, version: str, plural: str) -> Kind | None:

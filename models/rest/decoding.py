@@ -13,7 +13,7 @@ from kchaos.models.api.request import USER
 from kchaos.models.api.resources import REMOVED
 from kchaos.models.api.tree import Obj, drop, put
 from kchaos.models.api.wire import normalise
-from kchaos.models.openapi.builtin import builtin_kinds
+from kchaos.models.openapi.builtin import every_kind
 from kchaos.models.openapi.schemas import definition_name
 from kchaos.models.openapi.typed import DecodeError, decode_typed
 from kchaos.models.rest.call import Call
@@ -99,14 +99,14 @@ def decode(call: Call, tree: Any, raw: str = "") -> tuple[Obj, list[str]]:
         return cast("CustomStrategy", call.strategy).decode(tree)
     stated = stated_type(tree, expected)
     if stated == expected:
-        return decode_typed(*expected, tree)
+        return decode_typed(*expected, tree, minor=call.features.minor)
     if not _is_registered(stated) or _scheme(stated) != _scheme(expected):
         raise DecodeError(not_registered(*stated))
     if stated.internal != expected.internal and (stated.group, stated.kind) != ("extensions", expected.kind):
         if definition_name(*stated) is not None and not stated.kind.endswith("List"):
             decode_typed(*stated, tree)
         raise DecodeError(f"converting ({stated.version}.{stated.kind}) to ({expected.internal}): unknown conversion")
-    obj, unknown = decode_typed(*expected, tree)
+    obj, unknown = decode_typed(*expected, tree, minor=call.features.minor)
     return {**obj, "apiVersion": stated.api_version}, unknown
 
 
@@ -115,7 +115,7 @@ def _is_registered(of: Type) -> bool:
     item = Type(of.api_version, of.kind.removesuffix("List"))
     if definition_name(*item) is not None or item in REMOVED or of == ("v1", "List"):
         return True
-    return of.kind in _IN_EVERY_GROUP and any(of.api_version == kind.api_version for kind in builtin_kinds())
+    return of.kind in _IN_EVERY_GROUP and any(of.api_version == kind.api_version for kind in every_kind())
 
 
 def _scheme(of: Type) -> str:

@@ -73,7 +73,7 @@ def _applied(call: Call, old: Obj | None) -> Obj:
         if is_custom(call):  # it is not pruned, so a null is left for validation to refuse
             new = {**merged, "metadata": decode_metadata(merged.get("metadata") or {})[0]}
         else:
-            new = decode_typed(*expected_type(call), merged, unstructured=True)[0]
+            new = decode_typed(*expected_type(call), merged, unstructured=True, minor=call.features.minor)[0]
     except DecodeError as error:
         raise undecodable(call.request.body, str(error)) from None
     if duplicates := duplicate_errors(call):
@@ -97,7 +97,7 @@ def _edited(call: Call, how: str, old: Obj) -> Obj:
         return managed(call, with_defaults(call, patched), old, None)
     try:
         if how == "strategic":
-            new, unknown = decode_typed(*expected_type(call), patched, unstructured=True)
+            new, unknown = decode_typed(*expected_type(call), patched, unstructured=True, minor=call.features.minor)
         else:
             new, unknown = _decoded_in_order(call, patched, old, how == "merge")
         check_strictly(call, errors + unknown_errors(unknown))

@@ -35,7 +35,7 @@ class CompleteRegistry:
 
     def __init__(self, rt: Runtime, store: Store, security: Security) -> None:
         self._store = store
-        catalog = Catalog(store.table)
+        catalog = Catalog(store.table, security.features)
         self._machinery = Machinery(rt, catalog, security)
         self._lists = Lists(store)
 

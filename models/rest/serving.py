@@ -106,4 +106,5 @@ def serve(control: ControlPlane, controllers: bool = True, port: int = 6443) -> 
     for host, server in control.apis.items():
         world.loop.run_as(world.processes[f"{host}/{APISERVER}"].owner, server.extend)
     rt = next(iter(control.apis.values())).parts[0]
-    control.write(first_objects(control.store, stamp(rt.wall()), partial(new_uid, rt), controllers, port))
+    minor = control.constants.features.minor
+    control.write(first_objects(control.store, stamp(rt.wall()), partial(new_uid, rt), controllers, port, minor))

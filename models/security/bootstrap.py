@@ -1,18 +1,16 @@
 """The default roles and bindings that every API server creates at startup, and role aggregation.
 
-``bootstrap.json``: cluster roles as a 1.34.4 server lists them; bindings and namespaced roles as in
-plugin/pkg/auth/authorizer/rbac/bootstrappolicy/{policy,controller_policy,namespace_policy}.go. The controllers outside
+``bootstrap.json`` is generated from plugin/pkg/auth/authorizer/rbac/bootstrappolicy/testdata. The controllers outside
 of Kubernetes itself (CSI provisioner and attacher) get roles as in the RBAC files of their projects.
 """
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable
 from functools import cache
-from importlib import resources
 from typing import Any
 
+from kchaos.models.api.by_version import NEWEST, read
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 
@@ -71,13 +69,8 @@ def _subject(kind: str, name: str) -> Obj:
     return {"kind": kind, "apiGroup": _GROUP, "name": name}
 
 
-def _cluster_roles(table: list[Obj]) -> list[Obj]:
-    roles = []
-    for one in table:
-        body: Obj = {"labels": one.get("labels") or {}, "rules": one.get("rules") or []}
-        if "aggregate" in one:
-            body["aggregationRule"] = {"clusterRoleSelectors": [{"matchLabels": labels} for labels in one["aggregate"]]}
-        roles.append(_object("ClusterRole", one["name"], "", **body))
+def _cluster_roles(table: Obj) -> list[Obj]:
+    roles = [_object("ClusterRole", name, "", **{"rules": [], **body}) for name, body in sorted(table.items())]
     for _ in range(3):  # edit aggregates view, and admin aggregates edit
         for index, role in enumerate(roles):
             if "aggregationRule" in role:
@@ -86,24 +79,28 @@ def _cluster_roles(table: list[Obj]) -> list[Obj]:
 
 
 @cache
-def bootstrap_objects() -> tuple[tuple[str, Obj], ...]:
+def bootstrap_objects(minor: int = NEWEST) -> tuple[tuple[str, Obj], ...]:
     """Return (resource, object) for each role and binding, roles first."""
-    data = json.loads(resources.files(__package__).joinpath("bootstrap.json").read_text(encoding="utf-8"))
-    out: list[tuple[str, Obj]] = [("clusterroles", role) for role in _cluster_roles(data["clusterRoles"])]
+    data = read(__package__, "bootstrap.json", minor)
+    out: list[tuple[str, Obj]] = [("clusterroles", role) for role in _cluster_roles(data["ClusterRole"])]
     out += [
         ("clusterroles", _object("ClusterRole", f"{name}-runner", "", rules=rules)) for name, rules in _ADD_ONS.items()
     ]
-    bindings = [(name, name, subjects) for name, subjects in data["clusterRoleBindings"].items()]
+    bindings = [
+        (name, body["role"], body.get("subjects", ())) for name, body in sorted(data["ClusterRoleBinding"].items())
+    ]
     bindings += [(f"{name}-role", f"{name}-runner", [("ServiceAccount", name)]) for name in _ADD_ONS]
     for name, role, subjects in bindings:
         ref = {"apiGroup": _GROUP, "kind": "ClusterRole", "name": role}
         members = [_subject(*one) for one in subjects]
         out.append(("clusterrolebindings", _object("ClusterRoleBinding", name, "", roleRef=ref, subjects=members)))
-    for space, name, rules in data["roles"]:
-        out.append(("roles", _object("Role", name, space, rules=rules)))
-    for space, name, role, subjects in data["roleBindings"]:
-        ref = {"apiGroup": _GROUP, "kind": "Role", "name": role}
-        members = [_subject(*one) for one in subjects]
+    for key, body in sorted(data["Role"].items()):
+        space, _, name = key.partition("/")
+        out.append(("roles", _object("Role", name, space, **body)))
+    for key, body in sorted(data["RoleBinding"].items()):
+        space, _, name = key.partition("/")
+        ref = {"apiGroup": _GROUP, "kind": "Role", "name": body["role"]}
+        members = [_subject(*one) for one in body["subjects"]]
         out.append(("rolebindings", _object("RoleBinding", name, space, roleRef=ref, subjects=members)))
     stamp = "2026-01-01T00:00:00Z"
     objects = []

@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
+from kchaos.models.api.by_version import OLDEST
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import AS_CONNECTED, Identity, Request
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import BASE, Features
 from kchaos.models.security.attributes import Attributes, attributes_of, refusal, target_of
 from kchaos.models.security.authentication import Authenticator
 from kchaos.models.security.bootstrap import bootstrap_objects
@@ -70,6 +72,8 @@ class Security:
         self.policies: list[Policies] = []
         """What evaluates admission policies in a simulation whose inputs have some."""
         self.enforced = enforced
+        self.features = Features(BASE)
+        """The version of the API servers. Their control plane sets it."""
         self.custom: dict[str, str] = {}
         """Groups of kinds that CustomResourceDefinitions define, by plural."""
         self._ordinary: dict[str, bool] = {}
@@ -79,7 +83,7 @@ class Security:
     def share(self, other: Security) -> None:
         """Use the keys, static tokens and webhooks of the same control plane's other chain."""
         self.webhooks, self.custom, self.pod_mutators = other.webhooks, other.custom, other.pod_mutators
-        self.policies = other.policies
+        self.policies, self.features = other.policies, other.features
         self.authenticator.keys = other.authenticator.keys
 
     def committed(self, event: Written) -> None:
@@ -204,9 +208,9 @@ def with_identity(request: Request, identity: Identity) -> Request:
     return request if identity is request.identity else request.changed(request.name, identity)
 
 
-def make_bootstrap(put: Callable[[str, str, Obj, str], Any]) -> None:
+def make_bootstrap(put: Callable[[str, str, Obj, str], Any], minor: int = OLDEST) -> None:
     """Store the default roles and bindings (the post-start hook rbac/bootstrap-roles)."""
-    for resource, obj in bootstrap_objects():
+    for resource, obj in bootstrap_objects(minor):
         meta = obj["metadata"]
         put(
             resource,

@@ -25,9 +25,9 @@ class AllKinds(Controller):
         super().__init__(ctx)
         ctx.served = True
         self._definitions = ctx.informer(DEFINITIONS)
-        self._catalog = Catalog(lambda _: self._definitions.items)
+        self._catalog = Catalog(lambda _: self._definitions.items, ctx.constants.features)
         self._kinds: tuple[Kind, ...] = ()
-        for kind in filter(_collected, builtin_kinds()):
+        for kind in filter(_collected, builtin_kinds(ctx.constants.features)):
             ctx.informer(kind.table)
 
     def start(self) -> None:

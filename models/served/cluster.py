@@ -83,11 +83,11 @@ class ServedCluster:
 
     def _extend_nodes(self) -> None:
         cluster = self._cluster
-        cluster.machines.complete_node = complete_node
+        complete = cluster.machines.complete_node = partial(complete_node, cluster.constants.features.minor)
         cluster.machines.each_kubelet(self._extend_kubelet)
         nodes = cluster.control.store.table("nodes")
         bare = [node for key, node in nodes.items() if key in cluster.kubelets and not _is_described(node)]
-        cluster.control.write({("nodes", name(node)): complete_node(node) for node in bare})
+        cluster.control.write({("nodes", name(node)): complete(node) for node in bare})
         for kubelet in cluster.kubelets.values():
             cluster.world.loop.soon(kubelet.report_all, (), cluster.world.processes[kubelet.rt.address].owner)
 

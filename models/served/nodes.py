@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable
 
+from kchaos.models.api.by_version import release
 from kchaos.models.api.pods import annotations_of, controller_of, name, uid
 from kchaos.models.api.tree import Obj
 from kchaos.models.containers.program import outcome
@@ -15,7 +16,6 @@ from kchaos.models.node.pod_state import NEVER, Container, PodState
 from kchaos.models.served.events import KUBELET, EventWriter
 from kchaos.models.served.pod_status import complete, pod_name
 
-VERSION = "v1.34.4"
 SHORTEST_RUN_S = 0.2
 """Even `true` needs a moment, in which clients see its container run."""
 _EVENTS = {
@@ -35,7 +35,7 @@ _EVENTS = {
 }
 
 
-def complete_node(node: Obj) -> Obj:
+def complete_node(minor: int, node: Obj) -> Obj:
     """Return a Node with its addresses and the description of its machine."""
     machine = hashlib.sha256(name(node).encode()).hexdigest()
     address = annotations_of(node).get(PUBLIC_IP)
@@ -52,7 +52,7 @@ def complete_node(node: Obj) -> Obj:
             "kernelVersion": "simulated",
             "osImage": "kchaos",
             "containerRuntimeVersion": "containerd://simulated",
-            "kubeletVersion": VERSION,
+            "kubeletVersion": release(minor),
             "kubeProxyVersion": "",
             "operatingSystem": "linux",
             "architecture": "amd64",

@@ -1,7 +1,4 @@
-"""The strategy of each built-in kind. Source: pkg/registry/*/*/strategy.go and storage/storage.go.
-
-Fields are dropped as with the default feature gates of 1.34.
-"""
+"""The strategy of each built-in kind. Source: pkg/registry/*/*/strategy.go and storage/storage.go."""
 
 from __future__ import annotations
 
@@ -34,13 +31,9 @@ _LABELS = ("spec.template.metadata.labels",)
 _COUNTS = Rules(change=status.check_counts, update="kept change")
 _UPSERTED = Facts(create_on_update=True)
 _WEBHOOKS = Facts(counted=("webhooks",), needs_version=True)
-_AUTOSCALER = Facts(status=_COUNTS, disabled=("spec.behavior.scaleUp.tolerance", "spec.behavior.scaleDown.tolerance"))
-_REQUEST_FIELDS = ("devices.requests.*.exactly.capacity", "devices.requests.*.firstAvailable.*.capacity")
-_DEVICE_FIELDS = (
-    "taints consumesCounters nodeName nodeSelector allNodes bindingConditions bindingFailureConditions bindsToNode"
-    " allowMultipleAllocations capacity.*.requestPolicy"
+_AUTOSCALER = Facts(
+    status=_COUNTS,
 )
-_RESULT_FIELDS = ("bindingConditions", "bindingFailureConditions", "shareID", "consumedCapacity")
 
 
 def _status(check: ObjectCheck, steps: str = "kept check") -> Rules:
@@ -69,14 +62,12 @@ _FACTS: dict[str, Facts] = {
         status=_COUNTS,
         counted=("spec", "metadata.annotations"),
         kept_by_status=("labels",),
-        disabled=("status.terminatingReplicas",),
         shown_empty=_LABELS,
     ),
-    "ReplicaSet": Facts(status=_COUNTS, counted=_SPEC, disabled=("status.terminatingReplicas",), shown_empty=_LABELS),
+    "ReplicaSet": Facts(status=_COUNTS, counted=_SPEC, shown_empty=_LABELS),
     "StatefulSet": Facts(
         status=_COUNTS,
         counted=_SPEC,
-        disabled=("spec.updateStrategy.rollingUpdate.maxUnavailable",),
         warn=statefulset_warnings,
         shown_empty=_LABELS,
     ),
@@ -87,7 +78,6 @@ _FACTS: dict[str, Facts] = {
         shown_empty=("spec.template.spec.containers",),
     ),
     "CronJob": Facts(status=Rules(update=""), counted=_SPEC),
-    "HorizontalPodAutoscaler": _AUTOSCALER,
     "PodDisruptionBudget": Facts(
         status=Rules(status.check_own_conditions, status.check_counts, "check change"),
         counted=_SPEC,
@@ -100,14 +90,13 @@ _FACTS: dict[str, Facts] = {
     ),
     "Node": Facts(
         status=Rules(change=check_node_update, update="kept change"),
-        disabled=("spec.configSource", "status.config"),
         warn=warnings.node_warnings,
         selectable=("spec.unschedulable",),
     ),
     "ResourceQuota": Facts(status=_status(status.check_quota_status), returns_deleted=True),
     "LimitRange": _UPSERTED,
     "Event": _UPSERTED,
-    "Lease": Facts(disabled=("spec.strategy", "spec.preferredHolder"), create_on_update=True, needs_version=True),
+    "Lease": Facts(create_on_update=True, needs_version=True),
     "PriorityClass": Facts(counted=()),
     "RuntimeClass": Facts(warn=warnings.runtime_warnings, create_on_update=True, needs_version=True),
     **dict.fromkeys(("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"), _UPSERTED),
@@ -160,13 +149,11 @@ _FACTS: dict[str, Facts] = {
         ),
         _status(csi.check_attachment, "meta check meta check"),
         kept_by_status=USER_METADATA,
-        disabled=("status.attachError.errorCode", "status.detachError.errorCode"),
         needs_version=True,
         returns_deleted=True,
     ),
     "CSIDriver": Facts(
         counted=_SPEC,
-        disabled=("spec.nodeAllocatableUpdatePeriodSeconds",),
         needs_version=True,
         returns_deleted=True,
     ),
@@ -201,31 +188,17 @@ _FACTS: dict[str, Facts] = {
     # devices
     "DeviceClass": Facts(
         counted=_SPEC,
-        disabled=("spec.extendedResourceName",),
         returns_deleted=True,
     ),
     "ResourceClaim": Facts(
         status=Rules(change=devices.check_device_claim_status, update="kept change"),
         kept_by_status=USER_METADATA,
-        disabled=(
-            *(f"spec.{path}" for path in _REQUEST_FIELDS),
-            *(f"status.allocation.devices.results.*.{name}" for name in _RESULT_FIELDS),
-            "status.allocation.allocationTimestamp",
-            "status.devices.*.shareID",
-        ),
         returns_deleted=True,
     ),
-    "ResourceClaimTemplate": Facts(
-        disabled=tuple(f"spec.spec.{path}" for path in _REQUEST_FIELDS), returns_deleted=True
-    ),
+    "ResourceClaimTemplate": Facts(returns_deleted=True),
     "ResourceSlice": Facts(
         Rules(devices.check_slice, devices.check_slice, "kept change"),
         counted=_SPEC,
-        disabled=(
-            "spec.sharedCounters",
-            "spec.perDeviceNodeSelection",
-            *(f"spec.devices.*.{path}" for path in _DEVICE_FIELDS.split()),
-        ),
         selectable=("spec.nodeName", "spec.driver"),
         returns_deleted=True,
     ),
@@ -235,7 +208,6 @@ _CLASSES: dict[str, type[BuiltinStrategy]] = {
     "Pod": PodStrategy,
     "DaemonSet": DaemonSetStrategy,
     "Job": JobStrategy,
-    "HorizontalPodAutoscaler": AutoscalerStrategy,
     "Service": ServiceStrategy,
     "Event": EventStrategy,
     "CertificateSigningRequest": SigningRequestStrategy,
@@ -258,8 +230,9 @@ _CLASSES: dict[str, type[BuiltinStrategy]] = {
 def builtin_strategy(kind: Kind) -> Strategy:
     """Return the strategy of a built-in kind."""
     name = kind.resource.kind
-    if (kind.api_version, name) == ("autoscaling/v1", "HorizontalPodAutoscaler"):
-        return OldAutoscalerStrategy(kind, _AUTOSCALER)
+    if name == "HorizontalPodAutoscaler":
+        facts = replace(_AUTOSCALER, counted=_SPEC) if "HPAGeneration" in kind.features else _AUTOSCALER
+        return (OldAutoscalerStrategy if kind.api_version == "autoscaling/v1" else AutoscalerStrategy)(kind, facts)
     if (kind.resource.group, name) == ("events.k8s.io", "Event"):
         return NewEventStrategy(kind, replace(_UPSERTED, rules=NEW_EVENT_RULES))
     return _CLASSES.get(name, BuiltinStrategy)(kind, _FACTS.get(name, Facts()))

@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from kchaos.models.api.defaults import with_defaults
+from kchaos.models.api.defaults import with_defaults, with_gated_defaults
 from kchaos.models.api.defaults_pod import each, with_members, within, without
+from kchaos.models.api.gated_fields import without_disabled
 from kchaos.models.api.gotext import quote
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.validation.field import Errors
@@ -36,7 +37,7 @@ class Facts:
     kept_by_status: tuple[str, ...] = ()
     """The metadata that a write to its status cannot change."""
     disabled: tuple[str, ...] = ()
-    """Fields behind feature gates that are off, as dotted paths. ``*`` stands for all items or values."""
+    """Fields that are dropped although they have no feature gate, as dotted paths. ``*`` stands for all items."""
     shown_empty: tuple[str, ...] = ()
     """Lists and maps that errors show, so that it matters whether they were sent empty or not at all."""
     warn: Callable[[Obj, Obj | None], list[str]] | None = None
@@ -77,6 +78,7 @@ class BuiltinStrategy(Strategy):
     def __init__(self, kind: Kind, facts: Facts) -> None:
         super().__init__(kind)
         self.facts = facts
+        self.features = kind.features
         self.create_on_update = facts.create_on_update
         self.unconditional_update = not facts.needs_version
         self.returns_deleted = facts.returns_deleted
@@ -88,7 +90,7 @@ class BuiltinStrategy(Strategy):
 
     @cached_property
     def _empty(self) -> Obj:
-        return with_defaults({"apiVersion": self.kind.api_version, "kind": self.kind.resource.kind})
+        return with_gated_defaults(with_defaults(self._typed({})), self.features)
 
     def _typed(self, obj: Obj) -> Obj:
         """Return ``obj`` with its kind, which the cluster's own components may leave out."""
@@ -98,7 +100,8 @@ class BuiltinStrategy(Strategy):
 
     def default(self, obj: Obj) -> Obj:
         """Return a decoded object with its defaults, in the form that the server writes."""
-        return self._as_sent(with_defaults(self._typed(obj), self.keeps_empty_lists), obj)
+        defaulted = with_defaults(self._typed(obj), self.keeps_empty_lists)
+        return self._as_sent(with_gated_defaults(defaulted, self.features), obj)
 
     def _as_sent(self, obj: Obj, sent: Obj) -> Obj:
         for path in self._shown_empty:
@@ -110,7 +113,7 @@ class BuiltinStrategy(Strategy):
         """Return an object without the fields whose feature gates are off."""
         for path in self._disabled:
             obj = dropped(obj, path)
-        return obj
+        return without_disabled(obj, self.features)
 
     def first_status(self, obj: Obj, now_s: float) -> Obj:
         """Return the status of a new object."""

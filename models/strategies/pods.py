@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
-from functools import partial
+from collections.abc import Mapping
 
 from kchaos.models.api.defaults_pod import PROBES, each, fill, with_members, within, without
+from kchaos.models.api.gated_fields import without_disabled
 from kchaos.models.api.pods import annotations_of
 from kchaos.models.api.qos import qos_class
 from kchaos.models.api.times import stamp
@@ -13,8 +13,8 @@ from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.api.validation.contexts import APPARMOR_KEY, annotated_profile
 from kchaos.models.api.validation.field import Errors
 from kchaos.models.api.validation.objects import Rules, validate_update_in_full
-from kchaos.models.api.validation.pod_subresources import STATUS_LISTS, check_ephemeral_update, check_resize
-from kchaos.models.strategies.common import BuiltinStrategy, Path, dropped, with_old_metadata
+from kchaos.models.api.validation.pod_subresources import check_ephemeral_update, check_resize
+from kchaos.models.strategies.common import BuiltinStrategy, Path, with_old_metadata
 from kchaos.models.strategies.pod_warnings import name_warnings, pod_warnings
 
 _CONTAINER_LISTS = ("containers", "initContainers", "ephemeralContainers")
@@ -30,45 +30,18 @@ _SUBRESOURCES = {
 }
 
 
-def _enabled_in_container(one: Obj, images: Collection[str], is_init: bool) -> Obj:
-    if "restartPolicy" in one or "restartPolicyRules" in one:
-        is_sidecar = is_init and one.get("restartPolicy") == "Always"
-        one = without(one, "restartPolicyRules") if is_sidecar else without(one, "restartPolicyRules", "restartPolicy")
-    if "env" in one and any("valueFrom" in variable for variable in one["env"]):
-        one = dropped(one, ("env", "*", "valueFrom", "fileKeyRef"))
-    if "stopSignal" in one.get("lifecycle", ()):
-        one = drop(one, "lifecycle", "stopSignal") if len(one["lifecycle"]) > 1 else without(one, "lifecycle")
+def _with_probe_service(container: Obj) -> Obj:
     for key in PROBES:
-        # A default that the simulation lacks: it would change the hashes of templates, and so the digests of runs.
-        if key in one and "grpc" in one[key] and one[key]["grpc"].get("service") is None:
-            one = put(one, "", key, "grpc", "service")
-    return _only(one, "volumeMounts", lambda mount: mount["name"] not in images) if images else one
+        if key in container and "grpc" in container[key] and container[key]["grpc"].get("service") is None:
+            container = put(container, "", key, "grpc", "service")
+    return container
 
 
-def _only(part: Obj, key: str, keep: Callable[[Obj], bool]) -> Obj:
-    kept = [one for one in part.get(key) or () if keep(one)]
-    return {**part, key: kept} if kept else without(part, key)
-
-
-def enabled_in_pod(spec: Obj) -> Obj:
-    """Return a pod spec without the fields whose feature gates are off in 1.34."""
-    images = [one["name"] for one in spec.get("volumes") or () if "image" in one]
-    if images:
-        spec = _only(spec, "volumes", lambda one: "image" not in one)
-    sources = (
-        one
-        for volume in spec.get("volumes") or ()
-        if "projected" in volume
-        for one in volume["projected"].get("sources") or ()
-    )
-    if any("clusterTrustBundle" in one or "podCertificate" in one for one in sources):
-        for name in ("clusterTrustBundle", "podCertificate"):
-            spec = dropped(spec, ("volumes", "*", "projected", "sources", "*", name))
+def with_probe_services(spec: Obj) -> Obj:
+    """Return a pod spec with a default that the simulation lacks: it would change the hashes of templates."""
     for key in _CONTAINER_LISTS:
-        if old := spec.get(key):
-            new = each(old, partial(_enabled_in_container, images=images, is_init=key == "initContainers"))
-            spec = spec if new is old else {**spec, key: new}
-    return without(spec, "hostnameOverride")
+        spec = within(spec, key, lambda containers: each(containers, _with_probe_service))
+    return spec
 
 
 def without_init_annotations(pod: Obj) -> Obj:
@@ -141,9 +114,7 @@ def _with_kept_generations(status: Obj, before: Obj) -> Obj:
 
     if any("observedGeneration" in one for one in waiting):
         status = within(status, "conditions", lambda many: each(many, condition))
-    for key in STATUS_LISTS:
-        status = dropped(status, (key, "*", "allocatedResourcesStatus"))
-    return without(status, "extendedResourceClaimStatus")
+    return status
 
 
 def _resized(spec: Obj, before: Obj) -> Obj:
@@ -181,7 +152,7 @@ class PodStrategy(BuiltinStrategy):
 
     def enabled_fields(self, obj: Obj) -> Obj:
         """Return a pod without the fields whose feature gates are off."""
-        return within(obj, "spec", enabled_in_pod)
+        return within(super().enabled_fields(obj), "spec", with_probe_services)
 
     def prepare_create(self, obj: Obj, now_s: float) -> Obj:
         """Return a new pod, with what its labels and annotations mean for its spec."""
@@ -197,7 +168,8 @@ class PodStrategy(BuiltinStrategy):
         """Return ``new`` with only the changes that this subresource may make."""
         if subresource == "status":
             new = with_old_metadata(new, old, ("ownerReferences", "deletionTimestamp"))
-            return {**new, "spec": old["spec"], "status": _with_kept_generations(new["status"], old["status"])}
+            status = _with_kept_generations(new["status"], old["status"])
+            return {**without_disabled({**new, "spec": {}, "status": status}, self.features), "spec": old["spec"]}
         if subresource == "resize":
             new = {**with_old_metadata(new, old), "spec": _resized(new["spec"], old["spec"])}
         elif subresource == "ephemeralcontainers":

@@ -53,15 +53,16 @@ class KeptStatusStrategy(BuiltinStrategy):
 
 
 class ServiceRangeStrategy(KeptStatusStrategy):
-    """ServiceCIDRs, whose status any update may change."""
+    """ServiceCIDRs, whose status any update may change before 1.36."""
 
     def prepare_update(self, new: Obj, old: Obj, subresource: str, now_s: float) -> Obj:
         """Return a changed ServiceCIDR."""
-        return super().prepare_update(new, old, subresource, now_s) if subresource else new
+        wipes = subresource or "ServiceCIDRStatusFieldWiping" in self.features
+        return super().prepare_update(new, old, subresource, now_s) if wipes else new
 
     def reset_fields(self, subresource: str) -> tuple[Path, ...]:
-        """Return no paths: the server lists them under a group that does not exist."""
-        return ()
+        """Return no paths before 1.36: the server lists them under a group that does not exist."""
+        return super().reset_fields(subresource) if "ServiceCIDRStatusFieldWiping" in self.features else ()
 
 
 class VolumeStrategy(BuiltinStrategy):
@@ -86,9 +87,7 @@ class ClaimStrategy(BuiltinStrategy):
 
     def enabled_fields(self, obj: Obj) -> Obj:
         """Return a claim without a source in another namespace, and with each field filled from the other."""
-        if get(obj, "spec", "dataSourceRef", "namespace"):
-            obj = drop(obj, "spec", "dataSourceRef")
-        return within(obj, "spec", with_data_sources)
+        return within(super().enabled_fields(obj), "spec", with_data_sources)
 
 
 class IngressStrategy(BuiltinStrategy):

@@ -12,7 +12,7 @@ from kchaos.models.api.pods import annotations_of
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.strategies.common import BuiltinStrategy
 from kchaos.models.strategies.pod_warnings import name_warnings, pod_warnings
-from kchaos.models.strategies.pods import enabled_in_pod, without_init_annotations
+from kchaos.models.strategies.pods import with_probe_services, without_init_annotations
 from kchaos.models.strategies.warnings import about_claim_spec, found_at
 
 _UNNAMED = ("PodTemplate", "StatefulSet", "DaemonSet")
@@ -31,7 +31,7 @@ class WorkloadStrategy(BuiltinStrategy):
 
     def enabled_fields(self, obj: Obj) -> Obj:
         """Return an object without the fields whose feature gates are off."""
-        return within_pod_spec(super().enabled_fields(obj), enabled_in_pod)
+        return within_pod_spec(super().enabled_fields(obj), with_probe_services)
 
     def warnings(self, new: Obj, old: Obj | None) -> list[str]:
         """Return the warnings about a new name and about a new generation of the template."""

@@ -19,6 +19,7 @@ from kchaos.commands.conform.story_client import StoryClient
 from kchaos.commands.conform.story_files import story_files
 from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.system.output import terminal_safe
+from kchaos.models.conform.api.changes import as_of
 from kchaos.models.conform.api.compare import Comparison, Difference
 from kchaos.models.conform.api.story import Story, read_story
 from kchaos.models.conform.api.users import TOKENS, USERS, User
@@ -45,7 +46,7 @@ def conform_server(
     """Play all stories. Exit 1 if any answer differs, 2 if there is no story or somebody uses the server."""
     if server == SELF and (tokens_file or authority):
         raise InvalidScenario("--server self knows its own users and CA", hint="leave out --tokens and --ca")
-    stories = _stories(paths)
+    stories = [(path, as_of(story, version)) for path, story in _stories(paths)]
     folder = stories[0][0].parent
     tokens = _table(tokens_file or folder / "tokens.json", dict[str, str], None if tokens_file else TOKENS)
     with ExitStack() as stack:
@@ -55,7 +56,7 @@ def conform_server(
 
             users = _table(folder / "users.json", dict[str, User], USERS)
             identities = {token: user.identity() for token, user in users.items()}
-            urls = [stack.enter_context(api_only(identities)) for _ in stories[:SERVERS]]
+            urls = [stack.enter_context(api_only(identities, version)) for _ in stories[:SERVERS]]
         clients = [stack.enter_context(closing(StoryClient(url, tokens, authority))) for url in urls]
         for client in clients:
             client.connect()

@@ -7,6 +7,7 @@ import logging
 import os
 import shlex
 import sys
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -21,11 +22,13 @@ from kchaos.errors import InvalidScenario
 from kchaos.harness.pools.workers import gc_paused
 from kchaos.harness.replay_command import FLAGS
 from kchaos.harness.system.output import terminal_safe
+from kchaos.models.api.versions import DEFAULT, asked_version, constants, nearest, version_remark
 
 if TYPE_CHECKING:
     from kchaos.up.options import Attachment, Ready
 
 LAYOUT = ("nodes", "zones", "node_size", "autoscale", "node_delay", "topology")
+OF_VERSION = ("version", "feature_gates")
 OF_ETCD = ("backend", "members", "binary", "image")
 FILES = ("config", "topology", "replay", "kubeconfig", "token_file", "audit_policy_file", "encryption_provider_config")
 SETTINGS = "kchaos.yaml"
@@ -52,21 +55,21 @@ def up(options: ServeOptions) -> NoReturn:
         from kchaos.models.node.topology import spread_over_zones
         from kchaos.up import serving
         from kchaos.up.cluster.application import NODES, Application
-        from kchaos.up.cluster.feature_gates import parse_gates
         from kchaos.up.cluster.tokens import read_tokens
         from kchaos.up.options import Listener, UpOptions
         from kchaos.up.webhooks.hosts import read_reach
 
+    version, gates = _version(options)
     has_inputs = bool(options.paths or options.config or Path(SETTINGS).is_file())
     if options.api_only or options.replay or options.clusters is not None:
         application = None
-    elif has_inputs or options.given().keys() - {"nodes"}:
+    elif has_inputs or options.given().keys() - {"nodes", *OF_VERSION}:
         from kchaos.commands.up.inputs import read_application
 
-        application = read_application(options, _warn)
+        application, version, gates = read_application(options, _warn)
     else:
         count = options.nodes or NODES
-        application = Application(spread_over_zones(count, min(count, NODES)))
+        application = Application(spread_over_zones(count, min(count, NODES)), constants(version or DEFAULT, gates))
     chosen = UpOptions(
         application,
         has_inputs,
@@ -80,7 +83,8 @@ def up(options: ServeOptions) -> NoReturn:
         options.port,
         options.kubeconfig,
         read_tokens(options.token_file) if options.token_file else {},
-        gates=parse_gates(options.feature_gates),
+        version=version,
+        gates=gates,
         webhooks=read_reach(options.webhook, options.webhook_host, not options.no_webhook_calls),
         pki=options.pki,
         anonymous=options.anonymous_auth,
@@ -97,6 +101,18 @@ def up(options: ServeOptions) -> NoReturn:
     serving.up(chosen, Listener(partial(_print_json if options.as_json else _print, options), _warn))
 
 
+def _version(options: ServeOptions) -> tuple[str, Mapping[str, bool]]:
+    """Return the modelled version that --kubernetes means, or an empty string, and the gates."""
+    asked = asked_version(options.version) if options.version else ""
+    if remark := version_remark(asked):
+        _warn(remark)
+    if not options.feature_gates:
+        return asked and nearest(asked), {}
+    from kchaos.models.api.changes import parse_gates  # YAML is slow to import
+
+    return asked and nearest(asked), parse_gates(options.feature_gates)
+
+
 def _check(options: ServeOptions) -> None:
     if not 1 <= options.speed <= MAX_SPEED:
         raise InvalidScenario(f"a speed of {options.speed:g} is not supported", hint=f"write 1 to {MAX_SPEED:g}")
@@ -108,7 +124,7 @@ def _check(options: ServeOptions) -> None:
         if on_etcd if name == "store" else getattr(options, name):
             flag = on_etcd[0] if name == "store" else f"--{name.replace('_', '-')}"
             raise InvalidScenario(f"{flag} does not work with --clusters: {why}", hint="leave one out")
-    of_application = [*options.paths, *options.given().values()]
+    of_application = [*options.paths, *(flag for name, flag in options.given().items() if name not in OF_VERSION)]
     if options.api_only and (extra := [*of_application, *on_etcd, *["--replay"] * bool(options.replay)]):
         raise InvalidScenario(
             f"--api-only is an empty API server in memory, so {extra[0]} does not fit", hint="leave one out"
@@ -116,6 +132,10 @@ def _check(options: ServeOptions) -> None:
     if options.replay and (extra := [*of_application, *on_etcd, *["--state"] * bool(options.state)]):
         text = f"--replay runs on the objects and nodes of its scenario, in memory, so {extra[0]} does not fit"
         raise InvalidScenario(text, hint="leave one out")
+    if options.replay and options.version:
+        raise InvalidScenario(
+            "--replay runs on the version of its scenario, so --kubernetes does not fit", hint="leave one out"
+        )
     if not options.paths and "namespace" in options.given():
         raise InvalidScenario("--namespace is for the objects of files", hint="add a file, or leave it out")
     if options.no_dashboard and options.dashboard_port is not None:

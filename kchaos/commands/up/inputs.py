@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 import msgspec
 
 from kchaos.commands.saved.file_types import SCENARIO_FILE, STEPS_ON_ETCD, require_type
-from kchaos.commands.shared.application import application
+from kchaos.commands.shared.application import application, reading_of
 from kchaos.commands.shared.option_values import ServeOptions
 from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.inputs.size_limit import refuse_too_many
@@ -18,19 +18,24 @@ from kchaos.engine.simulation.scenario_checks import refuse_raft
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.admission.ceiling import MAX_PODS
+from kchaos.models.api.by_version import OLDEST
 from kchaos.models.api.ids import object_id
-from kchaos.models.api.versions import DEFAULT
+from kchaos.models.api.versions import BASE
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.manifests.load import Manifest, load
 from kchaos.models.manifests.notes import Note
 from kchaos.up.cluster.application import NODES, Application
+from kchaos.up.state.folder import saved_version
 from kchaos.up.state.objects_file import CASE, MOMENT
 
 
-def read_application(options: ServeOptions, warn: Callable[[str], None]) -> Application:
-    """Read what the options describe, and warn of what is wrong in the files. Raises InvalidScenario."""
+def read_application(options: ServeOptions, warn: Callable[[str], None]) -> tuple[Application, str, Mapping[str, bool]]:
+    """Read what the options describe, and warn of what is wrong in the files. Raises InvalidScenario.
+
+    With the application come the version, if an option or kchaos.yaml names one, and the gates.
+    """
     question = question_of(options)
-    loaded = load(question.texts, question.namespace, question.kubernetes, redacted=False)
+    loaded = load(question.texts, question.namespace, question.features, redacted=False)
     warn_of(question, loaded.notes, warn)
     manifests = (*loaded.manifests, *loaded.custom)
     files = named_files(options.paths, manifests, loaded.notes)
@@ -40,20 +45,22 @@ def read_application(options: ServeOptions, warn: Callable[[str], None]) -> Appl
     names = {one.id for one in loaded.manifests}
     around = [one for one in (*found.objects, *keda_autoscalers(custom)) if object_id(one) not in names]
     inputs = inputs_of(objects, around, question.settings, question.kubernetes, (), custom)
-    return Application.of(build(msgspec.to_builtins(found.topology), inputs), manifests, files)
+    read = Application.of(build(msgspec.to_builtins(found.topology), inputs), manifests, files)
+    return read, question.settings.kubernetes and question.kubernetes, question.settings.feature_gates
 
 
 def question_of(options: ServeOptions) -> RunRequest:
     """Read the files and settings. Raises InvalidScenario."""
     fixed = options.topology is None and options.autoscale is None
     nodes = options.nodes or (max(NODES, options.zones or 0) if fixed else None)
-    return application(replace(options, nodes=nodes))
+    options = replace(options, nodes=nodes)
+    return application(options, reading_of(options, saved_version(options.state) if options.state else ""))
 
 
 def warn_of(question: RunRequest, notes: Sequence[Note], warn: Callable[[str], None]) -> None:
     """Tell what is wrong in the files and settings."""
-    if question.kubernetes != DEFAULT:
-        warn(f"kchaos.yaml asks for Kubernetes {question.kubernetes}: the timings are its own, the API is {DEFAULT}")
+    if question.features.minor < OLDEST:
+        warn(f"kchaos.yaml asks for Kubernetes {question.kubernetes}: the timings are its own, the API is {BASE}")
     for note in notes:
         if note.level != "info":
             warn(f"{Location(note.file, note.line)}: {note.message}" + (f" ({note.hint})" if note.hint else ""))

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from kchaos.commands.shared.application_options import CHART, LAYOUT, NAMESPACE
+from kchaos.commands.shared.application_options import CHART, KUBERNETES, LAYOUT, NAMESPACE
 from kchaos.commands.shared.log_options import LOGS
 from kchaos.commands.shared.options import PATH, store_options, together
 
@@ -16,6 +16,7 @@ from kchaos.commands.shared.options import PATH, store_options, together
 @click.argument("paths", nargs=-1, metavar="[FILE...]")
 @click.option("--nodes", type=click.IntRange(1, 5000), help="Number of worker nodes. Default: 3.")
 @together(*LAYOUT)
+@KUBERNETES
 @click.option("--clusters", metavar="N|FILE", help="Several clusters, and an entrance that spreads objects over them.")
 @click.option("--config", type=PATH, help="How containers behave. Default: kchaos.yaml here or beside the input.")
 @together(NAMESPACE, *CHART)
@@ -38,9 +39,6 @@ from kchaos.commands.shared.options import PATH, store_options, together
 @click.option("--audit-policy-file", type=PATH, metavar="FILE", help="What to log. Default: all, at level Metadata.")
 @click.option(
     "--encryption-provider-config", type=PATH, metavar="FILE", help="Keys for stored Secrets. Default: a new key."
-)
-@click.option(
-    "--feature-gates", multiple=True, metavar="NAME=true", help="Switch on MutatingAdmissionPolicy, the only gate."
 )
 @click.option(
     "--webhook", multiple=True, metavar="NAMESPACE/NAME=HOST:PORT", help="Call this Service's webhooks there."

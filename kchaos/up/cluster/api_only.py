@@ -18,6 +18,7 @@ import msgspec
 from kchaos.errors import HarnessError
 from kchaos.harness.system.signals import ignore_signals
 from kchaos.models.api.request import Identity
+from kchaos.models.api.versions import DEFAULT, features
 from kchaos.pki.token_key import TokenKey
 from kchaos.up.cluster.boot import boot_api_only
 from kchaos.up.cluster.live import RealTimeCluster, Trust
@@ -27,9 +28,9 @@ END_S = 10.0
 
 
 @contextmanager
-def api_only(tokens: Mapping[str, Identity]) -> Iterator[str]:
+def api_only(tokens: Mapping[str, Identity], version: str = DEFAULT) -> Iterator[str]:
     """Run a new server that knows these users, and yield its URL: plain HTTP on loopback. Raises HarnessError."""
-    command = [sys.executable, "-P", "-m", "kchaos.up.cluster.api_only"]
+    command = [sys.executable, "-P", "-m", "kchaos.up.cluster.api_only", version]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as child:
         assert child.stdin is not None
         assert child.stdout is not None
@@ -64,7 +65,7 @@ def _main() -> None:
     tokens = msgspec.json.decode(sys.stdin.buffer.readline(), type=dict[str, Identity])
     trust = Trust(tokens, secrets.token_bytes(32), token_key=TokenKey())
     with ExitStack() as stack, closing(new_loop()) as loop, socket.create_server(("127.0.0.1", 0)) as sock:
-        booted = boot_api_only(sock.getsockname()[1], None, 1.0, stack)
+        booted = boot_api_only(sock.getsockname()[1], None, 1.0, stack, features(sys.argv[1]))
         loop.run_until_complete(_serve(RealTimeCluster(booted.control, None, booted.clock, loop, trust), sock))
 
 

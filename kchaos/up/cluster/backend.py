@@ -58,7 +58,7 @@ class ClusterBackend:
     """The ``Backend`` of a control plane."""
 
     def __init__(self, control: ControlPlane, pump: RealTimeDriver, clock: Clock, containers: Containers) -> None:
-        self.catalog = Catalog(control.store.table)
+        self.catalog = Catalog(control.store.table, control.constants.features)
         self.containers = containers
         self.scraper: Scraper | None = None
         self.columns: dict[str, Column] = {}

@@ -11,6 +11,7 @@ from contextlib import ExitStack, closing
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
+from kchaos.models.api.versions import Constants, Features
 from kchaos.models.apiserver.store import Store
 from kchaos.models.cluster.boot_image import Image
 from kchaos.models.cluster.simulated import Cluster, ControlPlaneFactory
@@ -72,15 +73,17 @@ def clock_from_now(speed: float) -> Clock:
     return Clock(now_s, now_s, speed)
 
 
-def boot_api_only(port: int, image: Image | None, speed: float, stack: ExitStack) -> Booted:
+def boot_api_only(port: int, image: Image | None, speed: float, stack: ExitStack, features: Features) -> Booted:
     """Return a control plane in which only the API server runs."""
     world = stack.enter_context(closing(new_world(image)))
-    return Booted(api_only_in(world, port, image), None, clock_from_now(speed))
+    return Booted(api_only_in(world, port, image, features), None, clock_from_now(speed))
 
 
-def api_only_in(world: World, port: int, image: Image | None) -> ControlPlane:
+def api_only_in(world: World, port: int, image: Image | None, features: Features) -> ControlPlane:
     """Start an API server alone."""
-    control = ControlPlane(world, store=Store.from_image(image.store) if image is not None else None)
+    control = ControlPlane(
+        world, store=Store.from_image(image.store) if image is not None else None, constants=Constants(features)
+    )
     serve(control, controllers=False, port=port)
     keep_api_controllers(control)
     SystemObjects(control, port)

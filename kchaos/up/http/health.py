@@ -1,4 +1,4 @@
-"""/healthz, /livez and /readyz, with the checks of kube-apiserver 1.34.
+"""/healthz, /livez and /readyz, with the checks of kube-apiserver.
 
 Source: k8s.io/apiserver/pkg/server/healthz/healthz.go. All checks pass if an API server has authorised the request.
 """
@@ -11,8 +11,9 @@ _HOOKS = """
     start-apiserver-admission-initializer generic-apiserver-start-informers priority-and-fairness-config-consumer
     priority-and-fairness-filter storage-object-count-tracker-hook start-apiextensions-informers
     start-apiextensions-controllers crd-informer-synced start-system-namespaces-controller
+    peer-endpoint-reconciler-controller
     start-cluster-authentication-info-controller start-kube-apiserver-identity-lease-controller
-    start-kube-apiserver-identity-lease-garbage-collector start-legacy-token-tracking-controller
+    start-kube-apiserver-identity-lease-garbage-collector storage-readiness start-legacy-token-tracking-controller
     start-service-ip-repair-controllers rbac/bootstrap-roles scheduling/bootstrap-system-priority-classes
     priority-and-fairness-config-producer bootstrap-controller start-kubernetes-service-cidr-controller
     start-kube-aggregator-informers apiservice-status-local-available-controller
@@ -25,17 +26,25 @@ _STARTED = (
     "poststarthook/apiservice-openapi-controller",
     "poststarthook/apiservice-openapiv3-controller",
 )
-CHECKS = {
-    "healthz": ("ping", "log", "etcd", *_STARTED),
-    "livez": ("ping", "log", "etcd", *_STARTED),
-    "readyz": ("ping", "log", "etcd", "etcd-readiness", "informer-sync", *_STARTED, "shutdown"),
+_SINCE = {
+    "loopback-serving-certificate": 35,
+    "poststarthook/peer-endpoint-reconciler-controller": 36,
+    "poststarthook/storage-readiness": 36,
 }
+_LIVE = ("ping", "log", "loopback-serving-certificate", "etcd", *_STARTED)
+_READY = ("ping", "log", "etcd", "etcd-readiness", "informer-sync", *_STARTED, "shutdown")
 
 
-def health(path: str, query: dict[str, list[str]]) -> str | None:
+def health_checks(minor: int) -> dict[str, list[str]]:
+    """Return the checks of a version by their endpoint."""
+    endpoints = {"healthz": _LIVE, "livez": _LIVE, "readyz": _READY}
+    return {name: [check for check in checks if _SINCE.get(check, 0) <= minor] for name, checks in endpoints.items()}
+
+
+def health(path: str, query: dict[str, list[str]], minor: int) -> str | None:
     """Return the text at a path, or None if there is no such check."""
     name, slash, check = path[1:].partition("/")
-    checks = CHECKS.get(name)
+    checks = health_checks(minor).get(name)
     if checks is None or (slash and check not in checks):
         return None
     if slash or "verbose" not in query:
@@ -47,6 +56,10 @@ def health(path: str, query: dict[str, list[str]]) -> str | None:
     return "\n".join((*lines, f"{name} check passed\n"))
 
 
-def health_paths() -> list[str]:
+def health_paths(minor: int) -> list[str]:
     """Return the paths of all checks."""
-    return [f"/{name}{check}" for name, checks in CHECKS.items() for check in ("", *(f"/{one}" for one in checks))]
+    return [
+        f"/{name}{check}"
+        for name, checks in health_checks(minor).items()
+        for check in ("", *(f"/{one}" for one in checks))
+    ]

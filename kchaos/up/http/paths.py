@@ -11,6 +11,7 @@ import platform
 import sys
 from collections.abc import Iterable, Sequence
 
+from kchaos.models.api.by_version import OLDEST, release
 from kchaos.models.api.tree import Obj
 from kchaos.models.exporters.families import Family, Sample
 from kchaos.models.openapi.builtin import gate_warnings, metrics_kinds
@@ -21,7 +22,7 @@ from kchaos.up.http.answers import add_warnings, encode, send_object, send_text,
 from kchaos.up.http.backend import Backend
 from kchaos.up.http.caller import Caller
 from kchaos.up.http.exchange import Exchange
-from kchaos.up.http.health import CHECKS, health, health_paths
+from kchaos.up.http.health import health, health_checks, health_paths
 from kchaos.up.http.metrics import send_metrics
 from kchaos.up.http.negotiation import (
     AGGREGATED,
@@ -38,7 +39,6 @@ from kchaos.up.http.routes import builtin_groups, no_method, unknown_path
 from kchaos.up.http.specifications import Specifications, send_unless_known
 from kchaos.up.http.watches import Watches
 
-GIT_VERSION = "v1.34.4"
 _OPENID = {"/.well-known/openid-configuration": JSON, "/openid/v1/jwks": "application/jwk-set+json"}
 _MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 
@@ -52,6 +52,10 @@ class Paths:
         self._watches = watches
         self._specifications = Specifications()
 
+    @property
+    def _minor(self) -> int:
+        return max(self._backend.catalog.features.minor, OLDEST)
+
     async def answer(self, caller: Caller) -> None:
         """Answer, or raise ApiError."""
         await caller.authorise_path()
@@ -64,7 +68,7 @@ class Paths:
             await self._specifications.answer(exchange, self._backend.catalog.kinds())
         elif bare == "/version":
             _check_route(exchange, (JSON,))
-            await send_object(exchange, 200, Form(pretty=True), version())
+            await send_object(exchange, 200, Form(pretty=True), version(self._minor))
         elif bare in _OPENID:
             _check_route(exchange, (_OPENID[bare],))
             signer = self._backend.containers.signer
@@ -74,7 +78,7 @@ class Paths:
             await send_object(exchange, 200, Form(pretty=True), {"paths": self._index()})
         elif path in ("/metrics", "/metrics/slis"):
             await send_metrics(exchange, self._metrics(path), "the API server")
-        elif (text := health(path, exchange.query)) is not None:
+        elif (text := health(path, exchange.query, self._minor)) is not None:
             send_text(exchange, 200, text)
         else:
             raise unknown_path(path)
@@ -90,7 +94,7 @@ class Paths:
         services = list(self._backend.catalog.api_services())
         document = discovery(path, self._kinds(), aggregated, self._address, services)
         if document is None:
-            add_warnings(exchange, gate_warnings(exchange.path))
+            add_warnings(exchange, gate_warnings(exchange.path, self._backend.catalog.features))
             raise unknown_path(exchange.path, services)
         if parts[0] == "api" or (len(parts) == 3 and parts[1] in builtin_groups()):
             _check_route(exchange, MEDIA_TYPES)
@@ -106,7 +110,7 @@ class Paths:
 
     def _index(self) -> list[str]:
         paths = {"/api", "/api/v1", "/apis", "/apis/", "/metrics", "/metrics/slis", "/version", *_OPENID}
-        paths.update(("/openapi/v2", "/openapi/v3", "/openapi/v3/"), health_paths())
+        paths.update(("/openapi/v2", "/openapi/v3", "/openapi/v3/"), health_paths(self._minor))
         for kind in self._kinds():
             if kind.resource.group:
                 paths.update((f"/apis/{kind.resource.group}", f"/apis/{kind.api_version}"))
@@ -117,27 +121,31 @@ class Paths:
         if (scraper := self._backend.scraper) is not None:
             return scraper.api_server(path)
         if path == "/metrics/slis":
-            checks = [Sample({"name": one, "type": name}, 1) for name, listed in CHECKS.items() for one in listed]
+            checks = [
+                Sample({"name": one, "type": name}, 1)
+                for name, listed in health_checks(self._minor).items()
+                for one in listed
+            ]
             return [Family("kubernetes_healthcheck", "gauge", "The result of a single healthcheck.", checks)]
         watches = Sample({"component": "apiserver", "verb": "WATCH"}, self._watches.count)
-        build = Sample({"git_version": GIT_VERSION, "major": "1", "minor": "34"}, 1)
+        build = Sample({"git_version": release(self._minor), "major": "1", "minor": str(self._minor)}, 1)
         return [
             Family("apiserver_longrunning_requests", "gauge", "The active long-running requests.", [watches]),
             Family("kubernetes_build_info", "gauge", "The version of Kubernetes; always 1.", [build]),
         ]
 
 
-def version() -> Obj:
+def version(minor: int) -> Obj:
     """Return the version of Kubernetes whose behaviour is served, and that it is no Go binary that does so."""
     machine = platform.machine().lower()
     return {
         "major": "1",
-        "minor": "34",
+        "minor": str(minor),
         "emulationMajor": "1",
-        "emulationMinor": "34",
+        "emulationMinor": str(minor),
         "minCompatibilityMajor": "1",
-        "minCompatibilityMinor": "33",
-        "gitVersion": GIT_VERSION,
+        "minCompatibilityMinor": str(minor - 1),
+        "gitVersion": release(minor),
         "gitCommit": "kchaos",
         "gitTreeState": "clean",
         "buildDate": "1970-01-01T00:00:00Z",

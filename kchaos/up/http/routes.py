@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from kchaos.models.api.errors import ApiError, not_found, qualified
 from kchaos.models.api.tree import Obj
-from kchaos.models.openapi.builtin import builtin_kinds
+from kchaos.models.openapi.builtin import every_kind
 from kchaos.models.openapi.kind import Kind
 from kchaos.up.http.answers import TextError
 
@@ -150,7 +150,7 @@ def name_refusal(name: str) -> ApiError | None:
 @cache
 def builtin_groups() -> frozenset[str]:
     """Return the names of the built-in groups."""
-    return frozenset(kind.resource.group for kind in builtin_kinds())
+    return frozenset(kind.resource.group for kind in every_kind())
 
 
 def unknown_path(path: str, api_services: Iterable[Obj] = ()) -> ApiError:

@@ -20,6 +20,7 @@ import msgspec
 from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.system.output import write_atomically
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import BASE
 from kchaos.models.apiserver.store import StoreImage
 from kchaos.models.cluster.boot_image import Image
 from kchaos.models.node.assumption_table import AssumptionTable
@@ -84,6 +85,8 @@ class Saved(msgspec.Struct, frozen=True, kw_only=True):
     """The nodes that exist now; null for an API server alone."""
     inputs: dict[str, Any] | None
     """As in a scenario; null for a cluster without files or settings."""
+    kubernetes: str = BASE
+    feature_gates: dict[str, bool] = {}
     final: bool = False
     """Whether it was written at the end, so that nothing came after it."""
     at_s: float = 0.0
@@ -93,6 +96,11 @@ class Saved(msgspec.Struct, frozen=True, kw_only=True):
     tables: dict[str, dict[str, Obj]] = {}
     encrypted: dict[str, dict[str, Encrypted]] = {}
     """These objects are not in ``tables``."""
+
+    @property
+    def own_version(self) -> str:
+        """Its version of Kubernetes. Older folders have it only among their inputs, or not at all."""
+        return str((self.inputs or {}).get("kubernetes") or self.kubernetes)
 
 
 class _Head(msgspec.Struct):
@@ -158,6 +166,11 @@ def opened(path: Path) -> Iterator[StateFolder]:
                     path.rmdir()
     finally:
         os.close(handle)
+
+
+def saved_version(path: Path) -> str:
+    """Return the version of Kubernetes of the cluster in a folder; empty if there is none. Raises InvalidScenario."""
+    return _read(path / FILE).own_version if (path / FILE).is_file() else ""
 
 
 def _read(file: Path) -> Saved:

@@ -7,6 +7,7 @@ from collections.abc import Container, Mapping
 from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from kchaos.models.api.versions import Features
 from kchaos.models.apiserver.store import StoreImage
 from kchaos.models.cluster.boot_image import Image, renumbered
 from kchaos.models.openapi.builtin import gated_kinds
@@ -30,6 +31,7 @@ class Content(NamedTuple):
     application: Application | None
     scene: RuntimeState | None
     faults: KeptFaults | None
+    features: Features
     hides_gated: bool
     kept: Mapping[str, Any]
 
@@ -68,7 +70,9 @@ def content_of(life: ClusterInstance, kept: Mapping[str, Any]) -> Content:
         )
         scene = scene_of(cluster)
     hides_gated = live.backend.catalog.of_table(gated_kinds()[0].table) is None
-    return Content(image, world.epoch_s, clock, application, scene, faults, hides_gated, kept)
+    return Content(
+        image, world.epoch_s, clock, application, scene, faults, live.control.constants.features, hides_gated, kept
+    )
 
 
 def _in_service(store: StoreImage, joining: Container[str]) -> StoreImage:
@@ -98,7 +102,7 @@ def boot_moment(content: Content, port: int, revision: int, stack: ExitStack) ->
     world = stack.enter_context(closing(new_world(image)))
     world.epoch_s = content.epoch_s
     if content.application is None:
-        return Booted(api_only_in(world, port, image), None, clock)
+        return Booted(api_only_in(world, port, image, content.features), None, clock)
     cluster = new_cluster(content.application, world, image)
     serve(cluster.control, port=port)
     return Booted(cluster.control, cluster, clock, content.application.system)
