@@ -19,6 +19,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import autoscaler_of
 from kchaos.models.controllers.daemonset_decide import node_fits
 from kchaos.models.controllers.deployment_rolling import bounds
+from kchaos.models.controllers.statefulset_decide import max_unavailable
 from kchaos.models.datastores.detect import Store, pod_spec, store
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s
@@ -102,6 +103,9 @@ def strategy_advice(context: Context, obj: Obj) -> str:
         value, want = get(spec, "updateStrategy", "rollingUpdate", "maxUnavailable", default=1), _eligible_nodes(obj)
         if scaled(value, want, True) >= want > 1:
             return remedy("all daemons at once", value=value, want=want)
+    if obj["kind"] == "StatefulSet" and (most := min(max_unavailable(obj), spec.get("replicas", 1))) > 1:
+        value = spec["updateStrategy"]["rollingUpdate"]["maxUnavailable"]
+        return remedy("several members at once", value=value, most=most, want=spec["replicas"])
     alone = spec.get("replicas", 1) == 1
     if obj["kind"] == "Deployment" and not single_node_claim(context, obj) and not (alone and database(context, obj)):
         value, want = (
@@ -323,6 +327,8 @@ def quorum_advice(context: Context, workload: str, faults: list[dict[str, Any]],
     if len(faults) > 1:
         return _two_drains_advice(context, workload)
     obj = workload_object(context, workload) or {}
+    if obj and names & faults_with(Trait.ROLLS):
+        return strategy_advice(context, obj) if obj["kind"] == "StatefulSet" else ""
     if names & faults_with(Trait.TAKES_NODE) and (place := pinned_to(context, obj, names)):
         return remedy("kept in one place", place=place, more=UNLESS_PINNED)
     if "zone-power-loss" in names:

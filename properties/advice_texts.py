@@ -186,6 +186,11 @@ TABLE: tuple[Remedy, ...] = (
         "all daemons at once",
         "maxUnavailable: {value} lets a rollout stop all {want} pods at once: set maxUnavailable: 1",
     ),
+    Remedy(
+        "several members at once",
+        "maxUnavailable: {value} lets a rollout stop {most} of its {want} pods at once "
+        "(a StatefulSet follows it since Kubernetes 1.37): set maxUnavailable: 1",
+    ),
     Remedy("ready too early", "add a readinessProbe that succeeds only when the container can serve requests"),
     # pods on one node, in one zone, or only one
     Remedy(

@@ -13,7 +13,7 @@ from kchaos.models.api.quantity import milli
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import selector_of
-from kchaos.models.autoscaling.autoscalers import SOURCES, autoscaler, metrics_of
+from kchaos.models.autoscaling.autoscalers import SOURCES, autoscaler, metrics_of, tolerated_ratios
 from kchaos.properties.common import MAX_LAG_S, declare, serves
 from kchaos.properties.stale_views import FreshViewMonitor
 
@@ -44,14 +44,14 @@ def _measured(scaler: Obj | None) -> bool:
 
 def _formula(scaler: Obj, replicas: int, error: int) -> int:
     """Return the documented count. The status has rounded values, so ``error`` is added to their last digit."""
-    counts = []
+    counts, (low, high) = [], tolerated_ratios(scaler)
     for metric, shown in zip(metrics_of(scaler), scaler["status"]["currentMetrics"], strict=True):
         source = SOURCES[metric["type"]]
         target, current = metric[source]["target"], shown[source]["current"]
         field = next(key for key in ("averageUtilization", "averageValue", "value") if key in current)
         digit = 1000 if field == "averageUtilization" else 1
         ratio = (milli(current[field]) + error * digit) / milli(target[field])
-        counts.append(replicas if 0.9 <= ratio <= 1.1 else math.ceil(replicas * ratio))
+        counts.append(replicas if low <= ratio <= high else math.ceil(replicas * ratio))
     return max(counts)
 
 
@@ -104,7 +104,7 @@ class _Formula(FreshViewMonitor):
         everywhere = self.context.view.table("pods").values()
         pods = [pod for pod in everywhere if namespace(pod) == space and selects(labels(pod))]
         unchanged = get(entry.prev, "status", "desiredReplicas") == replicas
-        return unchanged and len(pods) == replicas and all(map(serves, pods))
+        return unchanged and len(pods) == replicas > 0 and all(map(serves, pods))
 
 
 class _Pace(FreshViewMonitor):

@@ -8,10 +8,12 @@ from collections.abc import Callable, Iterable, Mapping
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
-from kchaos.models.api.pods import condition, controller_of, labels, ready, terminating, uid
+from kchaos.models.api.pods import available, condition, controller_of, labels, ready, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
+from kchaos.models.api.versions import Features
 from kchaos.models.apiserver.store import key_of
+from kchaos.models.controllers.statefulset_decide import max_unavailable
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice_texts import remedy
@@ -147,7 +149,7 @@ class _Ordered(_AsSeen):
 
 
 class _Rolling(_AsSeen):
-    """Checks that an update replaces the highest ordinal first, one at a time, and none below the partition."""
+    """Checks that an update replaces the highest ordinal first, no more than it may, none below the partition."""
 
     def judge(self, entry: Write, owner: Obj) -> Iterable[Violation]:
         if not begins_deletion(entry) or get(entry.prev, "status", "phase") in ("Failed", "Succeeded"):
@@ -161,6 +163,11 @@ class _Rolling(_AsSeen):
             text = f"was replaced by an update although its ordinal is below partition {partition}"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="partition")
         target, pods = _newest_revision(self.context, owner), _siblings(self.context, owner)
+        if "MaxUnavailableStatefulSet" in self.context.settings.get("features", Features()):
+            yield from self._within_budget(
+                entry, owner, target, {index: pods.get(index) for index in range(start, end)}
+            )
+            return
         for index in range(pod_ordinal + 1, end):
             pod = pods.get(index)
             old = pod is not None and labels(pod).get("controller-revision-hash") != target
@@ -172,6 +179,35 @@ class _Rolling(_AsSeen):
                 )
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="update order")
                 return
+
+    def _within_budget(
+        self, entry: Write, owner: Obj, target: str, pods: Mapping[int, Obj | None]
+    ) -> Iterable[Violation]:
+        """Check a deletion against maxUnavailable. A Parallel set may at any time replace a pod that is down."""
+        wait_s = owner["spec"].get("minReadySeconds", 0) + 2 * MAX_LAG_S
+        wall_s = self.context.facts.get("epoch_s", 0.0) + entry.t
+
+        def counts(pod: Obj) -> bool:
+            return owner["spec"].get("podManagementPolicy") != "Parallel" or available(pod, wait_s, wall_s)
+
+        if not counts(entry.prev or entry.obj):
+            return
+        own, most, down = ordinal(entry.obj), max_unavailable(owner), []
+        for index, pod in pods.items():
+            if index == own:
+                continue
+            if pod is None or terminating(pod) or _unready(self.context, pod, entry.t):
+                down += [] if self.served(owner, index, entry.t) else [index]
+            elif index > own and labels(pod).get("controller-revision-hash") != target and counts(pod):
+                text = f"was taken down by an update before {owner['metadata']['name']}-{index} had been updated"
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="update order")
+                return
+        if len(down) >= most:
+            text = (
+                f"was taken down by an update while {owner['metadata']['name']}-{down[-1]} was not ready, "
+                f"although maxUnavailable is {most}"
+            )
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="update order")
 
 
 def _newest_revision(context: Context, owner: Obj) -> str:
@@ -355,7 +391,8 @@ PROPERTIES = (
         "KC028",
         "28",
         "update-order",
-        "A StatefulSet's rolling update replaces one pod at a time, from the highest ordinal down to the partition.",
+        "A StatefulSet's rolling update replaces one pod at a time (since 1.37: maxUnavailable), "
+        "from the highest ordinal down to the partition.",
         DOCS + "#rolling-updates",
         _Rolling,
         Guarantee.AS_SEEN,

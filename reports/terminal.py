@@ -24,7 +24,7 @@ from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import alerts, change, darkness, load, upgrade
+from kchaos.reports import alerts, change, darkness, load, upgrade, versions
 from kchaos.reports import headline as summary
 from kchaos.reports.workload_table import CLUSTER_LOST, columns_of, pods, ranked, text, worst
 
@@ -64,6 +64,7 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     console.print(Text(summary.headline(result), style=f"bold {STYLE[summary.tone(result)]}"), soft_wrap=True)
     if quiet:
         return
+    _say(console, versions.lines(result), most=ROWS)
     if result.upgrade is not None:
         show_upgrade(result.upgrade, result.findings, console)
     if result.applications:

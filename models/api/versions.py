@@ -17,7 +17,7 @@ import msgspec
 from kchaos.errors import InvalidScenario, Location
 
 SUPPORTED = tuple(f"1.{minor}" for minor in range(28, 38))
-DEFAULT = "1.34"
+DEFAULT = "1.37"
 BASE = "1.34"
 """The version of what was stored without one."""
 _USE = f"use one of {SUPPORTED[0]} … {SUPPORTED[-1]}"

@@ -29,7 +29,7 @@ class Autoscaler(NamedTuple):
     maximum: int
     field: str
     scales_to_zero: bool = False
-    """It scales the workload to zero while there is no work (KEDA)."""
+    """It scales the workload to zero while there is no work."""
     off: bool = False
     """It keeps the workload at zero (KEDA, paused)."""
 
@@ -59,7 +59,8 @@ def autoscaler(obj: Obj) -> Autoscaler:
     notes = meta.get("annotations") or {}
     owner = (meta.get("labels") or {}).get(SCALED_OBJECT)
     if owner is None:
-        return Autoscaler("HorizontalPodAutoscaler", str(meta.get("name", "")), target, low, high, "minReplicas")
+        name = str(meta.get("name", ""))
+        return Autoscaler("HorizontalPodAutoscaler", name, target, low, high, "minReplicas", scales_to_zero=low == 0)
     return Autoscaler(
         "ScaledObject",
         owner,
@@ -118,6 +119,16 @@ SOURCES = {
 }
 """The field that describes a metric of each type."""
 DEFAULT_CPU_PERCENT = 80
+TOLERANCE = 0.1
+"""--horizontal-pod-autoscaler-tolerance."""
+
+
+def tolerated_ratios(hpa: Obj) -> tuple[float, float]:
+    """Return between which ratios of metric to target an autoscaler leaves the count alone."""
+    down, up = (get(hpa, "spec", "behavior", way, "tolerance") for way in ("scaleDown", "scaleUp"))
+    return 1.0 - (TOLERANCE if down is None else milli(down) / 1000), 1.0 + (
+        TOLERANCE if up is None else milli(up) / 1000
+    )
 
 
 def metrics_of(hpa: Obj) -> list[Obj]:

@@ -59,6 +59,7 @@ class HorizontalPodAutoscalers(Controller):
         self._scalers.add_index("target", lambda obj: (autoscaler(obj).target,))
         self._targets = {kind: ctx.informer(plural_of(kind)) for kind in SCALED}
         self._pods = ctx.informer("pods")
+        self._features = ctx.constants.features
         self._first_s: dict[str, float] = {}
         self._states: dict[str, _State] = {}
         self._queue = ctx.queue(self.name, self._sync_bounds)
@@ -112,7 +113,8 @@ class HorizontalPodAutoscalers(Controller):
             self._set_timer(key, state, background=False)
         elif key not in self._states and (target := self._target(one)) is not None:
             replicas = _replicas(target)
-            current = decide.status_is_current(scaler.get("status") or {}, replicas)
+            status = scaler.get("status") or {}
+            current = decide.status_is_current(status, replicas) and self._observed(scaler, status) == status
             if self._bounded(one, replicas) != replicas or not current:
                 self._queue.add_after(key, wait_s)
 
@@ -135,7 +137,7 @@ class HorizontalPodAutoscalers(Controller):
         else:
             seen = self._observe(scaler, target)
             decision = self._decide(scaler, state, seen, now_s)
-            same_status = decide.next_status(status, decision, self.ctx.now()) == status
+            same_status = self._observed(scaler, decide.next_status(status, decision, self.ctx.now())) == status
             unchanged = settled = same_status and decision.wanted == decision.current
             if unchanged:
                 state.history = decision.history
@@ -182,7 +184,7 @@ class HorizontalPodAutoscalers(Controller):
         one, current = autoscaler(scaler), seen.replicas
         history = state.history = state.history or decide.first_history(scaler, current, now_s)
         bounded = self._bounded(one, current) if current else 0  # under load, KEDA itself scales up from zero
-        if bounded != current or not current:
+        if bounded != current or not (current or decide.scaled_to_zero(scaler)):
             return decide.by_bounds(current, bounded, history)
         if len(sharing := self._sharing(scaler, seen.pods)) > 1:
             selector = get(self._target(one), "spec", "selector", default={})
@@ -194,6 +196,13 @@ class HorizontalPodAutoscalers(Controller):
         if one.wanted(current) != current:  # its bounds contradict those of another
             return decide.by_bounds(current, current, history)
         return decide.by_metrics(scaler, seen, history, now_s)
+
+    def _noted(self, decision: Decision) -> Decision:
+        return decide.noting_zero(decision) if "HPAScaleToZero" in self._features else decision
+
+    def _observed(self, scaler: Obj, status: Obj) -> Obj:
+        generation = scaler["metadata"].get("generation") if "HPAGeneration" in self._features else None
+        return {**status, "observedGeneration": generation} if generation else status
 
     # -- requests ------------------------------------------------------------------------------------------------------
 
@@ -208,6 +217,7 @@ class HorizontalPodAutoscalers(Controller):
                 raise
             return  # synced again when the target appears
         decision = decide.by_bounds(_replicas(scale), self._bounded(autoscaler(scaler), _replicas(scale)), History())
+        decision = self._noted(decision)
         if decision.wanted != decision.current:
             await self._rescale(scaler, scale, decision, retries=0)
         status = decide.status_without_metrics(scaler.get("status") or {}, decision, self.ctx.now())
@@ -236,7 +246,7 @@ class HorizontalPodAutoscalers(Controller):
         if (target := self._target(autoscaler(scaler))) is None:
             return status, ()  # the cache is behind
         seen = self._observe(scaler, target)._replace(replicas=_replicas(scale), existing=_existing(scale))
-        decision = self._decide(scaler, state, seen, now_s)
+        decision = self._noted(self._decide(scaler, state, seen, now_s))
         state.history = decision.history
         if decision.wanted != decision.current:
             try:
@@ -267,7 +277,7 @@ class HorizontalPodAutoscalers(Controller):
             self.event(scaler, "Normal", "SuccessfulRescale", f"New size: {decision.wanted}; reason: {decision.why}")
 
     async def _write_status(self, scaler: Obj, status: Obj) -> None:
-        if status != scaler.get("status"):
+        if (status := self._observed(scaler, status)) != scaler.get("status"):
             await self.api.update("horizontalpodautoscalers", {**scaler, "status": status}, "status")
 
     def _warn(self, scaler: Obj, state: _State, warnings: Reasons) -> None:

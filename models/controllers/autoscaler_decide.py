@@ -15,6 +15,7 @@ from kchaos.models.controllers.autoscaler_behavior import History, limit, stabil
 from kchaos.models.controllers.autoscaler_metrics import MetricError, Observed, Proposal, propose
 
 ABLE, ACTIVE, LIMITED = "AbleToScale", "ScalingActive", "ScalingLimited"
+ZERO = "ScaledToZero"
 GOT_SCALE, DISABLED = "SucceededGetScale", "ScalingDisabled"
 BELOW, ABOVE = "Current number of replicas below Spec.MinReplicas", "Current number of replicas above Spec.MaxReplicas"
 _STABILIZED = "recent recommendations were {} than current one, applying the {} recent recommendation"
@@ -27,6 +28,8 @@ _CONDITIONS = {
     "ScaleDownStabilized": (ABLE, True, _STABILIZED.format("higher", "highest")),
     "ScaleUpStabilized": (ABLE, True, _STABILIZED.format("lower", "lowest")),
     DISABLED: (ACTIVE, False, "scaling is disabled since the replica count of the target is zero"),
+    ZERO: (ZERO, True, "the HPA controller scaled the workload to zero"),
+    f"Not{ZERO}": (ZERO, False, "the HPA controller did not scale the workload to zero"),
     "AmbiguousSelector": (ACTIVE, False, "{}"),
     "ValidMetricFound": (ACTIVE, True, "the HPA was able to successfully calculate a replica count from {}"),
     **{
@@ -56,6 +59,18 @@ class Decision(NamedTuple):
     metrics: tuple[Obj, ...] = ()
     failed: bool = False
     """It came to no result, so ``desiredReplicas`` keeps its value."""
+
+
+def scaled_to_zero(scaler: Obj) -> bool:
+    """Return whether the autoscaler itself took its target to zero. If another did, it is off until they undo it."""
+    return bool(get(condition(scaler, ZERO), "status") == "True")
+
+
+def noting_zero(decision: Decision) -> Decision:
+    """Return a decision that says whether it scales to zero, as those of a cluster with HPAScaleToZero do."""
+    if decision.wanted == decision.current:
+        return decision
+    return decision._replace(conditions=(*decision.conditions, (f"Not{ZERO}" if decision.wanted else ZERO, "")))
 
 
 def by_bounds(current: int, wanted: int, history: History) -> Decision:
@@ -126,7 +141,7 @@ def refused(decision: Decision, error: str) -> Decision:
     warning = ("FailedRescale", f"New size: {decision.wanted}; reason: {decision.why}; error: {error}")
     return decision._replace(
         wanted=decision.current,
-        conditions=(*decision.conditions, ("FailedUpdateScale", error)),
+        conditions=(*(one for one in decision.conditions if ZERO not in one[0]), ("FailedUpdateScale", error)),
         warnings=(*decision.warnings, warning),
         failed=True,
     )

@@ -15,11 +15,9 @@ from kchaos.models.api.quantity import canonical, milli
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.autoscaling.autoscalers import SOURCES, counted_requests
+from kchaos.models.autoscaling.autoscalers import SOURCES, counted_requests, tolerated_ratios
 from kchaos.models.autoscaling.metrics import PodSample, Scrape
 
-TOLERANCE = 0.1
-"""--horizontal-pod-autoscaler-tolerance."""
 CPU_INITIALIZATION_S = 300.0
 """--horizontal-pod-autoscaler-cpu-initialization-period."""
 READINESS_DELAY_S = 30.0
@@ -43,6 +41,11 @@ class Observed(NamedTuple):
     wall_s: float
     sample_age_s: float
     """How long ago the window of the samples began."""
+    tolerated: tuple[float, float] = tolerated_ratios({})
+
+    def tolerates(self, ratio: float) -> bool:
+        """Return whether a ratio of metric to target is near enough to 1."""
+        return self.tolerated[0] <= ratio <= self.tolerated[1]
 
 
 class Proposal(NamedTuple):
@@ -55,7 +58,7 @@ class Proposal(NamedTuple):
 
 def propose(scaler: Obj, metric: Obj, seen: Observed) -> Proposal:
     """Evaluate one entry of ``spec.metrics``. Raises MetricError."""
-    kind = metric["type"]
+    kind, seen = metric["type"], seen._replace(tolerated=tolerated_ratios(scaler))
     source = metric[SOURCES[kind]]
     if kind == "Pods":
         found = _pods_metric(source, seen)
@@ -65,10 +68,6 @@ def propose(scaler: Obj, metric: Obj, seen: Observed) -> Proposal:
         found = _resource_metric(source, seen)
     entry = {key: value for key, value in source.items() if key != "target"}
     return found._replace(status={"type": kind, SOURCES[kind]: {**entry, "current": found.status}})
-
-
-def _tolerated(ratio: float) -> bool:
-    return 1.0 - TOLERANCE <= ratio <= 1.0 + TOLERANCE
 
 
 def _thousandths(amount: float) -> int:
@@ -119,22 +118,22 @@ def _group(seen: Observed, read: Callable[[PodSample], int | None], cpu: bool, i
 
 
 def _replicas(
-    groups: _Groups, current: int, ratio_of: Callable[[Mapping[str, int]], float], busy: Callable[[str], int]
+    groups: _Groups, seen: Observed, ratio_of: Callable[[Mapping[str, int]], float], busy: Callable[[str], int]
 ) -> int:
     """Return the count. Pods that were set aside count as idle on the way up; on the way down, missing ones as busy."""
-    first = ratio_of(groups.values)
+    current, first = seen.replicas, ratio_of(groups.values)
     if first > 1:
         assumed = dict.fromkeys([*groups.missing, *groups.unready], 0)
     else:
         assumed = {key: busy(key) for key in groups.missing}
-    if _tolerated(first) and not assumed:
+    if seen.tolerates(first) and not assumed:
         return current
     values = groups.values | assumed
     ratio = ratio_of(values)
     count = math.ceil(ratio * len(values))
     if not assumed:
         return count
-    if _tolerated(ratio) or (first - 1) * (ratio - 1) <= 0:
+    if seen.tolerates(ratio) or (first - 1) * (ratio - 1) <= 0:
         return current
     return max(count, current) if ratio > 1 else min(count, current)
 
@@ -143,8 +142,8 @@ def _mean(values: Mapping[str, int]) -> int:
     return sum(values.values()) // len(values)
 
 
-def _by_average(groups: _Groups, current: int, target: int) -> int:
-    return _replicas(groups, current, lambda values: _mean(values) / target, lambda _: target)
+def _by_average(groups: _Groups, seen: Observed, target: int) -> int:
+    return _replicas(groups, seen, lambda values: _mean(values) / target, lambda _: target)
 
 
 def _by_utilization(groups: _Groups, source: Obj, seen: Observed) -> tuple[int, int]:
@@ -160,7 +159,7 @@ def _by_utilization(groups: _Groups, source: Obj, seen: Observed) -> tuple[int, 
 
     count = _replicas(
         groups,
-        seen.replicas,
+        seen,
         lambda values: percent(values) / target,
         lambda key: requests[key] * max(100, target) // 100,
     )
@@ -191,7 +190,7 @@ def _resource_metric(source: Obj, seen: Observed) -> Proposal:
         groups = _group(seen, read, resource == "cpu", if_none)
         current = {"averageValue": canonical(_mean(groups.values), binary=resource == "memory")}
         if average is not None:
-            return Proposal(_by_average(groups, seen.replicas, milli(average)), f"{resource} resource", current)
+            return Proposal(_by_average(groups, seen, milli(average)), f"{resource} resource", current)
         count, percent = _by_utilization(groups, source, seen)
     except MetricError as error:
         raise MetricError(f"failed to get {resource} {'usage' if average else 'utilization'}: {error}") from error
@@ -207,7 +206,7 @@ def _pods_metric(source: Obj, seen: Observed) -> Proposal:
         False,
         f"unable to get metric {metric}: no metrics returned from custom metrics API",
     )
-    count = _by_average(groups, seen.replicas, milli(source["target"]["averageValue"]))
+    count = _by_average(groups, seen, milli(source["target"]["averageValue"]))
     return Proposal(count, f"pods metric {metric}", {"averageValue": canonical(_mean(groups.values))})
 
 
@@ -228,11 +227,13 @@ def _total_metric(source: Obj, space: str, seen: Observed) -> Proposal:
     described = f"{about['kind']} metric {metric}" if about and not per_pod else f"external metric {metric}"
     ratio = total / milli(goal)
     if per_pod:
-        stays = seen.existing > 0 and _tolerated(total / (milli(goal) * seen.existing))
+        stays = seen.existing > 0 and seen.tolerates(total / (milli(goal) * seen.existing))
         each = canonical(math.ceil(total / max(1, seen.existing)))
         return Proposal(seen.existing if stays else math.ceil(ratio), described, {"averageValue": each})
-    if not seen.pods and not _tolerated(ratio):
+    if not seen.replicas:
+        return Proposal(math.ceil(ratio), described, {"value": canonical(total)})
+    if not seen.pods and not seen.tolerates(ratio):
         raise MetricError(f"unable to calculate ready pods: {_NO_PODS}")
     serving = sum(phase(pod) == "Running" and ready(pod) for pod in seen.pods)
-    count = seen.replicas if _tolerated(ratio) else math.ceil(ratio * serving)
+    count = seen.replicas if seen.tolerates(ratio) else math.ceil(ratio * serving)
     return Proposal(count, described, {"value": canonical(total)})

@@ -105,6 +105,13 @@ def _deadline_s(deployment: Obj, progressing: Obj) -> float:
     return (parse(since) if since else 0.0) + float(deployment["spec"]["progressDeadlineSeconds"])
 
 
+def _terminating(sets: list[Obj]) -> int | None:
+    """Return the sum of terminatingReplicas over the sets that were synced, unless none or only some report it."""
+    synced = (rs["status"] for rs in sets if "observedGeneration" in (rs.get("status") or ()))
+    counts = [status.get("terminatingReplicas") for status in synced]
+    return sum(counts) if counts and None not in counts else None
+
+
 def calculate(deployment: Obj, new: Obj | None, sets: list[Obj], now: str) -> Obj:
     """Return the counts and the Available condition (calculateStatus)."""
     pods = ready = up = wanted = 0
@@ -124,6 +131,8 @@ def calculate(deployment: Obj, new: Obj | None, sets: list[Obj], now: str) -> Ob
     ):
         if count:
             status[key] = count
+    if (leaving := _terminating(sets)) is not None:
+        status["terminatingReplicas"] = leaving
     old = deployment.get("status") or {}
     if old.get("collisionCount") is not None:
         status["collisionCount"] = old["collisionCount"]

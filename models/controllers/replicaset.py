@@ -19,6 +19,7 @@ from kchaos.models.api.pods import (
     name,
     namespace,
     owner_reference,
+    phase,
     ready,
     set_condition,
     terminating,
@@ -28,6 +29,7 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.selectors import Predicate, compile_selector, from_map
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import key_of
+from kchaos.models.controllers.availability import EXACT_SINCE, next_check_s
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.expectations import Expectations
 from kchaos.models.controllers.ownership import claim
@@ -39,13 +41,13 @@ Counts = tuple[int, int]
 """The number of active pods that have all the template's labels, and the number that are ready."""
 
 
-ACTIVE, LABELLED, READY, FOREIGN = "active", "labelled", "ready", "foreign"
+ACTIVE, LABELLED, READY, FOREIGN, LEAVING = "active", "labelled", "ready", "foreign", "leaving"
 
 
 def _tags(fits: Predicate, template: Mapping[str, str], pod: Obj) -> Tags:
     """Tag a pod that a set controls. It is ``LABELLED`` with the template's labels, and released if ``FOREIGN``."""
     if not active(pod):
-        return ()
+        return (LEAVING,) if phase(pod) not in ("Failed", "Succeeded") and fits(labels(pod)) else ()
     if not fits(labels(pod)):
         return (FOREIGN,)
     tags = (ACTIVE, LABELLED) if template.items() <= labels(pod).items() else (ACTIVE,)
@@ -67,6 +69,9 @@ class ReplicaSetController(Controller):
         self._pods.add_index(
             "orphan", lambda pod: (pod["metadata"].get("namespace", ""),) if controller_of(pod) is None else ()
         )
+        features = ctx.constants.features
+        self._counts_leaving = self.kind == "ReplicaSet" and "DeploymentReplicaSetTerminatingReplicas" in features
+        self._wakes_exactly = features.minor >= EXACT_SINCE
         self._expect = Expectations(ctx.rt)
         self._controlled: dict[str, tuple[object, TaggedPods]] = {}
         """By uid: the selector and labels of a set, and its pods."""
@@ -155,7 +160,7 @@ class ReplicaSetController(Controller):
         failure: ApiError | None = None
         if ready_to_act and not terminating(owner):
             failure = await self._manage(key, owner, owned_pods)
-        await self._write_status(key, owned_pods, failure, counts)
+        await self._write_status(key, owned_pods, failure, counts, len(pods.tagged(LEAVING)))
         if failure is not None:
             raise failure
 
@@ -245,12 +250,16 @@ class ReplicaSetController(Controller):
     # -- status ------------------------------------------------------------------------------------------------------
 
     async def _write_status(
-        self, key: str, owned_pods: Collection[Obj], failure: ApiError | None, counts: Counts | None
+        self, key: str, owned_pods: Collection[Obj], failure: ApiError | None, counts: Counts | None, leaving: int
     ) -> None:
         owner = self._sets.get(key)
         if owner is None:
             return
         status = decide_status(owner, owned_pods, failure, self.rt.wall(), self.ctx.now(), counts)
+        if self._counts_leaving:
+            status["terminatingReplicas"] = leaving
+        if self._wakes_exactly and status["readyReplicas"] != status["availableReplicas"]:
+            self._queue.add_after(key, next_check_s(owned_pods, owner["spec"]["minReadySeconds"], self.rt.wall()) or 1)
         old = owner.get("status") or {}
         if status == old:
             return

@@ -13,6 +13,7 @@ from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers import revisions as history
+from kchaos.models.controllers.availability import EXACT_SINCE, next_check_s
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.ownership import claim
 from kchaos.models.controllers.statefulset_decide import Create, Delete, Retain, decide, ordinal_of
@@ -37,7 +38,7 @@ class StatefulSetController(Controller):
         self._pods.add_index("orphan", lambda pod: (namespace(pod),) if controller_of(pod) is None else ())
         self._claims = ctx.informer("persistentvolumeclaims")
         self._revisions = history.informer(ctx)
-        self._waits_for_min_ready = ctx.constants.features.minor >= 34
+        self._features = ctx.constants.features
         self._queue = ctx.queue(self.name, self._sync)
 
     def start(self) -> None:
@@ -81,9 +82,7 @@ class StatefulSetController(Controller):
             current, update, collisions = await history.current_and_update(
                 self.api, owner, "statefulsets", revisions, before
             )
-        decision = decide(
-            owner, pods, name(current), name(update), collisions, self.rt.wall(), self._waits_for_min_ready
-        )
+        decision = decide(owner, pods, name(current), name(update), collisions, self.rt.wall(), self._features)
         failure: ApiError | None = None
         for action in decision.actions:
             try:
@@ -106,7 +105,10 @@ class StatefulSetController(Controller):
             limit = owner["spec"].get("revisionHistoryLimit", 10)
             await history.truncate(self.api, [*revisions, *([update] if update not in revisions else [])], live, limit)
         wait = int(owner["spec"].get("minReadySeconds") or 0)
-        if wait and decision.status.get("availableReplicas", 0) != owner["spec"].get("replicas", 1):
+        if wait and self._features.minor >= EXACT_SINCE:
+            if (wait_s := next_check_s(pods, wait, self.rt.wall())) is not None:
+                self._queue.add_after(key, wait_s)
+        elif wait and decision.status.get("availableReplicas", 0) != owner["spec"].get("replicas", 1):
             self._queue.add_after(key, wait)
 
     async def _claim_pods(self, owner: Obj) -> list[Obj]:
@@ -117,6 +119,10 @@ class StatefulSetController(Controller):
 
     # -- actions -----------------------------------------------------------------------------------------------------
 
+    def _report(self, owner: Obj, kind: str, reason: str, message: str) -> None:
+        """Record an Event. Since 1.35 its verb has a capital."""
+        self.event(owner, kind, reason, message[0].upper() + message[1:] if self._features.minor >= 35 else message)
+
     async def _create(self, owner: Obj, revision: Obj, ordinal: int) -> None:
         pod = new_pod(owner, revision, ordinal)
         who = f"Pod {name(pod)} in StatefulSet {name(owner)}"
@@ -126,9 +132,9 @@ class StatefulSetController(Controller):
         except ApiError as error:
             if error.reason == "AlreadyExists":
                 raise
-            self.event(owner, "Warning", "FailedCreate", f"create {who} failed error: {error.message}")
+            self._report(owner, "Warning", "FailedCreate", f"create {who} failed error: {error.message}")
             raise
-        self.event(owner, "Normal", "SuccessfulCreate", f"create {who} successful")
+        self._report(owner, "Normal", "SuccessfulCreate", f"create {who} successful")
         await self._retain(owner, created, condemned=False)
 
     async def _ensure_claims(self, owner: Obj, pod: Obj) -> None:
@@ -144,9 +150,9 @@ class StatefulSetController(Controller):
             except ApiError as error:
                 if error.reason == "AlreadyExists":
                     continue
-                self.event(owner, "Warning", "FailedCreate", f"{text} failed error: {error.message}")
+                self._report(owner, "Warning", "FailedCreate", f"{text} failed error: {error.message}")
                 raise
-            self.event(owner, "Normal", "SuccessfulCreate", f"{text} success")
+            self._report(owner, "Normal", "SuccessfulCreate", f"{text} success")
 
     async def _delete(self, owner: Obj, pod: Obj) -> None:
         who = f"Pod {name(pod)} in StatefulSet {name(owner)}"
@@ -155,9 +161,9 @@ class StatefulSetController(Controller):
         except ApiError as error:
             if error.reason == "NotFound":
                 return
-            self.event(owner, "Warning", "FailedDelete", f"delete {who} failed error: {error.message}")
+            self._report(owner, "Warning", "FailedDelete", f"delete {who} failed error: {error.message}")
             raise
-        self.event(owner, "Normal", "SuccessfulDelete", f"delete {who} successful")
+        self._report(owner, "Normal", "SuccessfulDelete", f"delete {who} successful")
 
     async def _repair(self, owner: Obj, pod: Obj) -> None:
         if not identity_matches(owner, pod):

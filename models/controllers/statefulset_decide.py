@@ -1,6 +1,6 @@
 """Pure StatefulSet decisions: which pods to create, repair or delete next.
 
-Source: pkg/controller/statefulset/stateful_set_control.go of 1.34 (updateStatefulSet, processReplica,
+Source: pkg/controller/statefulset/stateful_set_control.go (updateStatefulSet, processReplica,
 processCondemned). Ordinals are processed in order. With OrderedReady, each waits until all lower ones are running,
 ready and available. A pod is never replaced before it is gone.
 """
@@ -9,10 +9,13 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import available, labels, name, phase, ready, terminating
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.versions import Features
 from kchaos.models.controllers.revisions import LABEL
 
+_ENDED = ("Failed", "Succeeded")
 MAX_CREATIONS = 10_000
 """One sync looks at no more ordinals than this beyond the number of pods, however many replicas are wanted."""
 
@@ -79,8 +82,7 @@ class _Set(NamedTuple):
     replicas: list[Obj | None]
     condemned: list[Obj]
     first_unhealthy: str
-    patient: bool = True
-    """Whether updating a Parallel set waits for each pod's minReadySeconds. True since 1.34 (kubernetes#119234)."""
+    features: Features
 
 
 def _matured(state: _Set, pod: Obj) -> bool:
@@ -88,7 +90,7 @@ def _matured(state: _Set, pod: Obj) -> bool:
     return not state.min_ready_s or available(pod, state.min_ready_s, state.wall_s)
 
 
-def _sorted_out(owner: Obj, pods: list[Obj], wall_s: float) -> _Set:
+def _sorted_out(owner: Obj, pods: list[Obj], wall_s: float, features: Features) -> _Set:
     want, start = int(owner["spec"].get("replicas", 1)), start_of(owner)
     replicas: list[Obj | None] = [None] * min(want, len(pods) + MAX_CREATIONS)
     condemned: list[Obj] = []
@@ -106,16 +108,16 @@ def _sorted_out(owner: Obj, pods: list[Obj], wall_s: float) -> _Set:
             break
     monotonic = owner["spec"].get("podManagementPolicy", "OrderedReady") != "Parallel"
     wait = int(owner["spec"].get("minReadySeconds") or 0)
-    return _Set(owner, wall_s, wait, monotonic, replicas, condemned, first)
+    return _Set(owner, wall_s, wait, monotonic, replicas, condemned, first, features)
 
 
 def decide(
-    owner: Obj, pods: list[Obj], current: str, update: str, collisions: int, wall_s: float, patient: bool = True
+    owner: Obj, pods: list[Obj], current: str, update: str, collisions: int, wall_s: float, features: Features
 ) -> Decision:
     """Return the next actions and the status; ``current`` and ``update`` are revision names."""
-    state = _sorted_out(owner, pods, wall_s)._replace(patient=patient)
+    state = _sorted_out(owner, pods, wall_s, features)
     status = _status(state, pods, current, update, collisions)
-    status = complete(owner, status)
+    status = complete(owner, status, features)
     if terminating(owner):
         return Decision([], status)
     actions, proceed = _serve(state)
@@ -123,7 +125,8 @@ def decide(
         actions += [Retain(pod) for pod in state.condemned] if owner["spec"].get("volumeClaimTemplates") else []
         more, proceed = _condemn(state)
         actions += more
-    if proceed and len(state.replicas) == owner["spec"].get("replicas", 1):
+    rolling = get(owner, "spec", "updateStrategy", "type") != "OnDelete"
+    if proceed and rolling and len(state.replicas) == owner["spec"].get("replicas", 1):
         actions += _roll(state, update)
     return Decision(actions, status)
 
@@ -140,7 +143,7 @@ def _serve(state: _Set) -> tuple[list[Action], bool]:
             if state.monotonic:
                 return actions, False
             continue
-        if phase(pod) in ("Failed", "Succeeded"):
+        if phase(pod) in _ENDED:
             if not terminating(pod):
                 actions.append(Delete(pod))
             if state.monotonic:
@@ -183,18 +186,48 @@ def _condemn(state: _Set) -> tuple[list[Action], bool]:
 
 
 def _roll(state: _Set, update: str) -> list[Action]:
-    """Delete the outdated pod with the highest ordinal, if all pods above it are healthy and available."""
-    strategy = state.owner["spec"].get("updateStrategy") or {}
-    if strategy.get("type", "RollingUpdate") == "OnDelete":
-        return []
-    floor = int(get(strategy, "rollingUpdate", "partition", default=0) or 0)
-    for index in range(len(state.replicas) - 1, floor - 1, -1):
-        pod = state.replicas[index]
+    """Delete the outdated pods whose turn it is."""
+    return (_roll_several if "MaxUnavailableStatefulSet" in state.features else _roll_one)(state, update)
+
+
+def _to_update(state: _Set) -> list[Obj | None]:
+    """Return the pods from the partition on, highest ordinal first."""
+    partition = int(get(state.owner, "spec", "updateStrategy", "rollingUpdate", "partition", default=0) or 0)
+    return state.replicas[partition:][::-1]
+
+
+def max_unavailable(owner: Obj) -> int:
+    """Return how many pods a rollout may have down at once, where the gate MaxUnavailableStatefulSet is on."""
+    stated = get(owner, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable", default=1)
+    return max(1, scaled(stated, int(owner["spec"].get("replicas", 1)), round_up=False))
+
+
+def _roll_several(state: _Set, update: str) -> list[Action]:
+    """Delete outdated pods until maxUnavailable are down (updateStatefulSetAfterInvariantEstablished).
+
+    Those that are down anyway go first, and cost nothing. Only a Parallel set gets here with such pods.
+    """
+
+    def serves(pod: Obj | None) -> bool:
+        return pod is not None and _healthy(pod) and _matured(state, pod)
+
+    outdated = [pod for pod in _to_update(state) if pod and labels(pod).get(LABEL) != update and not terminating(pod)]
+    spare = max_unavailable(state.owner) - sum(not serves(pod) for pod in state.replicas)
+    down = [pod for pod in outdated if not serves(pod) and phase(pod) not in _ENDED]  # those were deleted already
+    return [Delete(pod) for pod in down + list(filter(serves, outdated))[: max(0, spare)]]
+
+
+def _roll_one(state: _Set, update: str) -> list[Action]:
+    """Delete the outdated pod with the highest ordinal, if all pods above it are healthy.
+
+    Since 1.34 a Parallel set also waits for their minReadySeconds (kubernetes#119234).
+    """
+    for pod in _to_update(state):
         if pod is None:  # just created from the update revision
             return []
         if labels(pod).get(LABEL) != update and not terminating(pod):
             return [Delete(pod)]
-        if not _healthy(pod) or (state.patient and not _matured(state, pod)):
+        if not _healthy(pod) or (state.features.minor >= 34 and not _matured(state, pod)):
             return []
     return []
 
@@ -223,12 +256,15 @@ def _status(state: _Set, pods: list[Obj], current: str, update: str, collisions:
     return status
 
 
-def complete(owner: Obj, status: Obj) -> Obj:
-    """Return the status with the update revision made current when all pods have it (completeRollingUpdate)."""
+def complete(owner: Obj, status: Obj, features: Features) -> Obj:
+    """Return the status with the update revision made current when all pods have it (completeUpdate).
+
+    Before 1.37, a set with the strategy OnDelete keeps its first revision as the current one.
+    """
     rolling = get(owner, "spec", "updateStrategy", "type", default="RollingUpdate") == "RollingUpdate"
     want = owner["spec"].get("replicas", 1)
     if (
-        rolling
+        (rolling or features.minor >= 37)
         and status.get("updatedReplicas", 0) == want == status["replicas"]
         and status.get("readyReplicas", 0) == want
     ):

@@ -216,8 +216,8 @@ def statefulset_scales_down_from_the_lowest(patch: Patch) -> None:
     """OrderedReady: pod k is deleted when all above it are gone."""
     sort = statefulset_decide._sorted_out
 
-    def reversed_(owner: Obj, pods: list[Obj], wall_s: float) -> Any:
-        state = sort(owner, pods, wall_s)
+    def reversed_(*arguments: Any) -> Any:
+        state = sort(*arguments)
         return state._replace(condemned=state.condemned[::-1])
 
     patch.setattr(statefulset_decide, "_sorted_out", reversed_)

@@ -54,6 +54,13 @@ AVAILABILITY_ROWS = (
         step("rollout", "DaemonSet/default/web"),
     ),
     row(
+        "several members at once",
+        "KC202",
+        app("StatefulSet", 3, updateStrategy={"rollingUpdate": {"maxUnavailable": 2}}),
+        app("StatefulSet", 3, updateStrategy={"rollingUpdate": {"maxUnavailable": 1}}),
+        step("rollout", "StatefulSet/default/web"),
+    ),
+    row(
         "ready too early",
         "KC202",
         app(box={"readinessProbe": None, "lifecycle": None}),

@@ -12,6 +12,7 @@ from kchaos.engine.environment.volume_claims import FROM_TOPOLOGY
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.models.api.versions import DEFAULT
 from kchaos.models.node.topology import NodeSpec, Topology
 from kchaos.scenario import At, Step
 from tests.support import SITUATIONS, loaded, one, step
@@ -193,7 +194,7 @@ class Side(NamedTuple):
             NodeSpec(name=f"node-{i + 1}", zone=f"zone-{i % self.zones}", **self.node_spec) for i in range(self.nodes)
         )
         settings = msgspec.convert(self.settings, Settings)
-        return build(msgspec.to_builtins(Topology(nodes=nodes)), inputs_of(objects, [], settings, "1.34"))
+        return build(msgspec.to_builtins(Topology(nodes=nodes)), inputs_of(objects, [], settings, DEFAULT))
 
     def found(self, rule: str) -> list[Violation]:
         return [violation for prop, violation in one(self.system(), *self.steps).violations if prop.id == rule]

@@ -75,6 +75,8 @@ def check_options(options: RunOptions) -> None:
                 f"{_flag(one)} can't be used with {_flag(other)}: {why}", hint=f"run it without {_flag(other)}"
             )
     _check_sweep_options(options)
+    if compares_versions(options):
+        _check_comparison(options)
     for name in ("prune", "fail_on_known"):
         if _given(options, name) and options.old is None and not options.old_values:
             raise InvalidScenario(f"{_flag(name)} is for an upgrade", hint="add --from OLD, or leave it out")
@@ -97,6 +99,26 @@ def check_values(options: RunOptions) -> None:
         parse_faults(options.faults, all_kinds())
     check_namespace(options.namespace)
     Settings().with_version(options.version, options.feature_gates)
+
+
+def compares_versions(options: RunOptions) -> bool:
+    """Return whether --kubernetes names more than one version."""
+    return "," in (options.version or "")
+
+
+def _check_comparison(options: RunOptions) -> None:
+    """Reject what gives no whole result to compare, and what can't be read twice."""
+    refused = [_flag(name) for name in ("watch", "repository", "shard", "fail_fast") if _given(options, name)]
+    refused += [f"--sweep {options.sweep}"] * (options.sweep in ("writes", "stale"))
+    refused += ["--store etcd"] * (options.store == "etcd")
+    if refused:
+        hint = "give one version, or leave it out"
+        raise InvalidScenario(f"{refused[0]} can't be used with two versions in --kubernetes", hint=hint)
+    for name in map(
+        str, filter(None, (*options.paths, *options.beside, *options.values, options.config, options.topology))
+    ):
+        if name == "-" or Path(name).is_fifo():
+            raise InvalidScenario(f"{name} can be read only once, but there are two versions", hint="save it as a file")
 
 
 def needs_one_run(options: RunOptions) -> bool:

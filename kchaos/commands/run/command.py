@@ -7,7 +7,7 @@ from pathlib import Path
 
 from rich.console import Console
 
-from kchaos.commands.run.checks import check_options, needs_one_run
+from kchaos.commands.run.checks import check_options, compares_versions, needs_one_run
 from kchaos.commands.run.files import check_writable, removing_stale
 from kchaos.commands.run.one import (
     Job,
@@ -40,6 +40,10 @@ def run(options: RunOptions) -> int:
         return watch(options)
     reports = [output_folder(options) / FORMATS[name].file for name in parse(options.formats)]
     with removing_stale(reports, keep=options.baseline):
+        if compares_versions(options):
+            from kchaos.commands.run.versions import run_on_both
+
+            return run_on_both(options, _run)
         return _run(options)
 
 

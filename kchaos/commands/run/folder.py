@@ -19,7 +19,7 @@ from kchaos.commands.run.all_plan import Plan, Planned, plan, with_old
 from kchaos.commands.run.checks import check_values, simulated_members
 from kchaos.commands.run.files import corpus_folder
 from kchaos.commands.run.old_side import old_side
-from kchaos.commands.run.one import not_replayed, output_folder, print_next_step
+from kchaos.commands.run.one import compared, not_replayed, output_folder, print_next_step
 from kchaos.commands.saved.report import read_result
 from kchaos.commands.shared.application import Reading, node_options
 from kchaos.commands.shared.option_values import RunOptions
@@ -100,6 +100,7 @@ class _Report(NamedTuple):
         result = replace(result, examples=counts)
         if self.before is not None:
             result = apply_baseline(result, self.before, str(options.baseline))
+        result = compared(result, options)
         files = {FORMATS[name].file: FORMATS[name].render(result) for name in formats}
         changes = [one.change for one in result.applications if one.change and one.change.diff]
         if len({one.root for one in changes}) == 1:

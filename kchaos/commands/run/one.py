@@ -200,7 +200,18 @@ def search(job: Job, errors: Console, name: str = "") -> Searched:
     result = answer.result
     if job.options.fix and not stopped.early:
         result, stopped = _with_change(job, answer, errors, quiet or bool(name))
+    if not name:
+        result = compared(result, job.options)
     return Searched(answer, msgspec.structs.replace(result, duration_s=round(time.monotonic() - began, 3)), stopped)
+
+
+def compared(result: Result, options: RunOptions) -> Result:
+    """Return the result with its differences from that on the first of two versions."""
+    if options.compared is None:
+        return result
+    from kchaos.engine.results.compare import with_comparison
+
+    return with_comparison(result, options.compared[1], options.compared[0])
 
 
 def _execute(question: RunRequest, listener: ProgressListener) -> RunOutput:

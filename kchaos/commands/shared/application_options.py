@@ -38,7 +38,10 @@ PROPERTIES = click.option(
 )
 KUBERNETES = together(
     click.option(
-        "--kubernetes", "version", metavar="1.28..1.37", help="Version to model. Default: that of the nodes, else 1.37."
+        "--kubernetes",
+        "version",
+        metavar="1.28..1.37",
+        help="Version to model; run compares OLD,NEW. Default: the nodes', or 1.37.",
     ),
     click.option(
         "--feature-gates", multiple=True, metavar="NAME=true|false", help="Gates that your cluster has switched."

@@ -10,6 +10,7 @@ from kchaos.harness.replay_command import DEFAULTS, FLAGS, given_options
 
 if TYPE_CHECKING:
     from kchaos.commands.shared.reporting import Reporting
+    from kchaos.engine.results.result import Result
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -84,6 +85,8 @@ class RunOptions(_WithEtcd):
     as_json: bool
     quiet: bool
     verbose: bool
+    compared: tuple[str, Result] | None = None
+    """With two versions in --kubernetes: the file and the result of the run on the first."""
 
 
 @dataclass(frozen=True, kw_only=True)

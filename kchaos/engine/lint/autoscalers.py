@@ -28,8 +28,6 @@ _IGNORED = (
     ("spec", "fallback"),
     ("spec", "advanced", "scalingModifiers"),
     ("spec", "recommenders"),
-    ("spec", "behavior", "scaleUp", "tolerance"),
-    ("spec", "behavior", "scaleDown", "tolerance"),
     ("metadata", "annotations", "autoscaling.alpha.kubernetes.io/metrics"),
     ("metadata", "annotations", "autoscaling.alpha.kubernetes.io/behavior"),
 )

@@ -37,6 +37,7 @@ def with_comparison(now: Result, before: Result, file: str) -> Result:
     comparison = Comparison(
         file=file,
         verdict=before.verdict,
+        kubernetes=before.kubernetes if before.kubernetes != now.kubernetes else "",
         examples=before.examples.run,
         differs=tuple(_input_differences(before, now)),
         new=tuple(one.fingerprint for one in now.findings if not one.among(old[one.application])),

@@ -247,6 +247,8 @@ class Comparison(msgspec.Struct, frozen=True, kw_only=True):
     """The earlier result's file."""
     verdict: str
     """The earlier verdict."""
+    kubernetes: str = ""
+    """The earlier run's version, if this one has another."""
     examples: int = 0
     """Number of examples in the earlier run."""
     differs: tuple[str, ...] = ()

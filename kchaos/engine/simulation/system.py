@@ -90,6 +90,8 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
     expected = {**expectations, **_requests(objects, table, base), "start_s": starts}
     expected["rates"] |= load.rates
     assumed = AssumptionTable(table, base)
+    of_version = constants(version, gates)
+    expected["features"] = of_version.features
     expected["calls"] = bool(assumed.calls)
     hashed = {key: value for key, value in plain.items() if key != PROPERTIES}  # checks do not affect a run
     stamp = digest([hashed, msgspec.to_builtins(layout)])
@@ -97,7 +99,7 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
     return System(
         objects,
         layout,
-        constants(version, gates),
+        of_version,
         assumed,
         expected,
         context,

@@ -24,7 +24,7 @@ def start_new_pod_first(subject: str, weakness: Weakness, scene: EditedObjects) 
     obj = scene.obj(subject)
     if obj is None or not set(weakness.faults) & faults_with(Trait.ROLLS):
         return
-    if obj["kind"] == "DaemonSet":
+    if obj["kind"] in ("DaemonSet", "StatefulSet"):
         value = get(obj, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable", default=1)
         if value != 1:
             yield Option(

@@ -7,9 +7,11 @@ from typing import Any
 import pytest
 
 from kchaos.models.api.times import parse
+from kchaos.models.api.versions import Features
 from kchaos.models.controllers.statefulset_decide import Create, Delete, Repair, complete, decide, ordinal_of
 
 Obj = dict[str, Any]
+OLD, NEW = Features("1.34"), Features("1.37")
 
 
 def _set(replicas: int = 3, policy: str = "OrderedReady", status: Obj | None = None, **spec: Any) -> Obj:
@@ -41,10 +43,10 @@ def _pod(
     return {"metadata": meta, "spec": {}, "status": {"phase": phase, "conditions": conditions}}
 
 
-def _actions(owner: Obj, *pods: Obj, update: str = "r1", wall_s: float = 2e9) -> list[str]:
+def _actions(owner: Obj, *pods: Obj, update: str = "r1", wall_s: float = 2e9, features: Features = OLD) -> list[str]:
     """Return the actions in short form: ``+1`` or ``+1new`` (create), ``-2`` (delete), ``=0`` (repair)."""
     out = []
-    for one in decide(owner, list(pods), "r1", update, 0, wall_s).actions:
+    for one in decide(owner, list(pods), "r1", update, 0, wall_s, features).actions:
         if isinstance(one, Create):
             out.append(f"+{one.ordinal}{'new' if one.from_update else ''}")
         elif isinstance(one, Delete):
@@ -116,13 +118,36 @@ def test_an_update_goes_from_the_largest_down() -> None:
     assert _rolls(_pod(0), _pod(1)) == []
 
 
+@pytest.mark.parametrize(
+    ("policy", "rolling", "pods", "deleted"),
+    [
+        ("OrderedReady", {}, "ooo", ["-2"]),
+        ("OrderedReady", {"maxUnavailable": 2}, "ooo", ["-2", "-1"]),
+        ("OrderedReady", {"maxUnavailable": 2}, "oNn", []),
+        ("Parallel", {"maxUnavailable": 2}, "ooN", ["-1"]),
+        ("Parallel", {"maxUnavailable": 2}, "oNN", []),
+        ("Parallel", {"maxUnavailable": "50%"}, "ooo", ["-2"]),
+        ("Parallel", {"maxUnavailable": "10%"}, "ooo", ["-2"]),
+        ("Parallel", {"maxUnavailable": "100%", "partition": 1}, "ooo", ["-2", "-1"]),
+        ("Parallel", {}, "Ooo", ["-0"]),
+        ("Parallel", {}, "OOo", ["-1", "-0"]),
+        ("Parallel", {"partition": 1}, "Ooo", []),
+    ],
+)
+def test_max_unavailable(policy: str, rolling: Obj, pods: str, deleted: list[str]) -> None:
+    """Pods are old or new; a capital is one that is not ready."""
+    owner = _set(policy=policy, updateStrategy={"type": "RollingUpdate", "rollingUpdate": rolling})
+    made = [_pod(n, ready=c.islower(), revision="r1" if c in "oO" else "r2") for n, c in enumerate(pods)]
+    assert [one for one in _actions(owner, *made, update="r2", features=NEW) if one.startswith("-")] == deleted
+
+
 def test_an_update_waits_for_min_ready_seconds() -> None:
     """A Parallel set waits only since 1.34."""
     owner, pods = _set(policy="Parallel", minReadySeconds=60), [_pod(0), _pod(1), _pod(2, revision="r2")]
     since = parse("2026-01-01T00:00:00Z")
 
     def gone(after_s: float, patient: bool) -> list[str]:
-        actions = decide(owner, pods, "r1", "r2", 0, since + after_s, patient).actions
+        actions = decide(owner, pods, "r1", "r2", 0, since + after_s, OLD if patient else Features("1.33")).actions
         return [one.pod["metadata"]["name"] for one in actions if isinstance(one, Delete)]
 
     assert (gone(30, True), gone(30, False), gone(61, True)) == ([], ["db-1"], ["db-1"])
@@ -138,7 +163,7 @@ def test_counts() -> None:
     """A terminating pod counts for no revision. Conditions are kept."""
     owner = _set(status={"conditions": [{"type": "Mine"}]}, minReadySeconds=10)
     pods = [_pod(0), _pod(1, revision="r2", ready=False), _pod(2, terminating=True, revision="r2")]
-    status = decide(owner, pods, "r1", "r2", 7, 2e9).status
+    status = decide(owner, pods, "r1", "r2", 7, 2e9, OLD).status
     assert status == {
         "replicas": 3,
         "readyReplicas": 2,
@@ -151,7 +176,7 @@ def test_counts() -> None:
         "collisionCount": 7,
         "conditions": [{"type": "Mine"}],
     }
-    assert decide(_set(0), [], "r1", "r1", 0, 0.0).status == {
+    assert decide(_set(0), [], "r1", "r1", 0, 0.0, OLD).status == {
         "replicas": 0,
         "availableReplicas": 0,
         "observedGeneration": 4,
@@ -163,8 +188,9 @@ def test_counts() -> None:
 
 def test_the_update_becomes_current_when_all_have_it() -> None:
     full = {"replicas": 3, "readyReplicas": 3, "updatedReplicas": 3, "currentRevision": "r1", "updateRevision": "r2"}
-    assert complete(_set(), full) == {**full, "currentRevision": "r2", "currentReplicas": 3}
-    assert complete(_set(updateStrategy={"type": "OnDelete"}), full) == full
+    assert complete(_set(), full, OLD) == {**full, "currentRevision": "r2", "currentReplicas": 3}
+    assert complete(_set(updateStrategy={"type": "OnDelete"}), full, OLD) == full
+    assert complete(_set(updateStrategy={"type": "OnDelete"}), full, NEW)["currentRevision"] == "r2"
     for field in ("replicas", "readyReplicas", "updatedReplicas"):
         less = {**full, field: 2}
-        assert complete(_set(), less) == less
+        assert complete(_set(), less, OLD) == less

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from kchaos.models.api.versions import Features
 from kchaos.models.controllers.deployment_rolling import plan_olds
 from kchaos.models.controllers.disruption import expected, healthy, pending, unmanaged_text
 from kchaos.models.controllers.statefulset_decide import Create, Delete, Retain, decide
@@ -60,20 +61,20 @@ def _names(actions: list[Any], kind: type) -> list[str]:
 def test_parallel_goes_on() -> None:
     """A failed pod of a Parallel set holds up neither the scale-down nor the update of the others."""
     pods = [_pod(0, "Failed"), _pod(1), _pod(2), _pod(3)]
-    actions = decide(_stateful("Parallel", 3), pods, "r1", "r2", 0, 0.0).actions
+    actions = decide(_stateful("Parallel", 3), pods, "r1", "r2", 0, 0.0, Features("1.34")).actions
     assert _names(actions, Delete) == ["db-0", "db-3", "db-2"]
-    ordered = decide(_stateful("OrderedReady", 3), pods, "r1", "r2", 0, 0.0).actions
+    ordered = decide(_stateful("OrderedReady", 3), pods, "r1", "r2", 0, 0.0, Features("1.34")).actions
     assert _names(ordered, Delete) == ["db-0"]
 
 
 def test_claims_before_deletion() -> None:
     """The PVCs of all surplus pods are updated before the first deletion, and only when no other work is pending."""
     owner = _stateful("OrderedReady", 1, volumeClaimTemplates=[{"metadata": {"name": "data"}, "spec": {}}])
-    actions = decide(owner, [_pod(0), _pod(1), _pod(2)], "r1", "r1", 0, 0.0).actions
+    actions = decide(owner, [_pod(0), _pod(1), _pod(2)], "r1", "r1", 0, 0.0, Features("1.34")).actions
     kinds = [type(one).__name__ for one in actions]
     assert kinds == ["Repair", "Retain", "Retain", "Delete"]
     assert _names(actions, Retain) == ["db-2", "db-1"]
-    blocked = decide(owner, [_pod(1), _pod(2)], "r1", "r1", 0, 0.0).actions
+    blocked = decide(owner, [_pod(1), _pod(2)], "r1", "r1", 0, 0.0, Features("1.34")).actions
     assert [type(one) for one in blocked] == [Create]
 
 
