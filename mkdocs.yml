@@ -31,6 +31,7 @@ nav:
       - applications/properties.md
       - applications/campaigns.md
       - applications/upgrades.md
+      - applications/versions.md
       - applications/findings.md
       - applications/fix.md
       - applications/load.md
@@ -75,6 +76,7 @@ nav:
       - reference/faults.md
       - reference/properties.md
       - reference/kchaos-yaml.md
+      - reference/versions.md
       - reference/result.md
       - reference/run.md
       - reference/etcd-run.md

@@ -118,6 +118,8 @@ class _Pace(FreshViewMonitor):
         return {SCALERS: self._scaler}
 
     def _scaler(self, entry: Write) -> Iterable[Violation]:
+        if entry.prev is not None and entry.prev["spec"] != entry.obj["spec"]:
+            self._steps.pop(uid(entry.obj), None)  # since 1.37 a sync follows at once
         if entry.actor != ACTOR or not self.views_fresh:
             return
         steps, needed = self._steps.setdefault(uid(entry.obj), []), self._needed.setdefault(uid(entry.obj), {})

@@ -31,9 +31,10 @@ def loaded(text: str, name: str = "input.yaml") -> Loaded:
 
 def system_of(text: str, nodes: int = 6, zones: int = 3, settings: Settings | None = None) -> System:
     """Return a system of manifests on that many nodes."""
+    settings = settings or Settings()
     objects = [one.obj for one in loaded(text).manifests]
     topology = msgspec.to_builtins(nodes_from_counts(nodes, zones, objects).topology)
-    return build(topology, inputs_of(objects, [], settings or Settings(), "1.34"))
+    return build(topology, inputs_of(objects, [], settings, settings.features().version))
 
 
 def step(do: str, target: str, **args: Any) -> Step:

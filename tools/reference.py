@@ -24,6 +24,7 @@ from kchaos.etcd.faults.catalog import catalog as etcd_catalog
 from kchaos.etcd_campaigns.real.result import EtcdResult
 from kchaos.history.operator.steps import KINDS
 from kchaos.history.record import Header, encode_entries
+from kchaos.models.api.changes import Change, changes
 from kchaos.models.clusters.faults import KINDS as LOSSES
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd import own_kinds
@@ -53,6 +54,7 @@ def pages() -> dict[str, str]:
         "faults": (list(_faults()), "every fault, with its target, arguments and evidence"),
         "properties": (list(_properties()), "what each rule, such as KC202, claims, and its source"),
         "kchaos-yaml": (list(_settings()), "every setting and its default"),
+        "versions": (list(_versions()), "what 1.35 and later change, and what of it is simulated"),
         "result": (list(_result()), "the fields of the result of `kchaos run`"),
         "run": (list(_run()), "the files that `kchaos replay` reads and writes"),
         "etcd-run": (list(_etcd_run()), "what `kchaos etcd` saves"),
@@ -224,6 +226,20 @@ def _operator() -> Iterator[str]:
     yield "`--faults` takes these names. The worst come first."
     yield from (f"- **{name}**: {one.summary}. In a real cluster: {one.real}." for name, one in KINDS.items())
     yield from _records(OperatorResult)
+
+
+def _versions() -> Iterator[str]:
+    def rows(listed: Iterable[Change]) -> Iterator[str]:
+        yield from ("| Since | Feature gate | What changes | Source |", "|---|---|---|---|")
+        for change in sorted(listed, key=lambda change: (change.minor, change.gate)):
+            yield f"| 1.{change.minor} | {change.gate} | {change.what} | `{change.source}` |"
+
+    yield "# Differences between versions of Kubernetes"
+    yield "They count from 1.34. [Versions of Kubernetes](../applications/versions.md) says how to choose one."
+    yield from ("## What can alter a verdict", "`--feature-gates` switches these gates.", *rows(changes().verdicts))
+    yield from ("## What else is simulated", *rows(changes().followed))
+    yield from ("## Gates that are left out", "These came on after 1.34, and change nothing in kchaos.")
+    yield from (f"- {why}: {', '.join(names)}" for why, names in changes().left_out.items())
 
 
 def _clients() -> Iterator[str]:

@@ -10,7 +10,7 @@ import msgspec
 
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import closest
-from kchaos.models.api.versions import Features, gates
+from kchaos.models.api.versions import gates
 
 _VALUES = {"true": True, "t": True, "1": True, "false": False, "f": False, "0": False}
 
@@ -23,9 +23,10 @@ class Change(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     gate: str = ""
     since: int = 0
 
-    def holds(self, features: Features) -> bool:
-        """Return whether a cluster has the change."""
-        return self.gate in features if self.gate else features.minor >= self.since
+    @property
+    def minor(self) -> int:
+        """Return the first minor version that has it by default."""
+        return gates()[self.gate].on if self.gate else self.since
 
 
 class Changes(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -1,7 +1,7 @@
 """The HorizontalPodAutoscaler controller.
 
-Source: pkg/controller/podautoscaler/horizontal.go. An autoscaler is first synced 15 s after it appears, then every
-15 s. A sync that would change nothing sends no request and does not keep the cluster from settling.
+Source: pkg/controller/podautoscaler/horizontal.go. An autoscaler is synced every 15 s, and since 1.37 also when it
+appears or its spec changes. A sync that would change nothing sends no request and lets the cluster settle.
 
 A workload that has no scrape is only kept between the minimum and the maximum, and no condition mentions metrics.
 One whose scrape is taken away is left as it is.
@@ -86,7 +86,7 @@ class HorizontalPodAutoscalers(Controller):
             return
         if old is not None and old["spec"]["scaleTargetRef"] != new["spec"]["scaleTargetRef"]:
             self._forget(key_of(new))
-        self._schedule_sync(new)
+        self._schedule_sync(new, at_once=self._features.minor >= 37 and (old is None or old["spec"] != new["spec"]))
 
     def _target_changed(self, kind: str, old: Obj | None, new: Obj | None) -> None:
         if new is not None and (old is None or old["spec"].get("replicas") != new["spec"].get("replicas")):
@@ -101,14 +101,15 @@ class HorizontalPodAutoscalers(Controller):
         if state is not None and state.timer is not None:
             state.timer.cancel()
 
-    def _schedule_sync(self, scaler: Obj) -> None:
+    def _schedule_sync(self, scaler: Obj, at_once: bool = False) -> None:
         """Schedule a sync for the autoscaler's next tick, if it could change anything."""
         key, one, now_s = key_of(scaler), autoscaler(scaler), self.rt.now()
-        wait_s = SYNC_S - (now_s - self._first_s.setdefault(key, now_s)) % SYNC_S
+        since_s = now_s - self._first_s.setdefault(key, now_s)
+        wait_s = 0.0 if at_once else SYNC_S - since_s % SYNC_S
         if one.target in self.ctx.metrics.scrapes:
             self._queue.cancel_delayed(key)
             state = self._states.setdefault(key, _State())
-            if state.timer is None:
+            if state.timer is None or at_once:
                 state.due_s = now_s + wait_s + self.drift_s
             self._set_timer(key, state, background=False)
         elif key not in self._states and (target := self._target(one)) is not None:

@@ -252,6 +252,8 @@ class JobController(Controller):
         found = next((one["status"] for one in conditions if one["type"] == "Suspended"), "False")
         if job["spec"].get("suspend") and found != "True":
             self.event(job, "Normal", "Suspended", "Job suspended")
+            if "MutableSchedulingDirectivesForSuspendedJobs" in self.ctx.constants.features:
+                status.pop("startTime", None)
             new = {"type": "Suspended", "status": "True", "reason": "JobSuspended", "message": "Job suspended"}
         elif not job["spec"].get("suspend") and found == "True":
             self.event(job, "Normal", "Resumed", "Job resumed")
@@ -369,7 +371,8 @@ class JobController(Controller):
             missing = len(indexes)
         if wait > 0:
             self._queue.add_after(key, wait)
-            sync.active = 0  # like manageJob; the server rejects this status if other pods are ready
+            if self.ctx.constants.features.minor < 37:
+                sync.active = 0  # like manageJob; the server rejects this status if other pods are ready
             return None
         return await self._create(key, sync, missing, indexes)
 
