@@ -129,8 +129,6 @@ class ContainerLines:
         self._redacted = redacted
         self._from_s = 0.0
         self._taken = 0
-        self._open: list[Line] = []
-        """A line without its end."""
         self._notices: list[Line] | None = None
         self._told = 0
 
@@ -154,20 +152,17 @@ class ContainerLines:
         run, started_s = self._run, self._life.started_s
         if run is not self._life.run:
             run.advance(after_s + 1 if self.ended else after_s)  # the API shows the end in whole seconds
-        lines, self._open = self._open, []
+        lines: list[Line] = []
         for at_s, data in islice(run.output, len(run.output) - self._unread(), None):
             if at_s > after_s and not (self.ended and (run.code is not None or run is self._life.run)):
                 break
             if self._redacted is not None and at_s >= run.secret_s:
                 self._run, self._redacted, self._from_s, self._taken = self._redacted(), None, at_s, 0
-                self._open = lines
-                return self._printed(after_s)
+                return lines + self._printed(after_s)
             self._taken += 1
             for part in data.splitlines(keepends=True) if at_s >= self._from_s else ():
                 begun = lines.pop()[1] if lines and not lines[-1][1].endswith(b"\n") else b""
                 lines.append((started_s + at_s, begun + part))
-        if lines and not lines[-1][1].endswith(b"\n") and self.next_s != math.inf and len(lines[-1][1]) < 16384:
-            self._open = [] if self.ended else [lines.pop()]
         return lines
 
     def take(self, now_s: float) -> list[Line]:
