@@ -90,7 +90,9 @@ def lacking(what: str, message: str, code: int) -> Process:
 
 def options(args: list[str], plain: str, valued: str = "") -> tuple[dict[str, str], list[str]]:
     """Split arguments into options by their letters, and the rest. Raises Unsupported for other letters."""
-    found, rest, words = {}, [], iter(args)
+    found: dict[str, str] = {}
+    rest: list[str] = []
+    words = iter(args)
     for word in words:
         if word == "--":
             rest += words
