@@ -47,6 +47,7 @@
     - "node: Probing container should be restarted with a /healthz http *"
     - "node: Probing container should be restarted with a GRPC *"
     - "node: Probing container should have monotonically increasing restart count"
+    - "node: Probing container with readiness probe that fails *"
 
 - title: The kernel
   why: These look at a container's cgroups, privileges or sysctls from inside.

@@ -18,7 +18,7 @@ from tests.up.running import running
 
 VERSION = "1.37"
 PROGRAMS = ROOT / ".tools/kubernetes" / VERSION
-PROCESSES = 12
+PROCESSES = 16
 """Of the suite, on one cluster. Specs mostly wait, but each process needs 3 s of CPU to start, and 200 MB."""
 SERIAL_CLUSTERS = 4
 
