@@ -27,8 +27,11 @@ def judge(story: Obj, lines: Sequence[Obj]) -> list[Fact]:
     """Check and return all facts of a story."""
     if "pods" in story:
         return list(_scheduled(story, lines))
-    observed = Observed(lines, story["steps"], float(story["until_s"]))
-    facts: Obj = story["facts"]
+    return holding(story["facts"], Observed(lines, story["steps"], float(story["until_s"])), lines)
+
+
+def holding(facts: Obj, observed: Observed, lines: Sequence[Obj]) -> list[Fact]:
+    """Check and return the facts of a timeline."""
     return [
         *_final(facts, observed),
         *_milestones(facts, observed),

@@ -48,7 +48,10 @@ class Usage:
             for space, step in self._steps
             for key, pod in self._store.table("pods").items()
             if key.startswith(f"{space}/") and phase(pod) == "Running" and not terminating(pod)
-            if (step.get("labels") or {}).items() <= labels(pod).items()
+            if "cpu" in step and (step.get("labels") or {}).items() <= labels(pod).items()
+        }
+        totals = {
+            name: float(exact(value)) for _, step in self._steps for name, value in step.get("totals", {}).items()
         }
         for workload in autoscalers(self._store.table("horizontalpodautoscalers").values()):
-            self._metrics.publish(workload, Scrape(samples))
+            self._metrics.publish(workload, Scrape(samples, totals))
