@@ -318,7 +318,7 @@ class StoryKubelet:
         await self._write(pod, {}, [{"type": t, **flag} for t in ("Ready", "ContainersReady")])
 
     async def _write(self, pod: Obj, status: Obj, conditions: list[Obj]) -> None:
-        """Write a pod's status, keeping the conditions that others own. Does nothing if the pod is gone."""
+        """Write a pod's status, keeping the conditions that others own. Does nothing if the pod has ended."""
         fresh: Obj | None = self._informer.get(f"{namespace(pod)}/{name(pod)}")
         for attempt in range(5):
             try:
@@ -328,7 +328,7 @@ class StoryKubelet:
                 if error.reason == "NotFound":
                     return
                 raise
-            if uid(fresh) != uid(pod):
+            if uid(fresh) != uid(pod) or ended(fresh):
                 return
             now = stamp(self._rt.wall())
             merged: list[Any] = list(get(fresh, "status", "conditions", default=()))

@@ -245,6 +245,9 @@ class NodeLifecycleController(Controller):
         for node in silent:
             body = health.unknown_status(node, self.ctx.now())
             try:
+                if not await self._silence_confirmed(name(node)):
+                    failed[name(node)] = None
+                    continue
                 if body is not None:
                     await self.api.update("nodes", {**node, "status": body}, "status")
             except ApiError:
@@ -268,6 +271,18 @@ class NodeLifecycleController(Controller):
                 self._retry[key] = None
         for key in [one for one in self._retry if self._ready.get(one, "True") == "True"]:
             del self._retry[key]
+
+    async def _silence_confirmed(self, node: str) -> bool:
+        """Return whether a node's Lease is as old on the server as in the cache, which may lag. Raises ApiError."""
+        if "NodeControllerLeaseCircuitBreaker" not in self.ctx.constants.features:
+            return True
+        cached = self._lease_of(node)
+        try:
+            return health.renew_time(await self.api.get("leases", LEASES, node)) == health.renew_time(cached)
+        except ApiError as error:
+            if error.reason != "NotFound":
+                raise
+            return True
 
     async def _evict(self, node: Obj, status: str) -> None:
         """Replace a wrong NoExecute taint immediately, or queue the node for a new one (processTaintBaseEviction)."""

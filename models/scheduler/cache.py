@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from kchaos.models.api.pods import controller_of, labels, name, terminating
 from kchaos.models.api.resources import plurals
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import Features
 from kchaos.models.client.informer import Informers
 from kchaos.models.scheduler.matches import Group, Matches
 from kchaos.models.scheduler.nodeinfo import NodeInfo, interleaved, zone_key
@@ -16,13 +17,16 @@ from kchaos.models.scheduler.podinfo import PodInfo, Shape, shape_reader, start_
 LOG_LIMIT = 200_000
 TABLES = 300
 OWNERS = plurals("ReplicationController", "ReplicaSet", "StatefulSet")
+FILTERS_ONLY = Features("1.34")
+"""For a caller that scores no nodes: the filters are the same in all versions."""
 
 
 class Cache:
     """Nodes and placed pods. ``order`` is valid after :meth:`refresh`."""
 
-    def __init__(self, informers: Informers) -> None:
+    def __init__(self, informers: Informers, features: Features = FILTERS_ONLY) -> None:
         self.informers = informers
+        self.features = features
         for resource in (*OWNERS.values(), "services", "namespaces"):
             informers.of(resource)
         self.nodes: dict[str, NodeInfo] = {}
@@ -172,7 +176,7 @@ class Cache:
             if len(self._tables) >= TABLES:
                 for old in list(self._tables)[: TABLES // 3]:
                     del self._tables[old]
-            found = self._tables[shape.key] = NodeTable(shape, self.order, len(self._log))
+            found = self._tables[shape.key] = NodeTable(shape, self.order, len(self._log), self.features.minor >= 36)
         found.follow(self._log)
         return found
 

@@ -120,6 +120,9 @@ class Cycle:
         groups = cache.groups(info)
         if info.affinity or groups:
             parts.append((2, affinity_scores(terms_of(info), groups, cache.matches, chosen)))
+        if self.volumes is not None and "StorageCapacityScoring" in cache.features:
+            nodes = [node for node in cache.order if chosen >> node.index & 1]
+            parts.append((1, grouped([(self.volumes.score(node.name), 1 << node.index) for node in nodes])))
         total = within(table.base.groups, chosen)
         for weight, scores in parts:
             if len(scores) > 1:

@@ -1,4 +1,4 @@
-"""Pod placement with the default profile of kube-scheduler 1.34 (pkg/scheduler/schedule_one.go: schedulePod)."""
+"""Pod placement with the default profile of kube-scheduler (pkg/scheduler/schedule_one.go: schedulePod)."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import NamedTuple
 from kchaos.canonical import encode
 from kchaos.models.api.pods import annotations_of, name, terminating, uid
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.versions import Features
 from kchaos.models.client.informer import Informers
 from kchaos.models.controllers.volumes_decide import SELECTED_NODE
 from kchaos.models.scheduler.cache import Cache
@@ -48,12 +49,12 @@ class Decision(NamedTuple):
 class Engine:
     """Tracks placed pods and chooses nodes for new ones. All randomness comes from ``rng``."""
 
-    def __init__(self, informers: Informers, rng: random.Random) -> None:
+    def __init__(self, informers: Informers, rng: random.Random, features: Features) -> None:
         self.informers = informers
         self._rng = rng
         for resource in WATCHED:
             informers.of(resource)
-        self.cache = Cache(informers)
+        self.cache = Cache(informers, features)
         informers.of("namespaces").add_handler(self.cache.namespace_changed)
         self.pending: dict[str, str] = {}
         """Keys of the pods that were tried and are not placed, by uid; kept by the caller."""
@@ -245,8 +246,9 @@ class Engine:
         reason = not_eligible(
             info, cache.nodes.get(nomination) if nomination else None, refusals.get(nomination) if nomination else None
         )
+        failed = f"{text} {'no new claims to deallocate, ' if cache.features.minor < 37 else ''}preemption:"
         if reason:
-            return Decision(None, "Unschedulable", f"{text} no new claims to deallocate, preemption: {reason}")
+            return Decision(None, "Unschedulable", f"{failed} {reason}")
         nominated = self._nominated_to(cycle)
         pdbs = list(self.informers.of("poddisruptionbudgets").items.values())
         best, preemption_refusals = search(
@@ -255,11 +257,16 @@ class Engine:
         if best is None:
             self._nominated.pop(info.uid, None)
             preemption_text = fit_error_message(total, preemption_refusals.values(), NOT_HELPFUL)
-            return Decision(None, "Unschedulable", f"{text} no new claims to deallocate, preemption: {preemption_text}")
+            return Decision(None, "Unschedulable", f"{failed} {preemption_text}")
         for key, (node, other) in list(self._nominated.items()):
             if node == best.node.name and other.priority < info.priority:
                 del self._nominated[key]
         self._nominated[info.uid] = (best.node.name, info)
+        if cache.features.minor >= 37:
+            text += (
+                f" preemption: found a potential placement for pod on node {best.node.name}, "
+                f"preempting {len(best.victims)} victims"
+            )
         return Decision(None, "Unschedulable", text, best.node.name, tuple(one.pod for one in best.victims))
 
     def _drop_assumptions(self) -> None:

@@ -177,9 +177,10 @@ def refused_resources(shape: Shape, node: NodeInfo) -> Refusal | None:
     return Refusal(tuple(reasons), final) if reasons else None
 
 
-def resource_score(shape: Shape, node: NodeInfo) -> int:
+def resource_score(shape: Shape, node: NodeInfo, by_change: bool = False) -> int:
     """Return the sum of the LeastAllocated and BalancedAllocation scores, each 0 to 100.
 
+    With ``by_change`` (since 1.36), it counts how the pod changes the balance, not the balance that results.
     Source: noderesources/{least_allocated,balanced_allocation}.go.
     """
     cpu, memory = node.allocatable.get("cpu", 0), node.allocatable.get("memory", 0)
@@ -193,9 +194,11 @@ def resource_score(shape: Shape, node: NodeInfo) -> int:
     pod_cpu, pod_memory = shape.requests.get("cpu", 0), shape.requests.get("memory", 0)
     if not pod_cpu and not pod_memory:
         return least
-    deviation = 0.0
-    if cpu and memory:
-        one = min(1.0, (node.requested.get("cpu", 0) + pod_cpu) / cpu)
-        other = min(1.0, (node.requested.get("memory", 0) + pod_memory) / memory)
-        deviation = abs((one - other) / 2)
-    return least + int((1 - deviation) * 100)
+    used_cpu, used_memory = node.requested.get("cpu", 0), node.requested.get("memory", 0)
+    balance = _balance(used_cpu + pod_cpu, cpu, used_memory + pod_memory, memory)
+    return least + (50 + (50 + balance - _balance(used_cpu, cpu, used_memory, memory)) // 2 if by_change else balance)
+
+
+def _balance(used_cpu: int, cpu: int, used_memory: int, memory: int) -> int:
+    deviation = abs((min(1.0, used_cpu / cpu) - min(1.0, used_memory / memory)) / 2) if cpu and memory else 0.0
+    return int((1 - deviation) * 100)

@@ -63,6 +63,7 @@ class NodeTable:
     """One row per node in ``nodes``: refusal or None, resource score, and raw taint and affinity scores."""
 
     __slots__ = (
+        "_by_change",
         "_by_node",
         "affine",
         "base",
@@ -76,7 +77,8 @@ class NodeTable:
         "tolerated",
     )
 
-    def __init__(self, shape: Shape, nodes: list[NodeInfo], position: int) -> None:
+    def __init__(self, shape: Shape, nodes: list[NodeInfo], position: int, by_change: bool = False) -> None:
+        self._by_change = by_change
         self.tests = ShapeTests(shape)
         self.nodes = nodes
         self.position = position
@@ -110,7 +112,7 @@ class NodeTable:
         if refusal is None:
             refusal = self.tests.refused_by_use(self.nodes[i])
             if refusal is None:
-                self.base.set(i, resource_score(self.tests.shape, self.nodes[i]))
+                self.base.set(i, resource_score(self.tests.shape, self.nodes[i], self._by_change))
         if (refusal is None) != (self.refused[i] is None):
             self.fitting ^= 1 << i
         self.refused[i] = refusal

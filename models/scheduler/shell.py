@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Protocol
 
 from kchaos.models.api.errors import ApiError
@@ -77,7 +78,7 @@ class Scheduler:
         self._elector = LeaderElector(
             rt, self.client, IDENTITY, "kube-scheduler", self._lead, died, constants.leader_renew_s
         )
-        self.engine = Engine(self.informers, rt.random("scheduler"))
+        self.engine = Engine(self.informers, rt.random("scheduler"), constants.features)
         self._heap: list[tuple[int, float, int, str]] = []
         self._number = 0
         self._queued: dict[str, None] = {}
@@ -359,12 +360,26 @@ class Scheduler:
 
     async def _bind_with_volumes(self, pod: Obj, node: str, actions: tuple[VolumeAction, ...]) -> None:
         """Request binding of the pod's PVCs, wait for it, then bind the pod (VolumeBinding PreBind)."""
+        await self._nominate(pod, node)
+        if await self._volumes_bound(pod, node, actions):
+            self._bind(pod, node)
+        else:
+            await self._nominate(pod, None)
+            self._unassume(pod)
+
+    async def _nominate(self, pod: Obj, node: str | None) -> None:
+        """Tell others where a pod will go while its binding takes time. As in bindingCycle, a failure stops nothing."""
+        if "NominatedNodeNameForExpectation" in self.engine.cache.features:
+            with suppress(ApiError):
+                patch = {"metadata": {"uid": uid(pod)}, "status": {"nominatedNodeName": node}}
+                await self.api.patch("pods", namespace(pod), name(pod), patch, subresource="status")
+
+    async def _volumes_bound(self, pod: Obj, node: str, actions: tuple[VolumeAction, ...]) -> bool:
         try:
             for action in actions:
                 await self.api.update(action.resource, action.body)
         except ApiError:
-            self._unassume(pod)
-            return
+            return False
         deadline = self.rt.now() + VOLUME_WAIT_S
         claims = self.informers.of("persistentvolumeclaims")
         keys = [action.claim for action in actions]
@@ -372,12 +387,10 @@ class Scheduler:
             await self.rt.sleep(VOLUME_POLL_S, background=True)
             states = [claims.get(key) for key in keys]
             if all(one is not None and get(one, "status", "phase") == "Bound" for one in states):
-                self._bind(pod, node)
-                return
+                return True
             rejected = any(one is not None and not self._selected(one, node) for one in states)
             if rejected or self.rt.now() >= deadline or self._pod_by_uid(uid(pod)) is None:
-                self._unassume(pod)
-                return
+                return False
 
     @staticmethod
     def _selected(claim: Obj, node: str) -> bool:

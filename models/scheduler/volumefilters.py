@@ -204,6 +204,22 @@ class VolumeCheck:
                 best = volume
         return best
 
+    def score(self, node: str) -> int:
+        """Return how many percent of the planned volumes' size would stay unused, as a mean over storage classes.
+
+        Source: volumebinding/scorer.go. Volumes yet to be provisioned do not count: CSIStorageCapacity is not modelled.
+        """
+        classes: dict[str, list[tuple[Obj, Obj]]] = {}
+        for claim, volume in self.plans.get(node, ()):
+            if volume is not None:
+                classes.setdefault(class_of(claim), []).append((claim, volume))
+        used = [
+            100 * sum(exact(requested_size(claim)) for claim, _ in pairs) // size
+            for pairs in classes.values()
+            if (size := sum(exact(size_of(volume)) for _, volume in pairs))
+        ]
+        return int(100.5 - sum(used) / len(used)) if used else 0
+
     def actions(self, node: str) -> tuple[VolumeAction, ...]:
         """Return the writes that bind the pod's claims on a node (BindPodVolumes)."""
         out = []

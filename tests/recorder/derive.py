@@ -23,6 +23,8 @@ from tests.recorder.facts import facts_of
 from tests.recorder.play import read_logs, read_stories
 
 Logs = Sequence[Sequence[Obj]]
+REWORDED = {"1.37": {"no new claims to deallocate, ": ""}}
+"""Words that differ in many stories. Without an entry here, each fact that has them is kept whole."""
 _HASHES = {"ReplicaSet": "pod-template-hash", "ControllerRevision": "controller.kubernetes.io/hash"}
 
 
@@ -54,7 +56,7 @@ def _verdicts(story: Obj, logs: Logs) -> Callable[[Obj, tuple[str, ...]], list[b
     return verdicts
 
 
-def _timeline_patch(story: Obj, before: Logs, after: Logs) -> Obj:
+def timeline_patch(story: Obj, before: Logs, after: Logs) -> Obj:
     facts, new = keyed(story), keyed({"facts": facts_of(story, after)})
     held, holds = _verdicts(story, before), _verdicts(story, after)
     changed = [path for path in _paths(facts) if not any(holds(facts, path)) and all(held(facts, path))]
@@ -84,10 +86,13 @@ def _placement_patch(story: Obj, after: Logs) -> Obj:
     for pod, *lines in zip(story["pods"], *after, strict=True):
         if all(fact.holds for line in lines for fact in judge({"pods": [pod]}, [line])):
             continue
-        if nodes := sorted({line["node"] for line in lines if "node" in line}):
+        if nodes := sorted({node for line in lines if "node" in line for node in line.get("seen", [line["node"]])}):
             expect = {"nodes": nodes} if len(nodes) == 1 else {"scheduled": True, "seen": nodes}
         else:
-            expect = {key: lines[0][key] for key in pod["expect"] if all(one[key] == lines[0][key] for one in lines)}
+            keys = list(pod["expect"]) if "reason" in pod["expect"] else ["reason", "message"]
+            if lines[0]["nominated"] and "nominated" not in keys:  # a tie, and the message may name the node
+                keys.remove("message")
+            expect = {key: lines[0][key] for key in keys if all(line[key] == lines[0][key] for line in lines)}
         patch[lines[0]["pod"]] = {"expect": expect}
     return patch
 
@@ -98,7 +103,7 @@ def main() -> None:
     parser.add_argument("logs", type=Path)
     parser.add_argument("stories", nargs="+")
     given = parser.parse_args()
-    texts: dict[str, str] = {}
+    texts = dict(REWORDED.get(given.version, {}))
     patches = {}
     for path, story in read_stories(given.stories).items():
         logs, before = (read_logs(given.logs, version, story) for version in (given.version, "1.34"))
@@ -108,11 +113,11 @@ def main() -> None:
             story = {**story, "recordings": len(logs), "facts": facts_of(story, logs)}
             path.write_text(json.dumps(story, separators=(",", ":")) + "\n")
         elif "pods" in story:
-            patches[story["story"]] = _placement_patch(story, logs)
+            patches[story["story"]] = _placement_patch(renamed(story, texts), logs)
         else:
             texts |= hashes(story, logs[0])
             before = [renamed({"lines": log}, texts)["lines"] for log in before]
-            patches[story["story"]] = _timeline_patch(renamed(story, texts), before, logs)
+            patches[story["story"]] = timeline_patch(renamed(story, texts), before, logs)
     if patches:
         lines = ",\n".join(f"{json.dumps(name)}: {json.dumps(patch)}" for name, patch in patches.items() if patch)
         target = Path(__file__).parents[2] / "models" / "conform" / f"differences-{given.version}.json"

@@ -53,7 +53,6 @@ def facts_of(story: Obj, logs: Sequence[Sequence[Obj]]) -> Obj:
         "writes": {
             text: _range(text, [run.writes[text] for run in runs])
             for text in sorted(runs[0].writes)
-            if not text.startswith("ttl-controller")  # it reacts to the number of all stories' nodes
         },
         "events": {role: events for role in roles if (events := _events([run.events.get(role, []) for run in runs]))},
     }

@@ -9,7 +9,7 @@ import socket
 import ssl
 import subprocess
 import tempfile
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +19,7 @@ import aiohttp
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.resources import BY_PLURAL
+from kchaos.models.api.tree import Obj
 
 TOOLS = Path(__file__).parents[2] / ".tools"
 URL = "https://127.0.0.1:6443"
@@ -37,6 +38,8 @@ _AUDIT = {
         {"level": "Metadata", "verbs": ["create", "update", "patch", "delete", "deletecollection"]},
     ],
 }
+Keep = Callable[[Obj, int, list[Obj]], None]
+"""Takes a story, the number of a round, and its log."""
 
 
 def path_of(plural: str, space: str = "", *rest: str) -> str:
@@ -85,7 +88,10 @@ class Plane:
 
 @asynccontextmanager
 async def real_plane(version: str, scheduler_only: bool) -> AsyncIterator[Plane]:
-    """Run a control plane. With ``scheduler_only``, it has no controller but that of persistent volumes."""
+    """Run a control plane. With ``scheduler_only``, it has no controller but that of persistent volumes.
+
+    The TTL controller is off: it would patch all nodes whenever the stories together pass 100 of them.
+    """
     assert [name for _, name in socket.if_nameindex()] == ["lo"], "the recorder needs a network of its own"
     async with AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kchaos-recorder-")))
@@ -130,7 +136,7 @@ async def real_plane(version: str, scheduler_only: bool) -> AsyncIterator[Plane]
         start(
             programs / "kube-controller-manager",
             "--kubeconfig=manager.json",
-            f"--controllers={'persistentvolume-binder,root-ca-cert-publisher' if scheduler_only else '*'}",
+            f"--controllers={'persistentvolume-binder,root-ca-cert-publisher' if scheduler_only else '*,-ttl'}",
             "--use-service-account-credentials",
             "--service-account-private-key-file=server.key",
             "--root-ca-file=server.crt",

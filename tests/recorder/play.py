@@ -30,20 +30,21 @@ def read_logs(folder: Path, version: str, story: Obj) -> list[list[Obj]]:
 
 async def _play(version: str, folder: Path, stories: list[Obj], rounds: int, at_once: int) -> None:
     folder.mkdir(parents=True, exist_ok=True)
-    done = {story["story"]: len(list(folder.glob(f"{story['story']}.*.jsonl"))) for story in stories}
-    for scheduler_only in (False, True):
-        chosen = [story for story in stories if ("pods" in story) == scheduler_only]
-        chosen.sort(key=lambda story: -story.get("until_s", 0))
-        wanted = [(story, round_) for round_ in range(rounds) for story in chosen if round_ >= done[story["story"]]]
-        if not wanted:
-            continue
-        async with real_plane(version, scheduler_only) as plane:
-            if scheduler_only:
-                logs = await record_placements(plane, [story for story, _ in wanted])
-            else:
-                logs = await record_timelines(plane, wanted, at_once)
-        for (story, round_), log in zip(wanted, logs, strict=True):
-            (folder / f"{story['story']}.{round_}.jsonl").write_text("".join(json.dumps(line) + "\n" for line in log))
+
+    def file_of(story: Obj, round_: int) -> Path:
+        return folder / f"{story['story']}.{round_}.jsonl"
+
+    def keep(story: Obj, round_: int, log: list[Obj]) -> None:
+        file_of(story, round_).write_text("".join(json.dumps(line) + "\n" for line in log))
+
+    stories.sort(key=lambda story: -story.get("until_s", 0))
+    missing = [(story, round_) for round_ in range(rounds) for story in stories if not file_of(story, round_).exists()]
+    if timelines := [(story, round_) for story, round_ in missing if "steps" in story]:
+        async with real_plane(version, scheduler_only=False) as plane:
+            await record_timelines(plane, timelines, keep, at_once)
+    if placements := [(story, round_) for story, round_ in missing if "pods" in story]:
+        async with real_plane(version, scheduler_only=True) as plane:
+            await record_placements(plane, placements, keep)
 
 
 def main() -> None:

@@ -32,7 +32,7 @@ from kchaos.models.conform.player import Player
 from kchaos.models.conform.usage import WINDOW_S
 from kchaos.real.runtime import RealWorld
 from kchaos.runtime import Runtime
-from tests.recorder.plane import Plane, path_of
+from tests.recorder.plane import Keep, Plane, path_of
 
 OWNERS = ("horizontalpodautoscalers", "cronjobs", "jobs", "deployments", "replicasets", "replicationcontrollers")
 REMOVED = (*OWNERS, "statefulsets", "daemonsets", "pods", "persistentvolumes", "clusterroles", "nodes")
@@ -91,6 +91,8 @@ class Recording(Player):
         await asyncio.sleep(-self._now())
         self._start_steps()
         await asyncio.sleep(self._story["until_s"])
+        for process in reversed([*self._world.processes.values()]):  # the server last, or it would refuse requests
+            await process.stop()
         await self._world.close()
         changes = sorted(self._changes, key=lambda line: int(line["object"]["metadata"]["resourceVersion"]))
         seen_s = float("inf")
@@ -215,8 +217,8 @@ def _pinned(obj: Obj) -> Obj:
     return put(obj, NAMESPACE, "metadata", "labels", PIN) if obj["kind"] == "Node" else obj
 
 
-async def record_timelines(plane: Plane, stories: Sequence[tuple[Obj, int]], at_once: int) -> list[list[Obj]]:
-    """Return the log of each story and round. Rounds differ in their phase to the controllers' periods."""
+async def record_timelines(plane: Plane, stories: Sequence[tuple[Obj, int]], keep: Keep, at_once: int) -> None:
+    """Keep a log of each story and round. Rounds differ in their phase to the controllers' periods."""
     recordings: dict[str, Recording] = {}
     places, starting = asyncio.Semaphore(at_once), asyncio.Lock()
 
@@ -225,28 +227,24 @@ async def record_timelines(plane: Plane, stories: Sequence[tuple[Obj, int]], at_
             if found := _SUFFIX.search(line):
                 recordings[found[0]].changed(plural, json.loads(line.replace(found[0], "")))
 
-    async def play(suffix: str, story: Obj, round_: int) -> list[Obj]:
+    async def play(suffix: str, story: Obj, round_: int) -> None:
         async with places:
             async with starting:  # most stories are busiest at their start
                 await asyncio.sleep(0.7)
-            recordings[suffix] = Recording(plane, story, suffix)
-            return await recordings[suffix].play(round_, (round_ + len(story["story"])) % 5)
+            recording = recordings[suffix] = Recording(plane, story, suffix)
+            log = await recording.play(round_, (round_ + len(story["story"])) % 5)
+        audited = (plane.folder / "audit.jsonl").read_text().split("\n")[:-1]
+        keep(story, round_, log + [recording.write_of(json.loads(line)) for line in audited if suffix in line])
 
     async with _metrics_api(plane, recordings), asyncio.TaskGroup() as tasks:
         watches = [tasks.create_task(follow(plural)) for plural in WATCHED]
         await asyncio.sleep(10)  # controllers start one after the other
-        plays = {
-            suffix: tasks.create_task(play(suffix, *one))
-            for number, one in enumerate(stories)
-            for suffix in [f"-run{number:05}"]
-        }
-        await asyncio.wait(plays.values())
+        plays = (play(f"-run{number:05}", *one) for number, one in enumerate(stories))
+        errors = await asyncio.gather(*plays, return_exceptions=True)
         for watch in watches:
             watch.cancel()
-    for line in (plane.folder / "audit.jsonl").read_text().split("\n")[:-1]:
-        if found := _SUFFIX.search(line):
-            plays[found[0]].result().append(recordings[found[0]].write_of(json.loads(line)))
-    return [task.result() for task in plays.values()]
+    if any(errors):
+        raise BaseExceptionGroup("some stories have no log; play them again", [error for error in errors if error])
 
 
 @asynccontextmanager

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from kchaos.models.api.versions import Features
 from kchaos.models.scheduler.engine import Decision, Engine
 
 Obj = dict[str, Any]
@@ -38,9 +39,9 @@ class FakeInformers:
 
 
 class Lab:
-    def __init__(self, seed: int = 0) -> None:
+    def __init__(self, seed: int = 0, version: str = "1.34") -> None:
         self.lists = FakeInformers()
-        self.engine = Engine(self.lists, random.Random(seed))  # type: ignore[arg-type]
+        self.engine = Engine(self.lists, random.Random(seed), Features(version))  # type: ignore[arg-type]
         self._number = 0
 
     def put(self, resource: str, obj: Obj) -> Obj:
