@@ -13,6 +13,7 @@ import sys
 import time
 import uuid
 from collections import Counter
+from collections.abc import Iterable
 from functools import cache
 from importlib.metadata import version
 from importlib.util import find_spec
@@ -75,6 +76,12 @@ def tool(name: str) -> str | None:
         return _mounts()
     if name == "netns":
         return _networks()
+    if name == "root":  # with the right to make namespaces
+        return _mounts()
+    if name == "cgroup-v1":
+        return name if os.access("/sys/fs/cgroup/memory/cgroup.procs", os.W_OK) else None
+    if name.startswith("real-cluster/"):
+        return str(own) if (own := TOOLS.parent / name).exists() else None
     if name.startswith("1."):  # such as 1.37/kubelet
         return str(own) if (own := KUBERNETES / name).exists() else None
     if name == "toxiproxy":
@@ -83,17 +90,19 @@ def tool(name: str) -> str | None:
     return str(own) if own.exists() else shutil.which(name)
 
 
-def _missing(mark: pytest.Mark) -> list[str]:
+def missing(needed: Iterable[str]) -> list[str]:
     """Return the tools of a ``needs`` mark that are not installed."""
-    names = [name for name in mark.args if tool(name) is None]
+    names = [name for name in needed if tool(name) is None]
     return [f"{name} (make tools {how})" if (how := _on_request(name)) else name for name in names]
 
 
 def _on_request(name: str) -> str:
     if name in ON_REQUEST:
         return f"ALSO={name}"
-    if name.startswith("1.37/"):
+    if name.startswith(("1.37/", "real-cluster/containerd-2")):
         return "ALSO=kubernetes-1.37"
+    if name == "real-cluster/coredns":
+        return "ALSO=coredns"
     if name.startswith(("dask-kubernetes-", "kuberay-")):
         return "ALSO=operators"
     return f"ETCD={name.removeprefix('etcd-')}" if name.startswith("etcd-") and name.count(".") == 2 else ""
@@ -161,16 +170,16 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         for mark in list(item.iter_markers("needs")):
             if any(name.startswith(SLOW_TOOLS) for name in mark.args):
                 item.add_marker("slow")
-            missing = _missing(mark)
-            if missing and os.environ.get("KCHAOS_REQUIRE") != "all":
-                item.add_marker(pytest.mark.skip(reason=PREFIX + ", ".join(missing)))
+            lacking = missing(mark.args)
+            if lacking and os.environ.get("KCHAOS_REQUIRE") != "all":
+                item.add_marker(pytest.mark.skip(reason=PREFIX + ", ".join(lacking)))
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Fail for a missing tool before any fixture tries to use it."""
     for mark in item.iter_markers("needs"):
-        if missing := _missing(mark):
-            pytest.fail(PREFIX + ", ".join(missing) + " (KCHAOS_REQUIRE=all)")
+        if lacking := missing(mark.args):
+            pytest.fail(PREFIX + ", ".join(lacking) + " (KCHAOS_REQUIRE=all)")
 
 
 @pytest.fixture(autouse=True)

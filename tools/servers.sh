@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.6|etcd-X.Y.Z|etcdutl-X.Y.Z|toxiproxy|kube-apiserver|kubernetes-1.37|helm-3|helm-4`.
+# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.6|etcd-X.Y.Z|etcdutl-X.Y.Z|toxiproxy|kube-apiserver|kubernetes-1.X|coredns|helm-3|helm-4`.
 # Says what it lacks, and exits 1, where it can't. Versions of etcd lie side by side; plain etcd is etcd-3.6.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -79,6 +79,11 @@ case "$1" in
     ;;
   kubernetes-1.*)
     bash tools/kubernetes.sh "${1#*-}" kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubectl
+    bash tools/real_cluster.sh node
+    [ "$1" = kubernetes-1.34 ] || bash tools/real_cluster.sh containerd-2
+    ;;
+  coredns)
+    bash tools/real_cluster.sh coredns
     ;;
   helm-3 | helm-4) # side by side, because they apply a change in different ways
     command -v micromamba >/dev/null || lacks "$1 (needs micromamba)"

@@ -1,0 +1,61 @@
+"""Plays a situation in kchaos."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from contextlib import closing
+from pathlib import Path
+
+from kchaos.errors import InvalidScenario
+from kchaos.history.record import Mark, Write
+from kchaos.testing.cluster import Refused, SimulatedCluster
+from kchaos.testing.files import Files
+from tests.real_cluster.files import NODES
+from tests.real_cluster.situations import NODE, Round, Situation, Verdicts, verdicts
+
+NOT_DEPLOYED = ("KC250", "KC251", "KC252")
+
+
+def play(round_: Round, situation: Situation, folder: Path) -> Verdicts:
+    settings = {"version": 1, "kubernetes": round_.kubernetes, "defaults": {"image_pull_s": 0, **situation.assume}}
+    (folder / "kchaos.yaml").write_text(json.dumps(settings), encoding="utf-8")
+    if situation.do.startswith("helm"):
+        return _upgrade(situation, folder)
+    fault, workload = round_.fault or situation.do, f"{situation.kind}/default/web"
+    with closing(SimulatedCluster(Files(folder, folder), {})) as cluster:
+        cluster.configure(config="kchaos.yaml")
+        try:  # `deploy` sends requests to the Service, but returns only when all has started and Jobs have ended
+            (cluster.deploy if fault and situation.kind != "Job" else cluster.apply)(situation.text())
+        except (Refused, InvalidScenario) as error:
+            return {"accepted": False, "why": str(error)}
+        before, since = [], 0
+        if fault:
+            cluster.eventually(lambda: cluster.ready(workload) == situation.replicas)
+            before, since = cluster.pods(workload), len(cluster.history.entries)
+            assert not round_.fault or NODE in [pod["spec"]["nodeName"] for pod in before]
+            cluster.inject(fault, NODES[NODE] if fault.startswith("zone") else NODE if round_.fault else workload)
+        cluster.advance(round_.for_s)
+        if round_.after_s:
+            cluster.heal()
+            cluster.advance(round_.after_s)
+        entries, job, end_s = cluster.history.entries[since:], cluster.get("Job/default/web"), cluster.now
+        changes = [(entry.type, entry.obj) for entry in entries if isinstance(entry, Write) and entry.resource == "pods"]
+        cluster.heal()  # lost requests are recorded when the loss ends
+        cluster.settle()
+        traffic = [
+            entry.data for entry in cluster.history.entries[since:] if isinstance(entry, Mark) and entry.what == "traffic"
+        ]
+        lost = sum(sum(mark["lost"].values()) * (min(mark["end"], end_s) - min(mark["start"], end_s)) for mark in traffic)
+        return verdicts(before, changes, lost, job)
+
+
+def _upgrade(situation: Situation, folder: Path) -> Verdicts:
+    old, new = situation.write_charts(folder)
+    command = [sys.executable, "-m", "kchaos", "run", new, "--from", old, "--deployer=helm4", *situation.do.split()[1:]]
+    command += ["--config=kchaos.yaml", "--nodes=3", "--faults=none", "--corpus=none", "--json", "-ojson", "-j1"]
+    done = subprocess.run(command, cwd=folder, capture_output=True, encoding="utf-8", check=False)
+    assert done.returncode in (0, 1), done.stderr
+    found = [part for finding in json.loads(done.stdout)["findings"] for part in (finding, *finding["consequences"])]
+    return {"deployed": not any(part["id"] in NOT_DEPLOYED and part["severity"] == "error" for part in found)}
