@@ -38,8 +38,8 @@ from kchaos.models.manifests.notes import Note
 
 def prepare(request: RunRequest, listener: Listener | None = None, even_empty: bool = False) -> Prepared:
     """Load and boot the input. Raises InvalidScenario if nothing can be run; then its ``notes`` say why."""
-    loaded = load(request.texts, request.namespace, request.kubernetes, request.settings.custom_resources)
-    context = load(request.context, request.namespace, request.kubernetes, stand_ins=loaded.stand_ins)
+    loaded = load(request.texts, request.namespace, request.features, request.settings.custom_resources)
+    context = load(request.context, request.namespace, request.features, stand_ins=loaded.stand_ins)
     if not (loaded.manifests or loaded.custom or even_empty):
         raise NothingToRun(loaded.notes, [text.name for text in request.texts])
     prepared = assemble(request, loaded, context, listener)

@@ -214,7 +214,7 @@ class Lab:
         """Return the loader's notes on the edited texts: a fix must not introduce warnings."""
         customs = self.question.settings.custom_resources
         return load(
-            draft.written(self.question.texts), self.question.namespace, self.question.kubernetes, customs
+            draft.written(self.question.texts), self.question.namespace, self.question.features, customs
         ).notes
 
     def attempt(self, draft: Draft, prepared: Prepared, done: CampaignRun) -> Attempt:

@@ -84,7 +84,7 @@ def load_objects(
 ) -> list[Obj]:
     """Return the objects in paths, YAML texts and dicts. Raises InvalidScenario if one is invalid or none is given."""
     texts = texts_of(files, what, namespace, "cluster.apply()")
-    loaded = load(texts, namespace, _features(setup, files).version, stand_ins=stand_ins)
+    loaded = load(texts, namespace, _features(setup, files), stand_ins=stand_ins)
     for note in loaded.notes:
         if note.level == "error":
             raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)

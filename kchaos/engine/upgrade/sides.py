@@ -30,7 +30,7 @@ class Rendered(NamedTuple):
 def loaded_with(request: RunRequest, texts: Sequence[Text], stand_ins: StandIns, all_hooks: bool = True) -> Loaded:
     """Load one side. Equal values of Secrets get equal stand-ins on all sides."""
     customs = request.settings.custom_resources
-    return load(texts, request.namespace, request.kubernetes, customs, stand_ins=stand_ins, all_hooks=all_hooks)
+    return load(texts, request.namespace, request.features, customs, stand_ins=stand_ins, all_hooks=all_hooks)
 
 
 def with_hooks(request: RunRequest, texts: Sequence[Text], loaded: Loaded) -> Loaded:
@@ -60,7 +60,7 @@ def as_upgrade(
     def installed() -> Sequence[Obj]:
         tables = booted.image.store.tables if booted is not None else {}
         stored = {object_id(obj): obj for name in _FILLED_IN for obj in tables.get(name, {}).values()}
-        manifests = load(old, request.namespace, request.kubernetes, redacted=False).manifests
+        manifests = load(old, request.namespace, request.features, redacted=False).manifests
         return list(({one.id: one.obj for one in manifests} | stored).values())
 
     def rendered(render: Callable[[Upgrading], list[Text]]) -> Loaded:

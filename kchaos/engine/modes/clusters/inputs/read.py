@@ -79,8 +79,8 @@ def spread_of(request: RunRequest, clusters: Clusters, redacted: bool = True) ->
     settings = request.settings
     # The clusters file may lie among the manifests.
     texts = [one for one in request.texts if hashlib.sha256(one.data).hexdigest() != clusters.sha256]
-    loaded = load(texts, request.namespace, request.kubernetes, settings.custom_resources, redacted)
-    context = load(request.context, request.namespace, request.kubernetes, {}, redacted, loaded.stand_ins)
+    loaded = load(texts, request.namespace, request.features, settings.custom_resources, redacted)
+    context = load(request.context, request.namespace, request.features, {}, redacted, loaded.stand_ins)
     refuse_too_many([*loaded.manifests, *context.manifests])
     files = policy_files(loaded, request.namespace, redacted)
     objects = [one.obj for one in (*files.templates.manifests, *files.templates.custom)]
