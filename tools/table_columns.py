@@ -1,8 +1,9 @@
-"""Generates models/tables/columns.json: the table columns of each built-in kind, as a real API server sends them.
+"""Generates models/tables/columns.json.gz: the table columns of each built-in kind, as a real API server sends them.
 
-    python tools/table_columns.py KUBECONFIG
+    python tools/table_columns.py OLDEST NEWEST
 
-The server needs the feature gate MutatingAdmissionPolicy.
+These are the kubeconfigs of servers of the oldest and the newest version. The first needs
+the feature gate MutatingAdmissionPolicy.
 This needs kubectl on the PATH, and creates and deletes a ReplicationController without replicas in ``default``.
 """
 
@@ -13,12 +14,14 @@ import json
 import re
 import subprocess
 import urllib.request
-from pathlib import Path
 from typing import Any
 
+from api_facts import write
+
+from kchaos.models.api.by_version import NEWEST, OLDEST
+from kchaos.models.api.versions import Features
 from kchaos.models.openapi.builtin import builtin_kinds, gated_kinds
 
-OUT = Path(__file__).resolve().parent.parent / "models" / "tables" / "columns.json"
 CONTROLLERS = "/api/v1/namespaces/default/replicationcontrollers"
 SCALED = {
     "metadata": {"generateName": "table-columns-"},
@@ -37,9 +40,9 @@ def ask(url: str, method: str = "GET", body: Any = None) -> Any:
         return json.load(response)
 
 
-def columns(server: str) -> dict[str, Any]:
+def columns(server: str, minor: int) -> dict[str, Any]:
     out = {}
-    for kind in (*builtin_kinds(), *gated_kinds()):
+    for kind in (*builtin_kinds(Features(f"1.{minor}")), *(gated_kinds() if minor == OLDEST else ())):
         if "list" in kind.verbs:
             prefix = "apis" if kind.resource.group else "api"
             table = ask(f"{server}/{prefix}/{kind.api_version}/{kind.resource.plural}?limit=1")
@@ -52,20 +55,23 @@ def columns(server: str) -> dict[str, Any]:
     return out
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("kubeconfig")
-    command = ["kubectl", "--kubeconfig", parser.parse_args().kubeconfig, "proxy", "--port=0"]
+def recorded(kubeconfig: str, minor: int) -> dict[str, Any]:
+    command = ["kubectl", "--kubeconfig", kubeconfig, "proxy", "--port=0"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as proxy:
         try:
             address = re.search(r"127\.0\.0\.1:\d+", proxy.stdout.readline() if proxy.stdout else "")
             if address is None:
                 raise SystemExit("kubectl proxy did not start")
-            found = columns(f"http://{address[0]}")
+            return columns(f"http://{address[0]}", minor)
         finally:
             proxy.terminate()
-    lines = (f"{json.dumps(kind)}: {json.dumps(found[kind])}" for kind in sorted(found))
-    OUT.write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("kubeconfigs", nargs=2)
+    oldest, newest = parser.parse_args().kubeconfigs
+    write("tables/columns.json.gz", {OLDEST: recorded(oldest, OLDEST), NEWEST: recorded(newest, NEWEST)})
 
 
 if __name__ == "__main__":

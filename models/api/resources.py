@@ -1,6 +1,6 @@
 """The kinds that the API server serves, and the API versions that have been removed.
 
-Sources: the API discovery of a 1.34 server; https://kubernetes.io/docs/reference/using-api/deprecation-guide/.
+Sources: the API discovery of a server; https://kubernetes.io/docs/reference/using-api/deprecation-guide/.
 """
 
 from __future__ import annotations
@@ -125,12 +125,12 @@ RESOURCES: tuple[Resource, ...] = tuple(
 BY_PLURAL: Mapping[str, Resource] = {one.plural: one for one in RESOURCES}
 _BY_KIND: Mapping[tuple[str, str], Resource] = {(one.group, one.kind): one for one in RESOURCES}
 _KIND_ALONE: Mapping[str, Resource] = {one.kind: one for one in reversed(RESOURCES)}
-ALSO_SERVED: frozenset[str] = frozenset({"autoscaling/v1", "events.k8s.io/v1"})
-"""Additional API versions under which 1.34 serves the listed kinds."""
+ALSO_SERVED: frozenset[str] = frozenset({"autoscaling/v1", "events.k8s.io/v1", f"{_ADMISSION}/v1"})
+"""Additional API versions under which a modelled version serves the listed kinds."""
 
 
 def by_kind(api_version: str | None, kind: str) -> Resource | None:
-    """Return the kind that 1.34 serves under ``api_version``; with None, whichever group has that kind."""
+    """Return the kind that is served under ``api_version``; with None, whichever group has that kind."""
     if api_version is None:
         return _KIND_ALONE.get(kind)
     group, _, version = api_version.rpartition("/")

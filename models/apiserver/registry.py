@@ -31,6 +31,7 @@ from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.validation import status_error, validate_create, validate_update
 from kchaos.models.api.validation.objects import STATED_VOLUME
 from kchaos.models.apiserver import admission, chain
+from kchaos.models.apiserver.binding import on_its_node
 from kchaos.models.apiserver.cluster_ips_and_node_ports import SimulatedAllocator, without_unused
 from kchaos.models.apiserver.deletion import can_be_removed, mark_deleted
 from kchaos.models.apiserver.eviction import charge_budget
@@ -156,6 +157,8 @@ class Registry:
         name = meta.get("name", "")
         write = admission.Proposal(self._store, request, resource, None)
         obj = chain.mutate_new(write, obj)
+        if resource.plural == "pods" and obj["spec"].get("nodeName"):
+            obj = on_its_node(obj, self._store, self._security.features)
         for policies in self._security.policies:
             again = partial(chain.mutate_new, write)
             if (changed := policies.mutate(self._store, self._security, request, obj, None, again)) is not obj:
@@ -167,7 +170,7 @@ class Registry:
         if resource.group == RBAC:
             self._security.confirm(request, obj, None)
         stated = resource.plural == "persistentvolumes" and request.identity.user == USER.user
-        if errors := validate_create(obj, STATED_VOLUME if stated else None):
+        if errors := validate_create(obj, STATED_VOLUME if stated else None, self._security.features):
             raise ApiError.from_status(status_error(resource, name, errors))
         if resource.plural == "services":
             obj = self._allocated(request, obj, None)
@@ -243,7 +246,7 @@ class Registry:
                 new = prepare_update(resource, new, old, request.subresource)
             if resource.plural == "services" and new["spec"] != old["spec"]:
                 new = self._allocated(request, new, old)
-            if errors := validate_update(new, old):
+            if errors := validate_update(new, old, self._security.features):
                 raise ApiError.from_status(status_error(resource, request.name, errors))
         chain.check_changed(write, new)
         self._check_policies(request, new, old)
@@ -291,7 +294,7 @@ class Registry:
         if requested_rv and requested_rv != old["metadata"]["resourceVersion"]:
             raise conflict(resource.group, resource.plural, request.name)
         changed = prepare_update(resource, put(old, replicas, "spec", "replicas"), old, "")
-        if errors := validate_update(changed, old):
+        if errors := validate_update(changed, old, self._security.features):
             raise ApiError.from_status(status_error(resource, request.name, errors))
         return scale_of(resource, self._write(resource, request, changed, old))
 
@@ -376,6 +379,7 @@ class Registry:
         kept = [c for c in get(pod, "status", "conditions", default=()) if c["type"] != "PodScheduled"]
         status = {**pod["status"], "conditions": [*kept, _scheduled(stamp(self._rt.wall()))]}
         bound = {**pod, "spec": {**pod["spec"], "nodeName": node}, "status": status}
+        bound = on_its_node(bound, self._store, self._security.features)
         self._store.put("pods", self._key(resource, request), bound, request.identity.actor)
         return dict(_DONE)
 

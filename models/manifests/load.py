@@ -6,18 +6,17 @@ The caller reads the files. Unusable input is skipped with a note that says wher
 from __future__ import annotations
 
 import re
-import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
-from kchaos.hints import closest
 from kchaos.models.api.decode import without_null_items
 from kchaos.models.api.decode_quantities import invalid_quantities
-from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
+from kchaos.models.api.resources import RESOURCES, by_kind
 from kchaos.models.api.schema import QUOTE_IT, schema_errors
 from kchaos.models.api.tree import Obj, as_mapping, drop, get, put
 from kchaos.models.api.versions import DEFAULT, Features
+from kchaos.models.manifests.by_version import Lacking, dropped_fields, unknown_fields, unknown_kind, unserved
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import is_custom, is_namespaced
 from kchaos.models.manifests.deployers import RENDER_IT, with_pods
@@ -331,16 +330,9 @@ class _Loader:
         label = f"{kind} {get(obj, 'metadata', 'name', default='') or '(no name)'}"
         if kind == "PodDisruptionBudget" and isinstance(meta, dict) and not is_custom(api_version, kind):
             self._budgets.append(with_namespace(obj, self._space or meta.get("namespace") or self._home))
-        gone = REMOVED.get((api_version, kind))
         resource = by_kind(api_version, kind)
-        if resource is None and gone is not None:
-            since, instead, also = gone
-            hint = f"write apiVersion: {instead}" + (f"; {also}" if also else "") if instead else also
-            summary = (
-                f"{label} uses {api_version}, which Kubernetes {since} removed: {self._features.version} refuses it, "
-                f"and the application runs without it"
-            )
-            self._note("KC303", "error", file, line_of(node, "apiVersion"), summary, hint, self._ident(obj))
+        if refused := unserved(obj, label, self._features):
+            self._lacking(refused, file, node, obj)
             return
         if resource is None:
             self._unknown_kind(file, line, obj, node)
@@ -375,7 +367,7 @@ class _Loader:
             return
         for one in reversed(found):  # all of them unknown fields
             obj = without_field(obj, one.path)
-        obj = without_values_in_keys(without_null_items(obj))
+        obj = self._of_version(without_values_in_keys(without_null_items(obj)), label, file, node)
         hook, by = hook_of(obj), self._source.deployed
         if not self.all_hooks and (why := why_left_out(obj, by.tool if by else "")):
             if kind == "Job" and "upgrade" in hook and isinstance(meta, dict):
@@ -398,6 +390,19 @@ class _Loader:
         for rule, level, path, summary, hint in wrong_values(obj, label, text.isascii()):
             self._note(rule, level, file, line_of(node, path), summary, hint, self._ident(obj))
         self._add(self._manifest(obj, file, line, node, hook))
+
+    def _of_version(self, obj: Obj, label: str, file: str, node: Any) -> Obj:
+        """Return an object without the fields that the version does not know. The API server drops the gated ones."""
+        for lacking in list(unknown_fields(obj, self._features)):
+            self._lacking(lacking, file, node, obj)
+            obj = without_field(obj, lacking.path)
+        for lacking in dropped_fields(obj, label, self._features):
+            self._lacking(lacking, file, node, obj)
+        return obj
+
+    def _lacking(self, lacking: Lacking, file: str, node: Any, obj: Obj) -> None:
+        rule, level, path, message, hint = lacking
+        self._note(rule, level, file, line_of(node, path), message, hint, self._ident(obj))
 
     def _manifest(self, obj: Obj, file: str, line: int, node: Any, hook: str = "") -> Manifest:
         obj = redact(obj, self._stand_ins) if self._stand_ins else obj
@@ -427,16 +432,7 @@ class _Loader:
                 obj = with_namespace(obj, self._home)
             self.custom.append(self._manifest(obj, file, line, node))
             return
-        known = by_kind(None, kind)
-        if known is not None:
-            hint = f"write apiVersion: {known.api_version}"
-        else:
-            kinds = {one.kind.lower(): one.kind for one in RESOURCES}
-            near = closest(unicodedata.normalize("NFKC", kind).lower(), kinds, cutoff=0.7)
-            hint = f"did you mean {kinds[near]}?" if near else "`kubectl api-resources` lists what exists"
-        at = line_of(node, "kind" if known is None else "apiVersion")
-        summary = f"{api_version} has no kind {kind}: the API server refuses it"
-        self._note("KC303", "error", file, at, summary, hint, self._ident(obj))
+        self._lacking(unknown_kind(obj), file, node, obj)
 
     def _report_custom(self, podless: Mapping[str, Sequence[Manifest]]) -> None:
         """Report custom resources that do not affect the verdict, in one note per reason: there may be hundreds."""

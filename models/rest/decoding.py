@@ -5,6 +5,7 @@ Sources: apiserver/pkg/endpoints/handlers/{create,update,rest}.go, apimachinery/
 
 from __future__ import annotations
 
+import json
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from kchaos.models.api.errors import ApiError, bad_request
@@ -101,7 +102,7 @@ def decode(call: Call, tree: Any, raw: str = "") -> tuple[Obj, list[str]]:
     if stated == expected:
         return decode_typed(*expected, tree, minor=call.features.minor)
     if not _is_registered(stated) or _scheme(stated) != _scheme(expected):
-        raise DecodeError(not_registered(*stated))
+        raise DecodeError(not_registered(*stated, call.features.minor))
     if stated.internal != expected.internal and (stated.group, stated.kind) != ("extensions", expected.kind):
         if definition_name(*stated) is not None and not stated.kind.endswith("List"):
             decode_typed(*stated, tree)
@@ -131,6 +132,27 @@ def duplicate_errors(call: Call) -> list[str]:
 def unknown_errors(paths: list[str]) -> list[str]:
     """Return what strict decoding says about unknown fields."""
     return [f"unknown field {quote(path)}" for path in paths[:MAX_STRICT_ERRORS]]
+
+
+def _in_document_order(errors: list[str], raw: bytes) -> list[str]:
+    """Return the errors of strict decoding as Go meets them in a JSON text. Those of other formats stay as they are."""
+    met: dict[str, int] = {}
+
+    def walk(value: Any, path: str) -> None:
+        for index, item in enumerate(value) if isinstance(value, list) else ():
+            walk(item, f"{path}[{index}]")
+        seen = set()
+        for key, member in value if isinstance(value, tuple) else ():
+            below = f"{path}.{key}" if path else key
+            met.setdefault(f"{'duplicate' if key in seen else 'unknown'} field {quote(below)}", len(met))
+            seen.add(key)
+            walk(member, below)
+
+    try:
+        walk(json.loads(raw, object_pairs_hook=tuple), "")
+    except (ValueError, RecursionError):
+        return errors
+    return sorted(errors, key=lambda error: met.get(error, -1))
 
 
 def check_strictly(call: Call, errors: list[str]) -> None:
@@ -163,7 +185,8 @@ def _typed(call: Call, body: Any, expected: Type) -> Obj:
     try:
         obj, unknown = decode(call, body, raw.decode(errors="replace") if is_custom(call) else "")
         if unknown or call.request.options.get("duplicates"):
-            check_strictly(call, duplicate_errors(call) + unknown_errors(unknown))
+            errors = duplicate_errors(call) + unknown_errors(unknown)
+            check_strictly(call, errors if is_custom(call) else _in_document_order(errors, raw))
     except DecodeError as error:
         stated = stated_type(body, Type("", "") if is_custom(call) else expected)
         if stated.kind:

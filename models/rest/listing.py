@@ -85,6 +85,8 @@ class Lists:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._snapshots: dict[tuple[str, str, int], _Snapshot] = {}
+        self.compacted = 0
+        """Lists of earlier revisions can't be continued."""
 
     def page(self, call: Call, selection: Selection, cached: Mapping[Key, Obj] | None, cached_at: int) -> Obj:
         """Return a list. If it may be stale, ``cached`` has the objects at revision ``cached_at``. Raises ApiError."""
@@ -135,15 +137,15 @@ class Lists:
         return wanted if exact and wanted else current, ""
 
     def _snapshot(self, table: str, selection: Selection, revision: int, start: str) -> _Snapshot:
+        if start and revision < self.compacted:
+            raise _expired(start)
         if not selection.key and (kept := self._snapshots.get((table, selection.prefix, revision))) is not None:
             return kept
         objects = self._store.table(table)
         try:
             later = [event for event in self._store.since(revision) if event.resource == table]
         except LookupError:
-            error = ApiError("Expired", _TOO_OLD if start else "The resourceVersion for the provided list is too old.")
-            error.metadata = {"continue": _encoded(-1, start)} if start else {}
-            raise error from None
+            raise _expired(start) from None
         if later:
             objects = dict(objects)
         for event in reversed(later):
@@ -158,6 +160,12 @@ class Lists:
         self._snapshots[key] = snapshot
         if len(self._snapshots) > KEPT_SNAPSHOTS:
             del self._snapshots[next(iter(self._snapshots))]
+
+
+def _expired(start: str) -> ApiError:
+    error = ApiError("Expired", _TOO_OLD if start else "The resourceVersion for the provided list is too old.")
+    error.metadata = {"continue": _encoded(-1, start)} if start else {}
+    return error
 
 
 def _sorted(objects: Mapping[Key, Obj], selection: Selection) -> _Snapshot:

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
+from kchaos.models.api.by_version import OLDEST
 from kchaos.models.api.errors import ApiError, bad_request, plain_error
 from kchaos.models.api.gotext import quote
 from kchaos.models.api.request import Request
@@ -190,7 +191,7 @@ def _manager_errors(manager: str) -> Errors:
     return errors
 
 
-def delete_options(request: Request) -> DeleteOptions:
+def delete_options(request: Request, minor: int = OLDEST) -> DeleteOptions:
     """Return the options of a deletion. If it has a body, its query does not count. Raises ApiError."""
     options, body = request.options, request.body
     if "api_version" not in options:
@@ -213,19 +214,19 @@ def _in_query(query: Query) -> Obj:
     }
 
 
-def _in_body(body: Obj) -> Obj:
+def _in_body(body: Obj, minor: int) -> Obj:
     if isinstance(body, dict) and (kind := body.get("kind")) and kind != "DeleteOptions":
-        raise plain_error(not_registered(body.get("apiVersion") or "meta.k8s.io/v1", kind))
+        raise plain_error(not_registered(body.get("apiVersion") or "meta.k8s.io/v1", kind, minor))
     try:
         return decode_typed("v1", "DeleteOptions", body)[0]
     except DecodeError as error:
         raise plain_error(str(error)) from None
 
 
-def not_registered(api_version: str, kind: str) -> str:
+def not_registered(api_version: str, kind: str, minor: int = OLDEST) -> str:
     """Return the message of Go's decoder about a kind that it does not know."""
     what = f"no kind {quote(kind)} is registered for version {quote(api_version)}"
-    return f'{what} in scheme "pkg/runtime/scheme.go:110"'
+    return f'{what} in scheme "pkg/runtime/scheme.go:{110 if minor < 35 else 111}"'
 
 
 def checked_delete_options(tree: Obj) -> DeleteOptions:

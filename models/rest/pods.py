@@ -6,6 +6,7 @@ from kchaos.models.api.errors import aggregate, bad_request, conflict, plain_err
 from kchaos.models.api.pods import set_condition
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.validation.field import required, unsupported
+from kchaos.models.apiserver.binding import on_its_node
 from kchaos.models.apiserver.eviction import charge_budget
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.rest.call import Call, success
@@ -66,7 +67,8 @@ def bind(call: Call) -> Obj:
         raise conflict("", "pods/binding", name, f"pod {name} {why}")
     if meta.get("annotations"):
         pod = put(pod, {**pod["metadata"].get("annotations", {}), **meta["annotations"]}, "metadata", "annotations")
-    call.put(_with_condition(put(pod, target["name"], "spec", "nodeName"), _SCHEDULED, call.now))
+    pod = on_its_node(put(pod, target["name"], "spec", "nodeName"), call.store, call.features, meta.get("labels"))
+    call.put(_with_condition(pod, _SCHEDULED, call.now))
     call.answer_with(201)
     return success(code=201)
 

@@ -37,7 +37,7 @@ class CompleteRegistry:
         self._store = store
         catalog = Catalog(store.table, security.features)
         self._machinery = Machinery(rt, catalog, security)
-        self._lists = Lists(store)
+        self.lists = Lists(store)
 
     def call(self, store: StoreView, request: Request) -> Call:
         """Begin to serve a request. Raises 404 or 405 if there is no such thing."""
@@ -76,9 +76,9 @@ class CompleteRegistry:
         if verb == "get":
             return self._get(call, table)
         if verb == "list":
-            return self._lists.page(call, selection_of(request, call.strategy), table, list_rv)
+            return self.lists.page(call, selection_of(request, call.strategy), table, list_rv)
         if verb == "delete":
-            options = delete_options(request)
+            options = delete_options(request, call.features.minor)
             begin_deletion(call, options)
             return delete(call, options)
         if verb == "deletecollection":
@@ -100,11 +100,14 @@ class CompleteRegistry:
 
     def _collection(self, call: Call) -> Obj:
         selection = selection_of(call.request, call.strategy)
-        begin_deletion(call, delete_options(call.request))
-        return self._lists.page(call, selection, None, 0)
+        begin_deletion(call, delete_options(call.request, call.features.minor))
+        return self.lists.page(call, selection, None, 0)
 
     def _delete_collection(self, call: Call) -> Obj:
-        found, options = call.once("collection", lambda: self._collection(call)), delete_options(call.request)
+        found, options = (
+            call.once("collection", lambda: self._collection(call)),
+            delete_options(call.request, call.features.minor),
+        )
         begin_deletion(call, options)
         left = call.once("left", lambda: deque(found["items"]))  # after waiting for a webhook, it goes on from there
         while left:

@@ -25,6 +25,7 @@ REVISION_WAIT_S = 3.0
 ACCOUNT_WAIT_S = 1.5
 """How long a pod waits for the default ServiceAccount of a new namespace (admission/serviceaccount)."""
 EXPIRY_S = 300.0
+"""Also --etcd-compaction-interval: each time, the revisions before the last time are forgotten."""
 
 
 class Served:
@@ -88,6 +89,7 @@ class Served:
         self._watches.cache_updated()
 
     def _expire_events(self) -> None:
+        self._registry.lists.compacted = self._revisions[-1] if self._revisions else 0
         self._revisions.append(self._store.revision)
         if len(self._revisions) == self._revisions.maxlen:
             for key, event in list(self._store.table("events").items()):

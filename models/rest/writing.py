@@ -14,7 +14,9 @@ from kchaos.models.api.errors import STALE, ApiError, already_exists, plain_erro
 from kchaos.models.api.gotext import same_json
 from kchaos.models.api.hash import rand_suffix
 from kchaos.models.api.tree import Obj, drop, put
+from kchaos.models.api.validation.by_version import in_version
 from kchaos.models.api.validation.field import Errors, invalid
+from kchaos.models.apiserver.binding import on_its_node
 from kchaos.models.apiserver.deletion import can_be_removed
 from kchaos.models.fields.manager import keep_times
 from kchaos.models.rest.call import Call, new_uid
@@ -74,7 +76,7 @@ def managed(call: Call, new: Obj, old: Obj | None, sent: object) -> Obj:
 
 
 def _check(call: Call, obj: Obj, errors: Errors) -> None:
-    if errors:
+    if errors := errors and in_version(errors, call.features):
         group = obj["apiVersion"].rpartition("/")[0]  # a custom resource may state any
         group = "" if call.kind.table == "events" else group  # both APIs have one internal type
         raise invalid_object(group, obj["kind"], obj["metadata"].get("name", ""), errors)
@@ -153,6 +155,8 @@ def _prepared(call: Call, obj: Obj) -> Obj:
     obj = {**obj, "metadata": meta}
     if call.kind.table == "services":
         obj = call.services.allocate(obj, None, call.store, call.options.dry_run)
+    elif call.kind.table == "pods" and obj["spec"].get("nodeName"):
+        obj = on_its_node(obj, call.store, call.features)
     obj = strategy.prepare_create(strategy.requested_by(obj, request.identity), call.now_s)
     _check(call, obj, strategy.validate_access(obj, None, "", call.store) + strategy.validate_create(obj))
     if call.outside and (warnings := strategy.warnings(obj, None)):

@@ -121,12 +121,12 @@ class Security:
         if not self.enforced or MASTERS in attrs.identity.groups:
             return True, ""
         reasons = []
-        for authorizer in (self.node, self.rbac):
+        for name, authorizer in (("node", self.node), ("rbac", self.rbac)):
             allowed, reason = authorizer.decide(attrs)
             if allowed:
                 return True, reason
             if reason:
-                reasons.append(reason)
+                reasons.append(f"{name}: {reason}" if self.features.minor >= 37 else reason)
         return False, "\n".join(reasons)
 
     def authorise(self, identity: Identity, request: Request, verb: str = "") -> None:

@@ -101,6 +101,13 @@ _FACTS: dict[str, Facts] = {
     "RuntimeClass": Facts(warn=warnings.runtime_warnings, create_on_update=True, needs_version=True),
     **dict.fromkeys(("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"), _UPSERTED),
     "CertificateSigningRequest": Facts(REQUEST_RULES, selectable=("spec.signerName",)),
+    "ClusterTrustBundle": Facts(selectable=("spec.signerName",), needs_version=True),
+    "PodCertificateRequest": Facts(
+        kept_by_status=USER_METADATA,
+        selectable=("spec.signerName", "spec.podName", "spec.nodeName"),
+        needs_version=True,
+    ),
+    "StorageVersionMigration": Facts(kept_by_status=USER_METADATA, needs_version=True),
     # the network
     "Service": Facts(
         status=_status(status.check_balancer_status),
@@ -190,6 +197,7 @@ _FACTS: dict[str, Facts] = {
         counted=_SPEC,
         returns_deleted=True,
     ),
+    "DeviceTaintRule": Facts(counted=_SPEC, kept_by_status=USER_METADATA, returns_deleted=True),
     "ResourceClaim": Facts(
         status=Rules(change=devices.check_device_claim_status, update="kept change"),
         kept_by_status=USER_METADATA,
@@ -212,6 +220,7 @@ _CLASSES: dict[str, type[BuiltinStrategy]] = {
     "Event": EventStrategy,
     "CertificateSigningRequest": SigningRequestStrategy,
     **dict.fromkeys(("ConfigMap", "Secret", "Lease"), special.FlatStrategy),
+    **dict.fromkeys(("MutatingAdmissionPolicy", "MutatingAdmissionPolicyBinding"), special.PolicyStrategy),
     "Namespace": special.NamespaceStrategy,
     "Node": special.KeptStatusStrategy,
     "Ingress": special.IngressStrategy,

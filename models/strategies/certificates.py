@@ -261,7 +261,7 @@ class SigningRequestStrategy(BuiltinStrategy):
 
     def validate_update(self, new: Obj, old: Obj, subresource: str) -> Errors:
         """Return the errors of an update."""
-        return validate_update_in_full(new, old, _SUBRESOURCES.get(subresource, REQUEST_RULES))
+        return validate_update_in_full(new, old, _SUBRESOURCES.get(subresource, REQUEST_RULES), self.features)
 
     def reset_fields(self, subresource: str) -> tuple[Path, ...]:
         """Return the paths that a write to this subresource does not come to own."""

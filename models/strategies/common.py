@@ -143,11 +143,13 @@ class BuiltinStrategy(Strategy):
 
     def validate_create(self, obj: Obj) -> Errors:
         """Return the errors of a new object, those of its metadata included."""
-        return validate_create(obj, self._rules)
+        return validate_create(obj, self._rules, self.features)
 
     def validate_update(self, new: Obj, old: Obj, subresource: str) -> Errors:
         """Return the errors of an update, those of its metadata included."""
-        return validate_update_in_full(new, old, self.facts.status if subresource == "status" else self._rules)
+        return validate_update_in_full(
+            new, old, self.facts.status if subresource == "status" else self._rules, self.features
+        )
 
     def warnings(self, new: Obj, old: Obj | None) -> list[str]:
         """Return the warnings about a valid object."""

@@ -179,7 +179,7 @@ class PodStrategy(BuiltinStrategy):
     def validate_update(self, new: Obj, old: Obj, subresource: str) -> Errors:
         """Return the errors of an update."""
         if subresource in _SUBRESOURCES:
-            return validate_update_in_full(new, old, _SUBRESOURCES[subresource])
+            return validate_update_in_full(new, old, _SUBRESOURCES[subresource], self.features)
         return super().validate_update(new, old, subresource)
 
     def warnings(self, new: Obj, old: Obj | None) -> list[str]:

@@ -21,6 +21,14 @@ class ServiceStrategy(BuiltinStrategy):
         new = {**new, "spec": without_unused(new["spec"], old["spec"])}
         return new if new["spec"]["type"] == "LoadBalancer" else put(new, {}, "status", "loadBalancer")
 
+    def warnings(self, new: Obj, old: Obj | None) -> list[str]:
+        """Return the warnings about a valid Service."""
+        spec, found = new["spec"], super().warnings(new, old)
+        uses_them = "externalIPs" in spec and spec["type"] != "ExternalName" and spec.get("clusterIP") != "None"
+        if uses_them and self.features.minor >= 36:
+            found.append("spec.externalIPs is deprecated and may no longer be implemented in some clusters")
+        return found
+
     def canonical(self, obj: Obj) -> Obj:
         """Return a Service as it is read."""
         return drop(obj, "spec", "internalTrafficPolicy") if obj["spec"]["type"] == "ExternalName" else obj

@@ -35,7 +35,7 @@ class NamespaceStrategy(BuiltinStrategy):
     def validate_update(self, new: Obj, old: Obj, subresource: str) -> Errors:
         """Return the errors of an update."""
         if subresource == "finalize":
-            return validate_update_in_full(new, old, _FINALIZE)
+            return validate_update_in_full(new, old, _FINALIZE, self.features)
         return super().validate_update(new, old, subresource)
 
     def canonical(self, obj: Obj) -> Obj:
@@ -134,6 +134,14 @@ class DriverStrategy(BuiltinStrategy):
     def prepare_create(self, obj: Obj, now_s: float) -> Obj:
         """Return a new CSIDriver."""
         return self.enabled_fields(obj)
+
+
+class PolicyStrategy(BuiltinStrategy):
+    """MutatingAdmissionPolicies and their bindings, which a simulation stores as v1beta1."""
+
+    def from_stored(self, obj: Obj) -> Obj:
+        """Return a stored object in the served version, which has the same fields."""
+        return self._typed(obj)
 
 
 class ApiServiceStrategy(BuiltinStrategy):

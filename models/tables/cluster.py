@@ -181,6 +181,12 @@ def _showing(*path: str) -> Printer:
     return lambda obj, now_s: [name(obj), text(obj, *path), age(obj, now_s)]
 
 
+def account(obj: Obj, now_s: float) -> Cells:
+    """Return the cells of a ServiceAccount in the versions that no longer count its Secrets."""
+    named, _, *rest = _counting("secrets")(obj, now_s)
+    return [named, *rest]
+
+
 PRINTERS: dict[str, Printer] = {
     "APIService": _api_service,
     "CertificateSigningRequest": _signing_request,

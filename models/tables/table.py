@@ -1,15 +1,13 @@
 """Objects and lists as a Table or as their metadata alone.
 
-Source: k8s.io/apiserver/pkg/endpoints/handlers/response.go. tools/table_columns.py generates ``columns.json``.
+Source: k8s.io/apiserver/pkg/endpoints/handlers/response.go. tools/table_columns.py generates ``columns.json.gz``.
 """
 
 from __future__ import annotations
 
 from functools import cache, lru_cache
-from importlib import resources
 
-import msgspec
-
+from kchaos.models.api.by_version import NEWEST, OLDEST, read
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.strategies.builtin import builtin_strategy
@@ -67,26 +65,27 @@ def as_metadata(obj: Obj, version: str = META) -> Obj:
 
 
 @cache
-def _columns() -> dict[str, list[Obj]]:
-    found: dict[str, list[Obj]] = msgspec.json.decode(
-        resources.files(__package__).joinpath("columns.json").read_bytes()
-    )
+def _columns(minor: int) -> dict[str, list[Obj]]:
+    """Return the columns by kind. They were recorded only from the oldest and the newest version."""
+    found: dict[str, list[Obj]] = read(__package__, "columns.json.gz", NEWEST if minor >= NEWEST else OLDEST)
     return found
 
 
 @lru_cache(maxsize=256)
 def _layout(kind: Kind, scale: bool) -> tuple[list[Obj], Printer]:
-    standard = _columns()["Role"]
+    standard = _columns(kind.features.minor)["Role"]
     if kind.version_spec is not None:
         return custom_columns(kind.version_spec, scale, standard)
     shown = "Scale" if scale else kind.resource.kind
     if shown not in _PRINTERS:
         return standard, _created
     printer = _PRINTERS[shown]
+    if shown == "ServiceAccount" and kind.features.minor >= NEWEST:
+        printer = cluster.account
     if (kind.api_version, shown) not in _PRINTED_AS_STORED:
-        return _columns()[shown], printer
+        return _columns(kind.features.minor)[shown], printer
     to_stored = builtin_strategy(kind).to_stored
-    return _columns()[shown], lambda obj, now_s: printer(to_stored(obj) if name(obj) else obj, now_s)
+    return _columns(kind.features.minor)[shown], lambda obj, now_s: printer(to_stored(obj) if name(obj) else obj, now_s)
 
 
 def _created(obj: Obj, now_s: float) -> Cells:

@@ -30,6 +30,7 @@ def up_clusters(
     assert options.clusters is not None
     clusters = read_clusters(options.clusters, node_options(options))
     question = question_of(options)
+    chosen = chosen._replace(version=question.kubernetes, gates=question.settings.feature_gates)
     spread = spread_of(question, clusters, redacted=False)
     warn_of(question, (*spread.loaded.notes, *spread.notes), warn)
     for line in spread.not_modelled:

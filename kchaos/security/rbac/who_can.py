@@ -116,5 +116,5 @@ def _kubelets(policy: Policy, question: Question) -> str:
     allowed, reason = authorizer.decide(attrs)
     if "system namespace" in reason and not question.namespace:
         allowed, reason = authorizer.decide(replace(attrs, namespace="kube-node-lease"))
-    related = allowed or reason.startswith("no relationship")
+    related = allowed or "no relationship" in reason
     return "each kubelet, as far as the Node authoriser allows it for its node and its pods" if related else ""

@@ -13,6 +13,7 @@ import yaml
 
 from kchaos.engine.modes.clusters.inputs.read import Spread
 from kchaos.errors import InvalidScenario
+from kchaos.models.api.versions import DEFAULT, constants
 from kchaos.models.clusters.clients import Clients
 from kchaos.models.clusters.faults import cut_links
 from kchaos.models.clusters.links import running
@@ -58,7 +59,8 @@ class Fleet:
         self.loop = stack.enter_context(closing(new_loop()))
         self.entrance = Entrance(options, warn, stack, self.loop, self._of_entrance)
         self.members: dict[str, Part] = {}
-        for number, (name, application) in enumerate(applications_of(spread, options.has_inputs).items(), 1):
+        applications = applications_of(spread, options.has_inputs, constants(options.version or DEFAULT, options.gates))
+        for number, (name, application) in enumerate(applications.items(), 1):
             own = options._replace(
                 application=application, port=options.port and options.port + number, attachments=of_members
             )

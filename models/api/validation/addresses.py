@@ -9,7 +9,7 @@ import ipaddress
 import re
 from functools import lru_cache
 
-from kchaos.models.api.validation.field import Errors, invalid
+from kchaos.models.api.validation.field import Errors, invalid, only
 from kchaos.models.api.validation.names import Messages
 
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
@@ -63,14 +63,25 @@ def legacy_ip(errors: Errors, text: str, path: str) -> None:
     """Add an error unless ``text`` is an IP address."""
     if parse_ip(text) is None:
         errors.append(invalid(path, text, _IP_TEXT))
+    else:
+        _unambiguous(errors, text, path, canonical_ip(text))
 
 
 def legacy_cidr(errors: Errors, text: str, path: str) -> None:
     """Add an error unless ``text`` is a CIDR block."""
     if parse_cidr(text) is None:
         errors.append(invalid(path, text, _CIDR_TEXT))
+    else:
+        _unambiguous(errors, text, path, canonical_cidr(text))
 
 
+def _unambiguous(errors: Errors, text: str, path: str, flaws: Messages) -> None:
+    """Add the flaws that make programs read an address in different ways."""
+    ambiguous = (invalid(path, text, why) for why in flaws if not why.startswith("must be in canonical form"))
+    errors += only("StrictIPCIDRValidation", *ambiguous)
+
+
+@lru_cache(maxsize=4096)
 def canonical_ip(text: str) -> Messages:
     """An address in its one canonical form (IsValidIP)."""
     address = parse_ip(text)

@@ -16,6 +16,7 @@ from kchaos.models.api.validation.field import (
     FieldError,
     format_value,
     invalid,
+    only,
     required,
     too_long,
     unsupported,
@@ -277,8 +278,8 @@ def check_job_update(errors: Errors, new: Obj, old: Obj) -> None:
     else:
         unchanged(errors, spec.get("completions"), before.get("completions"), "spec.completions")
     unchanged(errors, spec.get("selector"), before.get("selector"), "spec.selector")
-    if not _template_kept(spec.get("template") or {}, before, old):
-        errors.append(invalid("spec.template", internal("core/v1.PodTemplateSpec", spec.get("template")), IMMUTABLE))
+    if (template := spec.get("template") or {}) != (before.get("template") or {}):
+        _template_update(errors, template, old)
     structs = {"podFailurePolicy": "batch/v1.PodFailurePolicy", "successPolicy": "batch/v1.SuccessPolicy"}
     for name in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
         if name in structs:
@@ -287,22 +288,38 @@ def check_job_update(errors: Errors, new: Obj, old: Obj) -> None:
             unchanged(errors, spec.get(name), before.get(name), f"spec.{name}")
 
 
-def _template_kept(template: Obj, before: Obj, old: Obj) -> bool:
-    was = before.get("template") or {}
-    if template is was or template == was:
-        return True
-    if not before.get("suspend") or (old.get("status") or {}).get("startTime"):
-        return False
-    # scheduling directives of a Job that was suspended and never started may change (KEP-2926)
+def _template_update(errors: Errors, template: Obj, old: Obj) -> None:
+    """Refuse a changed template, but for the scheduling directives and resources of a suspended Job."""
+    was, status, suspended = old["spec"].get("template") or {}, old.get("status") or {}, old["spec"].get("suspend")
+    never_started = suspended and not status.get("startTime")
+    paused = any(
+        (one.get("type"), one.get("status")) == ("Suspended", "True") for one in status.get("conditions") or ()
+    )
+    at_rest = (never_started or (suspended and paused)) and not status.get("active")
+    whole = invalid("spec.template", internal("core/v1.PodTemplateSpec", template), IMMUTABLE)
+    of_pod = invalid("spec.template.spec", internal("core/v1.PodSpec", template.get("spec")), IMMUTABLE)
+    for when, may_move in ((_MOVABLE, at_rest), (f"!{_MOVABLE}", never_started)):
+        new, before = (_without_directives(template), _without_directives(was)) if may_move else (template, was)
+        found = only(f"!{_RESIZABLE}", whole) if new != before else []
+        if not at_rest:
+            found += only(_RESIZABLE, whole) if new != before else []
+        elif _without_resources(new.get("spec") or {}) != _without_resources(before.get("spec") or {}):
+            found += only(_RESIZABLE, of_pod)
+        errors += only(when, *found)
 
-    def bare(one: Obj) -> Obj:
-        pod = {key: value for key, value in (one.get("spec") or {}).items() if key not in _DIRECTIVES}
-        meta = without(one.get("metadata") or {}, "labels", "annotations")
-        return {**one, "spec": with_node_affinity(pod, {}), "metadata": meta}
 
-    return bare(template) == bare(was)
+def _without_directives(template: Obj) -> Obj:
+    pod = without(template.get("spec") or {}, *_DIRECTIVES)
+    meta = without(template.get("metadata") or {}, "labels", "annotations")
+    return {**template, "spec": with_node_affinity(pod, {}), "metadata": meta}
 
 
+def _without_resources(spec: Obj) -> Obj:
+    lists = ("containers", "initContainers")
+    return spec | {key: [without(container, "resources") for container in spec.get(key) or ()] for key in lists}
+
+
+_MOVABLE, _RESIZABLE = "MutableSchedulingDirectivesForSuspendedJobs", "MutablePodResourcesForSuspendedJobs"
 _BOUNDS = (("minute", 0, 59), ("hour", 0, 23), ("dom", 1, 31), ("month", 1, 12), ("dow", 0, 6))
 _MONTHS = dict(
     zip(["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"], range(1, 13), strict=True)

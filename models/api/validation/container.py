@@ -16,6 +16,7 @@ from kchaos.models.api.validation.field import (
     forbidden,
     invalid,
     not_found,
+    only,
     required,
     unsupported,
 )
@@ -34,7 +35,9 @@ from kchaos.models.api.validation.names import (
     port_number,
     qualified_name,
     regex_error,
+    required_text,
 )
+from kchaos.models.api.validation.restarts import check_restarts
 from kchaos.models.api.validation.volumes import check_mounts, field_selector, resource_selector
 
 _ENV_FIELDS = (
@@ -103,6 +106,15 @@ def _key_ref(errors: Errors, ref: Obj, path: str) -> None:
         each_message(errors, f"{path}.key", ref["key"], config_key(ref["key"]))
 
 
+def _file_ref(errors: Errors, ref: Obj, path: str) -> None:
+    required_text(errors, f"{path}.key", ref.get("key"), env_name)
+    required_text(errors, f"{path}.volumeName", ref.get("volumeName"), dns_label)
+    if not (file := ref.get("path")):
+        errors.append(required(f"{path}.path"))
+    elif ".." in file.split("/"):
+        errors.append(invalid(f"{path}.path", file, "must not contain '..'"))
+
+
 def _env(errors: Errors, env: list[Obj], path: str) -> None:
     for index, var in enumerate(env):
         name = var.get("name", "")
@@ -121,9 +133,12 @@ def _env(errors: Errors, env: list[Obj], path: str) -> None:
         for key in ("configMapKeyRef", "secretKeyRef"):
             if key in source:
                 _key_ref(errors, source[key], f"{where}.{key}")
+        if "fileKeyRef" in source:
+            _file_ref(errors, source["fileKeyRef"], f"{where}.fileKeyRef")
         if not count:
-            text = "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`"
-            errors.append(invalid(where, "", text))
+            text = "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`"
+            errors += only("EnvFiles", invalid(where, "", f"{text}, `secretKeyRef` or `fileKeyRef`"))
+            errors += only("!EnvFiles", invalid(where, "", f"{text} or `secretKeyRef`"))
         elif var.get("value"):
             errors.append(invalid(where, "", "may not be specified when `value` is not empty"))
         elif count > 1:
@@ -411,13 +426,13 @@ def check_containers(errors: Errors, spec: Obj, path: str, volumes: dict[str, Ob
             errors.append(duplicate(f"{where}.name", one.get("name", "")))
         names[one.get("name", "")] = None
         _life(errors, one, where, grace, os)
+        check_restarts(errors, one, where, is_init=False)
     _host_ports(errors, containers, f"{path}.containers")
     for index, one in enumerate(spec.get("initContainers") or ()):
         where = f"{path}.initContainers[{index}]"
         check_container(errors, one, where, volumes, spec, claims)
         policy = one.get("restartPolicy")
-        if policy is not None and policy != "Always":
-            errors.append(unsupported(f"{where}.restartPolicy", policy, ("Always",)))
+        check_restarts(errors, one, where, is_init=True)
         if one.get("name", "") in names:
             errors.append(duplicate(f"{where}.name", one.get("name", "")))
         elif one.get("name"):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from kchaos.models.api.gotext import quote
@@ -60,6 +60,8 @@ class FieldError:
     type: str
     detail: str = ""
     value: Any = None
+    when: tuple[str, ...] = ()
+    """The conditions under which a version has this error; see :func:`only`."""
 
     def body(self) -> str:
         """Return the message without the path."""
@@ -76,6 +78,11 @@ class FieldError:
 OMITTED = Text("")
 """A bad value that is not shown (field.OmitValueType)."""
 Errors = list[FieldError]
+
+
+def only(when: str, *errors: FieldError) -> Errors:
+    """Return errors that count only with a gate (``EnvFiles``) or since a version (``1.36``); after ``!``, without."""
+    return [replace(error, when=(*error.when, when)) for error in errors]
 
 
 def required(path: str, detail: str = "") -> FieldError:

@@ -10,7 +10,7 @@ from itertools import pairwise
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation.batch import check_indexes, index_interval
-from kchaos.models.api.validation.field import OMITTED, Errors, invalid, required
+from kchaos.models.api.validation.field import OMITTED, Errors, invalid, only, required
 from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import members_not_negative, not_repeated, unchanged
 
@@ -107,7 +107,9 @@ def _progress(errors: Errors, new: Obj, old: Obj) -> None:
         unchanged(errors, status["completionTime"], before["completionTime"], "status.completionTime")
     resumes = "Suspended" in had and "Suspended" in _conditions(new, "False")
     if before.get("startTime") not in (None, status.get("startTime")) and not resumes and not spec.get("suspend"):
-        errors.append(required("status.startTime", "startTime cannot be removed for unsuspended job"))
+        errors += only("!1.36", required("status.startTime", "startTime cannot be removed for unsuspended job"))
+        text = "field is immutable for unsuspended job once set"
+        errors += only("1.36", invalid("status.startTime", status.get("startTime"), text))
     _refuse(errors, _MET in had - true, "disable the SuccessCriteriaMet=True condition")
 
 

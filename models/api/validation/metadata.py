@@ -11,7 +11,7 @@ from kchaos.models.api.gotext import quote
 from kchaos.models.api.gotypes import members
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.addresses import canonical_ip
-from kchaos.models.api.validation.field import Errors, forbidden, invalid
+from kchaos.models.api.validation.field import Errors, forbidden, invalid, only
 from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
     Check,
@@ -37,7 +37,7 @@ def _any_name(_: str) -> Messages:
 
 _NAME_CHECKS: dict[str, Check] = {
     "Namespace": dns_label,
-    "Service": dns_1035,
+    "ClusterTrustBundle": path_segment,
     "StatefulSet": dns_label,
     "Role": path_segment,
     "RoleBinding": path_segment,
@@ -46,6 +46,7 @@ _NAME_CHECKS: dict[str, Check] = {
     "IPAddress": canonical_ip,
     "CertificateSigningRequest": _any_name,
 }
+SERVICE_NAMES = (("RelaxedServiceNameValidation", dns_label), ("!RelaxedServiceNameValidation", dns_1035))
 _STANDARD_FINALIZERS = ("kubernetes", "orphan", "foregroundDeletion")
 _PLAIN_FINALIZERS = {
     # kinds whose validation calls the apimachinery function, which accepts finalizers without a domain
@@ -91,6 +92,9 @@ _CLUSTER = {
     "FlowSchema",
     "PriorityLevelConfiguration",
     "ComponentStatus",
+    "ClusterTrustBundle",
+    "DeviceTaintRule",
+    "StorageVersionMigration",
 }
 _FROZEN = {"name": "", "namespace": ""} | dict.fromkeys(
     ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
@@ -122,7 +126,14 @@ def check_name(errors: Errors, meta: Obj, check: Check, prefix_check: Check | No
 def check_metadata(errors: Errors, obj: Obj) -> None:
     """Validate the metadata of a new object by the rules of its kind."""
     meta, kind = obj.get("metadata") or {}, obj.get("kind", "")
-    check_name(errors, meta, _api_service_name(obj) if kind == "APIService" else _NAME_CHECKS.get(kind, dns_subdomain))
+    if kind == "Service":
+        for when, check in SERVICE_NAMES:
+            check_name(found := Errors(), meta, check)
+            errors += only(when, *found)
+    else:
+        check_name(
+            errors, meta, _api_service_name(obj) if kind == "APIService" else _NAME_CHECKS.get(kind, dns_subdomain)
+        )
     _after_name(errors, meta, kind not in _CLUSTER)
     if "finalizers" in meta:
         check_finalizer_domains(errors, obj)
@@ -190,12 +201,12 @@ def _common(errors: Errors, meta: Obj, checked: Obj) -> None:
 
 def _owners(errors: Errors, refs: list[Obj]) -> None:
     path, first = "metadata.ownerReferences", ""
-    for ref in refs:
+    for index, ref in enumerate(refs):
         if not ref.get("apiVersion") or ref["apiVersion"].endswith("/") or ref["apiVersion"].count("/") > 1:
             errors.append(invalid(f"{path}.apiVersion", ref.get("apiVersion", ""), "version must not be empty"))
         for key in ("kind", "name", "uid"):
             if not ref.get(key):
-                errors.append(invalid(f"{path}.{key}", "", "must not be empty"))
+                errors.append(invalid(f"{path}[{index}].{key}", "", "must not be empty"))
         if ref.get("apiVersion") == "v1" and ref.get("kind") == "Event":
             errors.append(
                 invalid(

@@ -18,16 +18,17 @@ from kchaos.models.api.validation.field import (
     duplicate,
     forbidden,
     invalid,
+    only,
     required,
     too_long,
     unsupported,
 )
+from kchaos.models.api.validation.metadata import SERVICE_NAMES
 from kchaos.models.api.validation.names import (
     PROTOCOLS,
     at_most,
     check_selector,
     check_text,
-    dns_1035,
     dns_label,
     dns_subdomain,
     dns_wildcard,
@@ -68,7 +69,8 @@ def _backend(errors: Errors, backend: Obj, path: str) -> None:
         if not name:
             errors.append(required(f"{path}.service.name"))
         else:
-            each_message(errors, f"{path}.service.name", name, dns_1035(name))
+            for when, check in SERVICE_NAMES:
+                errors += only(when, *(invalid(f"{path}.service.name", name, why) for why in check(name)))
         if port.get("name") and port.get("number"):
             errors.append(invalid(path, "", "cannot set both port name & port number"))
         elif port.get("name"):

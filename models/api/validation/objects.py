@@ -25,6 +25,7 @@ from kchaos.models.api.validation import (
     storage,
     workloads,
 )
+from kchaos.models.api.validation.by_version import in_version
 from kchaos.models.api.validation.field import Errors
 from kchaos.models.api.validation.metadata import (
     check_any_metadata,
@@ -33,7 +34,9 @@ from kchaos.models.api.validation.metadata import (
     check_metadata_update,
 )
 from kchaos.models.api.validation.pod_update import check_pod_update
+from kchaos.models.api.versions import Features
 
+_DEFAULT = Features()
 ObjectCheck = Callable[[Errors, Obj], None]
 ChangeCheck = Callable[[Errors, Obj, Obj], None]
 
@@ -51,7 +54,7 @@ class Rules(NamedTuple):
     first: ObjectCheck | None = None
 
 
-def validate_create(obj: Obj, rules: Rules | None = None) -> Errors:
+def validate_create(obj: Obj, rules: Rules | None = None, features: Features = _DEFAULT) -> Errors:
     """Return the validation errors of a new object, which must have its defaults and namespace set."""
     errors: Errors = []
     kind = obj.get("kind", "")
@@ -63,10 +66,10 @@ def validate_create(obj: Obj, rules: Rules | None = None) -> Errors:
         check(errors, obj)
     if not errors and kind in _ANY_NAME:
         check_any_metadata(errors, obj)
-    return errors
+    return errors and in_version(errors, features)
 
 
-def validate_update(new: Obj, old: Obj) -> Errors:
+def validate_update(new: Obj, old: Obj, features: Features = _DEFAULT) -> Errors:
     """Return the validation errors of an update from ``old`` to ``new``, which must have its defaults set.
 
     For speed, this looks only at what has changed. It takes each step once, and leaves out the server's diffs.
@@ -77,7 +80,7 @@ def validate_update(new: Obj, old: Obj) -> Errors:
         if "finalizers" in (new.get("metadata") or ()):
             check_finalizer_domains(errors, new)
     if new is old or not _body_changed(new, old) or _only_scaled(new, old):
-        return errors
+        return errors and in_version(errors, features)
     rules = RULES.get(new.get("kind", ""), _PLAIN)
     for step in dict.fromkeys(rules.update.split()):
         if step == "meta" and new.get("kind") == "APIService":  # its name follows from its spec
@@ -86,10 +89,12 @@ def validate_update(new: Obj, old: Obj) -> Errors:
             rules.check(errors, new)
         elif step == "change" and rules.change is not None:
             rules.change(errors, new, old)
-    return errors and [replace(one, detail="".join(one.detail.partition("\n")[:2])) for one in errors]
+    return errors and [
+        replace(one, detail="".join(one.detail.partition("\n")[:2])) for one in in_version(errors, features)
+    ]
 
 
-def validate_update_in_full(new: Obj, old: Obj, rules: Rules) -> Errors:
+def validate_update_in_full(new: Obj, old: Obj, rules: Rules, features: Features = _DEFAULT) -> Errors:
     """Return the errors of an update exactly as the server lists them (rest.BeforeUpdate)."""
     errors: Errors = []
     found: dict[str, Errors] = {"kept": []}
@@ -107,7 +112,7 @@ def validate_update_in_full(new: Obj, old: Obj, rules: Rules) -> Errors:
             elif step == "change" and rules.change is not None:
                 rules.change(found[step], new, old)
         errors += found[step]
-    return errors
+    return in_version(errors, features)
 
 
 def _body_changed(new: Obj, old: Obj) -> bool:

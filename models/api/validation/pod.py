@@ -17,7 +17,7 @@ from kchaos.models.api.validation.contexts import (
     check_profiles_agree,
     check_user_namespace,
 )
-from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, required, unsupported
+from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, required, too_long, unsupported
 from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
     check_annotations,
@@ -159,6 +159,17 @@ def check_pod_spec(errors: Errors, spec: Obj, path: str, meta: Obj | None = None
     if spec.get("hostUsers") is False:
         check_user_namespace(errors, spec, path)
     _scalars(errors, spec, path)
+    if spec.get("hostnameOverride") is not None:
+        _hostname_override(errors, spec, f"{path}.hostnameOverride")
+
+
+def _hostname_override(errors: Errors, spec: Obj, path: str) -> None:
+    for field in ("setHostnameAsFQDN", "hostNetwork"):
+        if spec.get(field):
+            errors.append(forbidden(path, f"may not be specified when {field} is true"))
+    if len(name := spec["hostnameOverride"]) > 64:
+        errors.append(too_long(path, 64))
+    each_message(errors, path, name, dns_subdomain(name))
 
 
 def _gates(errors: Errors, gates: list[Obj], path: str) -> None:

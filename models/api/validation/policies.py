@@ -8,12 +8,13 @@ from __future__ import annotations
 from kchaos.models.api.defaults_pod import without
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.container import check_resources, container_resource
+from kchaos.models.api.validation.container import check_quantity, check_resources, container_resource
 from kchaos.models.api.validation.field import (
     Errors,
     duplicate,
     forbidden,
     invalid,
+    only,
     required,
     unsupported,
 )
@@ -177,9 +178,11 @@ def check_autoscaler(errors: Errors, obj: Obj) -> None:
     spec = obj.get("spec") or {}
     low, high = spec.get("minReplicas"), spec.get("maxReplicas", 0)
     if low is not None and low < 1:
-        errors.append(invalid("spec.minReplicas", low, "must be greater than or equal to 1"))
+        errors += only("!HPAScaleToZero", invalid("spec.minReplicas", low, "must be greater than or equal to 1"))
+    if low is not None and low < 0:
+        errors += only("HPAScaleToZero", invalid("spec.minReplicas", low, "must be greater than or equal to 0"))
     if high < 1:
-        errors.append(invalid("spec.maxReplicas", high, "must be greater than 0"))
+        errors += only("!1.36", invalid("spec.maxReplicas", high, "must be greater than 0"))
     if low is not None and high < low:
         errors.append(invalid("spec.maxReplicas", high, "must be greater than or equal to `minReplicas`"))
     target, metrics = spec.get("scaleTargetRef") or {}, spec.get("metrics") or []
@@ -193,6 +196,10 @@ def check_autoscaler(errors: Errors, obj: Obj) -> None:
     for name in ("scaleUp", "scaleDown"):
         if behavior.get(name) is not None:
             _rules(errors, behavior[name], f"spec.behavior.{name}")
+            check_quantity(errors, behavior[name].get("tolerance", 0), f"spec.behavior.{name}.tolerance")
+    if high < 1:
+        too_low = invalid("spec.maxReplicas", high, "must be greater than or equal to 1")
+        errors += only("1.36", too_low if high else required("spec.maxReplicas"))
 
 
 def check_role(errors: Errors, obj: Obj) -> None:

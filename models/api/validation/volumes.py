@@ -204,8 +204,24 @@ def _projection(errors: Errors, source: Obj, path: str, index: int, taken: set[s
         token_lifetime(errors, where, token.get("expirationSeconds", 3600))
         required_members(errors, token, path, "path")
         non_reserved_path(errors, f"{path}.path", token.get("path", ""))
+    if "podCertificate" in source:
+        _pod_certificate(errors, source["podCertificate"], f"{path}.sources[{index}].podCertificate")
     if len(source) > 1:
         errors.append(forbidden(f"{path}.sources[{index}]", "may not specify more than 1 volume type per source"))
+
+
+def _pod_certificate(errors: Errors, source: Obj, path: str) -> None:
+    required_members(errors, source, path, "signerName")
+    if source.get("keyType") not in _KEY_TYPES:
+        errors.append(unsupported(f"{path}.keyType", source.get("keyType", ""), _KEY_TYPES))
+    domain = source.get("signerName", "").partition("/")[0]
+    longest_s = 86400 if f".{domain}".endswith(".kubernetes.io") else 91 * 86400
+    lifetime_s = source.get("maxExpirationSeconds", 3600)
+    if not 3600 <= lifetime_s <= longest_s:
+        bound = ">= 3600" if lifetime_s < 3600 else f"<= {longest_s}"
+        errors.append(
+            invalid(f"{path}.maxExpirationSeconds", lifetime_s, f"if provided, maxExpirationSeconds must be {bound}")
+        )
 
 
 def _projected(errors: Errors, source: Obj, path: str) -> None:
@@ -236,6 +252,7 @@ def _ephemeral(errors: Errors, source: Obj, path: str) -> None:
         check_claim_spec(errors, claim.get("spec") or {}, f"{where}.spec")
 
 
+_KEY_TYPES = ("RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519")
 _CHECKS: dict[str, SourceCheck] = {
     **SHARED_SOURCES,
     "emptyDir": _empty_dir,

@@ -7,7 +7,7 @@ from typing import Any
 
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.field import Errors, forbidden, invalid, required, unsupported
+from kchaos.models.api.validation.field import Errors, forbidden, invalid, only, required, unsupported
 from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
     check_selector,
@@ -271,4 +271,7 @@ def check_statefulset_update(errors: Errors, new: Obj, old: Obj) -> None:
     one = {key: value for key, value in (new.get("spec") or {}).items() if key not in _STATEFULSET_MUTABLE}
     two = {key: value for key, value in (old.get("spec") or {}).items() if key not in _STATEFULSET_MUTABLE}
     if one != two:
-        errors.append(forbidden("spec", _STATEFULSET))
+        errors += only("!1.37", forbidden("spec", _STATEFULSET))
+        for name in ("selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"):
+            unchanged(found := Errors(), one.get(name, ""), two.get(name, ""), f"spec.{name}")
+            errors += only("1.37", *found)

@@ -1,0 +1,23 @@
+"""What a pod gets with its node, in both API servers.
+
+Sources: plugin/pkg/admission/podtopologylabels/admission.go, pkg/registry/core/pod/storage/storage.go.
+"""
+
+from __future__ import annotations
+
+from kchaos.models.api.tree import Obj, drop, get, put
+from kchaos.models.api.versions import Features
+from kchaos.models.apiserver.store import StoreView
+
+_COPIED = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
+
+
+def on_its_node(pod: Obj, store: StoreView, features: Features, labels: Obj | None = None) -> Obj:
+    """Return a pod that has just got its nodeName, with the zone of that node and the ``labels`` of its Binding."""
+    if "ClearingNominatedNodeNameAfterBinding" in features and get(pod, "status", "nominatedNodeName"):
+        pod = drop(pod, "status", "nominatedNodeName")
+    if "PodTopologyLabelsAdmission" not in features:
+        return pod
+    of_node = get(store.get("nodes", pod["spec"]["nodeName"]), "metadata", "labels", default={})
+    added = {**(labels or {}), **{key: of_node[key] for key in _COPIED if key in of_node}}
+    return put(pod, {**(pod["metadata"].get("labels") or {}), **added}, "metadata", "labels") if added else pod
