@@ -144,6 +144,9 @@ class NodeLifecycleController(Controller):
             if status != "True" or wrong_taints:
                 down.append((node, status))
                 settled &= status == "Unknown" and age >= grace - 1e-6 and not wrong_taints
+        for queue in (zone.queue for zone in self._zones.values()):  # a node that is back must not use up a token
+            for key in [key for key in queue if self._ready.get(key) == "True"]:
+                del queue[key]
         self._settled = settled and not (silent or self._retry)
         if silent or down or self._retry:
             self.spawn(partial(self._monitor, silent, down, states), "monitor nodes")

@@ -51,8 +51,6 @@ class TaintEvictionController(Controller):
         self._pods.add_index("node", lambda pod: (pod["spec"]["nodeName"],) if pod["spec"].get("nodeName") else ())
         self._due: dict[str, Timer] = {}
         self._due_s: dict[str, float] = {}
-        self._gone: dict[str, None] = {}
-        """Pods whose eviction has been requested."""
 
     def start(self) -> None:
         """Watch nodes' taints and pods' placement."""
@@ -115,7 +113,7 @@ class TaintEvictionController(Controller):
             if wait is not None:
                 self._evict(pod)
             return
-        if uid(pod) in self._due or uid(pod) in self._gone:
+        if uid(pod) in self._due:
             return  # another taint never moves a scheduled eviction earlier (processPodOnNode)
         self._evict_after(wait, pod)
 
@@ -124,7 +122,6 @@ class TaintEvictionController(Controller):
         self._due_s[uid(pod)] = self.rt.now() + wait_s
 
     def _cancel(self, pod: Obj) -> None:
-        self._gone.pop(uid(pod), None)
         self._due_s.pop(uid(pod), None)
         found = self._due.pop(uid(pod), None)
         if found is not None:
@@ -136,7 +133,6 @@ class TaintEvictionController(Controller):
     def _evict(self, pod: Obj) -> None:
         self._due.pop(uid(pod), None)
         self._due_s.pop(uid(pod), None)
-        self._gone[uid(pod)] = None
         self.spawn(partial(self._delete, pod), f"evict {name(pod)}")
 
     async def _delete(self, pod: Obj) -> None:
@@ -164,5 +160,4 @@ class TaintEvictionController(Controller):
                     return
                 await self.rt.sleep(0.01 * 2**attempt)
         # Five attempts in a row failed, so try again later.
-        self._gone.pop(uid(pod), None)
         self._evict_after(10.0, pod)

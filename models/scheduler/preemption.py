@@ -45,15 +45,16 @@ def not_eligible(info: PodInfo, nominated: NodeInfo | None, refusal: Refusal | N
     return ""
 
 
-def by_importance(pods: list[PodInfo]) -> list[PodInfo]:
+def by_importance(pods: list[PodInfo], minor: int) -> list[PodInfo]:
     """Sort pods by importance: by priority, then by age (pkg/scheduler/util: MoreImportantPod).
 
-    Upstream treats a pod that has not started as starting now, and reads the clock at each comparison. Such pods
-    therefore end up in reverse order.
+    Upstream treats a pod that has not started as starting now, and up to 1.36 reads the clock at each comparison. Such
+    pods then end up in reverse order.
     """
+    turn = -1 if minor < 37 else 1
     ranked = sorted(
         enumerate(pods),
-        key=lambda at: (-at[1].priority, at[1].started, -at[0] if at[1].started == NOT_STARTED else at[0]),
+        key=lambda at: (-at[1].priority, at[1].started, turn * at[0] if at[1].started == NOT_STARTED else at[0]),
     )
     return [one for _, one in ranked]
 
@@ -109,7 +110,7 @@ def victims_on(
         refusal = fits()
         if refusal is not None:
             return refusal
-        lower = by_importance(lower)
+        lower = by_importance(lower, cache.features.minor)
         breaking, others = split_by_pdb(lower, budgets)
         victims: list[PodInfo] = []
         violations = 0
@@ -120,7 +121,7 @@ def victims_on(
                     take(one)
                     victims.append(one)
                     violations += group is breaking
-        return Candidate(node, by_importance(victims) if violations else victims, violations)
+        return Candidate(node, by_importance(victims, cache.features.minor) if violations else victims, violations)
     finally:
         for one in list(removed.values()):
             put_back(one)

@@ -50,10 +50,7 @@ def facts_of(story: Obj, logs: Sequence[Sequence[Obj]]) -> Obj:
         },
         "order": order,
         "timing": list(_timing(order, runs)),
-        "writes": {
-            text: _range(text, [run.writes[text] for run in runs])
-            for text in sorted(runs[0].writes)
-        },
+        "writes": {text: _range(text, [run.writes[text] for run in runs]) for text in sorted(runs[0].writes)},
         "events": {role: events for role in roles if (events := _events([run.events.get(role, []) for run in runs]))},
     }
 

@@ -72,7 +72,7 @@ def test_a_version_without_recordings_is_refused():
         as_of(_sample("ds-create-3"), "1.36")
 
 
-@pytest.mark.parametrize("name", ["1.34/node-taint-terminating", "1.37/nominated-while-binding"])
+@pytest.mark.parametrize("name", ["1.34/node-taint-terminating", "1.34/node-zone-4of7-two-return"])
 def test_a_recorded_story(name):
     assert conform((str(STORIES / f"{name}.json"),), False, True) == 0
 

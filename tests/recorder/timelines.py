@@ -44,6 +44,8 @@ WATCHED = (
 )
 PIN = "zqrun"
 """The label that keeps a story's pods on its nodes. The projection leaves it out."""
+HOSTNAME = "kubernetes.io/hostname"
+"""Its values get no suffix, or a template that names a node would have another hash each time."""
 LEASE_AGES_S = (2.5, 1.5, 3.5, 2.0, 3.0)
 """How long before t = 0 the nodes register, in each round."""
 _SUFFIX = re.compile(r"-run\d{5}")
@@ -203,7 +205,9 @@ class Recording(Player):
 
     def _suffixed(self, value: Any) -> Any:
         if isinstance(value, dict):
-            return {key: self._suffixed(below) for key, below in value.items()}
+            if value.get("key") == HOSTNAME:
+                return value
+            return {key: below if key == HOSTNAME else self._suffixed(below) for key, below in value.items()}
         if isinstance(value, list | tuple):
             return [self._suffixed(below) for below in value]
         return value + self._suffix if value in self._own or value == f"{PIN}={NAMESPACE}" else value

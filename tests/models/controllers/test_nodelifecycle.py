@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from kchaos.models.api.versions import constants
+from kchaos.models.conform.stories import WARM_UP_S, Story
 from kchaos.models.controllers.nodelifecycle_decide import (
     NOT_READY,
     UNREACHABLE,
@@ -15,6 +18,7 @@ from kchaos.models.controllers.nodelifecycle_decide import (
     no_execute_swap,
     no_schedule_swap,
     observed,
+    ready_status,
     with_taints,
     without_taints,
     zone_state,
@@ -124,3 +128,12 @@ def test_tolerations() -> None:
     assert _tolerates(taint, operator="Exists", effect="NoExecute")
     assert not _tolerates(taint, operator="Exists", effect="NoSchedule")
     assert _tolerates(("disk", "", "NoExecute"), key="disk")
+
+
+@pytest.mark.parametrize(("version", "lost"), [("1.36", True), ("1.37", False)])
+def test_a_stale_cache_of_leases(version: str, lost: bool) -> None:
+    """The kubelet renews its Lease, but the controller's watch is silent. Since 1.37, it asks the server first."""
+    story = Story({"kubernetes": version, "cluster": {"nodes": [{"name": "n"}]}, "steps": [], "until_s": 90})
+    story._rt.call_later(WARM_UP_S + 1, story.control.apis["master-0"].freeze, True)
+    story.run()
+    assert (ready_status(story.control.store.table("nodes")["n"]) == "Unknown") == lost

@@ -30,7 +30,8 @@ def test_the_more_important_come_first() -> None:
         _pod("x", 5, NOT_STARTED),
         _pod("y", 5, NOT_STARTED),
     ]
-    assert _names(by_importance(pods)) == ["old", "young", "y", "x", "low"]
+    assert _names(by_importance(pods, 36)) == ["old", "young", "y", "x", "low"]
+    assert _names(by_importance(pods, 37)) == ["old", "young", "x", "y", "low"]
 
 
 def _budget(allowed: int, disrupted: tuple[str, ...] = (), app: str = "web") -> dict[str, Any]:
