@@ -21,8 +21,10 @@ from kchaos.models.security.jwt import Signer
 from kchaos.models.served.accounts import Tokens
 from kchaos.models.served.all_kinds import AllKinds
 from kchaos.models.served.api_controllers import keep_api_controllers
+from kchaos.models.served.attributes_classes import AttributesClassProtection
 from kchaos.models.served.events import EventWriter
 from kchaos.models.served.joining import BootstrapSigner, TokenCleaner
+from kchaos.models.served.mirroring import Mirroring
 from kchaos.models.served.nodes import ServedKubelet, complete_node
 from kchaos.models.served.resizer import Resizer
 from kchaos.models.served.services import EndpointsController, LoadBalancers
@@ -68,7 +70,9 @@ class ServedCluster:
         control, world = self._cluster.control, self._cluster.world
         control.controllers += [
             AllKinds,
+            AttributesClassProtection,
             EndpointsController,
+            Mirroring,
             LoadBalancers,
             PolicyStatus,
             Resizer,
