@@ -238,7 +238,7 @@ def _versions() -> Iterator[str]:
     yield "They count from 1.34. [Versions of Kubernetes](../applications/versions.md) says how to choose one."
     yield from ("## What can alter a verdict", "`--feature-gates` switches these gates.", *rows(changes().verdicts))
     yield from ("## What else is simulated", *rows(changes().followed))
-    yield from ("## Gates that are left out", "These came on after 1.34, and change nothing in kchaos.")
+    yield from ("## Gates that are left out", "These came on after 1.34.")
     yield from (f"- {why}: {', '.join(names)}" for why, names in changes().left_out.items())
 
 
