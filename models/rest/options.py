@@ -201,7 +201,7 @@ def delete_options(request: Request, minor: int = OLDEST) -> DeleteOptions:
         return DeleteOptions(bool(options.get("dry_run")), policy, None, grace_s, uid, version)
     if isinstance(body, ApiError):
         raise body
-    return checked_delete_options(_in_query(options.get("query") or {}) if body is None else _in_body(body))
+    return checked_delete_options(_in_query(options.get("query") or {}) if body is None else _in_body(body, minor))
 
 
 def _in_query(query: Query) -> Obj:
