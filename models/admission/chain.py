@@ -67,12 +67,6 @@ def _check_limits(attempt: Attempt, obj: Obj) -> None:
         admission.limit_bounds(attempt.store, attempt.request, attempt.resource, obj)
 
 
-def _check_pod_security(attempt: Attempt, obj: Obj) -> None:
-    texts = admission.pod_security_warnings(attempt.store, attempt.request, attempt.kind.resource, obj, attempt.old)
-    if texts:
-        admission.warn(attempt.request, texts)
-
-
 def _explain_webhooks(attempt: Attempt, obj: Obj) -> None:
     webhooks = attempt.security.webhooks
     if not webhooks.explained or obj.get("webhooks") == get(attempt.old, "webhooks"):
@@ -124,7 +118,7 @@ _VALIDATORS: tuple[tuple[Validator, Callable[[Write], bool]], ...] = (
     (_check_limits, _on(_NEW_POD, _RESIZE, _NEW_CLAIM, _CLAIM)),
     (accounts.check_ephemeral_containers, _on(_EPHEMERAL)),
     (_restrict_nodes, _on(("resourceslices", "", DELETE))),
-    (_check_pod_security, _on(_EPHEMERAL, *_saved("pods", "namespaces", *podsecurity.TEMPLATES))),
+    (admission.pod_security, _on(_EPHEMERAL, *_saved("pods", "namespaces", *podsecurity.TEMPLATES))),
     (scheduling.check_single_default, _on(*_saved("priorityclasses"))),
     (classes.check_expansion, _on(_CLAIM)),
     (scheduling.check_overhead, _on(_NEW_POD)),
@@ -195,7 +189,9 @@ class Admission:
 
     def _attempt(self, store: StoreView, request: Request, kind: Kind, old: Obj | None, operation: str) -> Attempt:
         rt = request.options["dialogue"].rt if "dialogue" in request.options else self._rt
-        return Attempt(store, request, kind.resource, old, kind, operation, self._security, rt)
+        return Attempt(
+            store, request, kind.resource, old, self._security.features.minor, kind, operation, self._security, rt
+        )
 
     def mutate(
         self, store: StoreView, request: Request, kind: Kind, new: Obj | None, old: Obj | None, operation: str

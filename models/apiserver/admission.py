@@ -43,6 +43,8 @@ class Proposal:
     request: Request
     resource: Resource
     old: Obj | None
+    minor: int
+    """The version of the server."""
 
     def refusal(self, obj: Obj, why: str) -> ApiError:
         """Return 403."""
@@ -183,24 +185,20 @@ def node_restriction(store: StoreView, request: Request, resource: Resource, obj
     return obj
 
 
-def pod_security(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
-    """Reject pods that violate the namespace's enforced level, and warn about other violations."""
-    warn(request, pod_security_warnings(store, request, resource, obj, None))
-    return obj
-
-
-def pod_security_warnings(
-    store: StoreView, request: Request, resource: Resource, obj: Obj, old: Obj | None
-) -> list[str]:
-    """Return PodSecurity's warnings about a new or changed object. Raises 403 or 422."""
+def pod_security(write: Proposal, obj: Obj) -> None:
+    """Reject a pod that violates the namespace's enforced level, and warn about other violations. Raises 403 or 422."""
+    store, request, resource, old = write.store, write.request, write.resource, write.old
     if resource.plural == "namespaces":
-        return podsecurity.check_namespace(store.table, obj, old)
+        warn(request, podsecurity.check_namespace(store.table, obj, old, write.minor))
+        return
     if "trail" in request.options and (resource.plural == "pods" or resource.plural in podsecurity.TEMPLATES):
-        _audit_pod_security(store, request, resource, obj, old)
-    return podsecurity.check(store.table, resource, obj, old, request.namespace) if resource.namespaced else []
+        _audit_pod_security(write, obj)
+    if resource.namespaced:
+        warn(request, podsecurity.check(store.table, resource, obj, old, request.namespace, write.minor))
 
 
-def _audit_pod_security(store: StoreView, request: Request, resource: Resource, obj: Obj, old: Obj | None) -> None:
+def _audit_pod_security(write: Proposal, obj: Obj) -> None:
+    store, request, resource, old = write.store, write.request, write.resource, write.old
     labels = get(store.get("namespaces", request.namespace), "metadata", "labels", default={})
     enforced, audited, warned = (podsecurity.level_of(labels, mode) for mode in ("enforce", "audit", "warn"))
     if resource.plural == "pods":
@@ -209,7 +207,7 @@ def _audit_pod_security(store: StoreView, request: Request, resource: Resource, 
             return
         annotate(request, f"{podsecurity.PREFIX}enforce-policy", str(enforced) if guarded else "privileged:latest")
     pod = obj if resource.plural == "pods" else get(obj, *podsecurity.TEMPLATES[resource.plural], default={})
-    if pod.get("spec") and (found := podsecurity.evaluate({"metadata": {}, **pod}, audited)):
+    if pod.get("spec") and (found := podsecurity.evaluate({"metadata": {}, **pod}, audited, write.minor)):
         text = f"would violate {podsecurity.violation_message(audited, found)}"
         annotate(request, f"{podsecurity.PREFIX}audit-violations", text)
 

@@ -25,7 +25,7 @@ CREATE: tuple[admission.Plugin, ...] = (
     admission.default_storage_class,
     admission.protect_storage,
 )
-VALIDATE: tuple[admission.Plugin, ...] = (admission.limit_bounds, admission.pod_security)
+VALIDATE: tuple[admission.Plugin, ...] = (admission.limit_bounds,)
 
 
 def mutate_new(write: Proposal, obj: Obj) -> Obj:
@@ -55,6 +55,7 @@ def check_new(write: Proposal, obj: Obj) -> None:
     """Run the validating plugins on a new object."""
     for plugin in VALIDATE:
         plugin(write.store, write.request, write.resource, obj)
+    admission.pod_security(write, obj)
     if write.resource.plural == "pods":
         _check_pod(write, obj)
     elif write.resource.plural == "priorityclasses":
@@ -76,7 +77,7 @@ def check_changed(write: Proposal, new: Obj) -> None:
     noderestriction.check(store.table, request, resource, "UPDATE", new, old)
     if request.subresource:
         return
-    admission.warn(request, admission.pod_security_warnings(store, request, resource, new, old))
+    admission.pod_security(write, new)
     if resource.plural == "priorityclasses":
         scheduling.check_single_default(write, new)
     elif resource.plural == _CLAIMS and get(new, "spec", "resources") != get(old, "spec", "resources"):

@@ -155,7 +155,7 @@ class Registry:
         obj = self._gated(default_object(obj))
         obj = prepare_create(resource, obj)
         name = meta.get("name", "")
-        write = admission.Proposal(self._store, request, resource, None)
+        write = admission.Proposal(self._store, request, resource, None, self._security.features.minor)
         obj = chain.mutate_new(write, obj)
         if resource.plural == "pods" and obj["spec"].get("nodeName"):
             obj = on_its_node(obj, self._store, self._security.features)
@@ -228,7 +228,7 @@ class Registry:
             return self._write(resource, request, admit_resize(self._store, request, resource, new, old), old)
         if request.subresource == "status" and resource.plural == "jobs" and (why := job_status_error(new["status"])):
             raise ApiError("Invalid", f'Job.batch "{request.name}" is invalid: {why}')
-        write = admission.Proposal(self._store, request, resource, old)
+        write = admission.Proposal(self._store, request, resource, old, self._security.features.minor)
         if request.subresource != "status":
             # What admission adds to a pod, and what a webhook or a policy adds to any object, is stored as it comes.
             as_defaulted = resource.plural != "pods" and not self._has_outside_admission()

@@ -187,7 +187,7 @@ class CustomStrategy(Strategy):
     def reset_fields(self, subresource: str) -> tuple[tuple[str, ...], ...]:
         """Return spec for the status subresource, and status for the object if it has that subresource."""
         if subresource == "status":
-            return (("spec",),)
+            return (("spec",), ("metadata",)) if self.kind.features.minor >= 36 else (("spec",),)
         return (("status",),) if self.kind.resource.has_status else ()
 
     def selectable_fields(self, obj: Obj) -> Mapping[str, str]:

@@ -40,7 +40,7 @@ class Kind:
     storage_hash: str = ""
     """The ``storageVersionHash`` of a built-in kind that is stored."""
     features: Features = _BASE
-    """Of the server that has this built-in kind."""
+    """Of the server that has this kind."""
 
     @property
     def api_version(self) -> str:

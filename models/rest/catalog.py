@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from operator import is_
 from typing import TYPE_CHECKING, cast
 
@@ -98,6 +99,9 @@ class Catalog:
             found = self._strategies[kind] = _new_strategy(kind)
         return found
 
+    def _kinds_of(self, definition: Obj) -> tuple[Kind, ...]:
+        return tuple(replace(kind, features=self.features) for kind in kinds_of(definition))
+
     def _current(self) -> _Index:
         table = self._tables(DEFINITIONS)
         if len(table) == len(self._definitions) and all(map(is_, table.values(), self._definitions)):
@@ -106,7 +110,9 @@ class Catalog:
         before, self._defined = self._defined, {}
         for name, definition in sorted(table.items()):
             known = before.get(name)
-            self._defined[name] = known if known and known[0] is definition else (definition, kinds_of(definition))
+            self._defined[name] = (
+                known if known and known[0] is definition else (definition, self._kinds_of(definition))
+            )
         custom = tuple(kind for _, kinds in self._defined.values() for kind in kinds)
         if custom != self._custom.kinds:
             for gone in self._strategies.keys() - {*self._builtin.kinds, *custom}:

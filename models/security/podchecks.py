@@ -52,6 +52,7 @@ _SYSCTLS: tuple[tuple[int, tuple[str, ...]], ...] = (
         ),
     ),
     (32, ("net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem")),
+    (37, ("net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat")),
 )
 _VOLUMES = frozenset(
     {
@@ -375,6 +376,7 @@ BASELINE = (
 RESTRICTED = (
     Check("allowPrivilegeEscalation", 8, _escalation),
     Check("capabilities_restricted", 22, _unrestricted, "capabilities_baseline"),
+    Check("procMount_restricted", 35, _proc_mount, "procMount"),
     Check("restrictedVolumes", 0, _volume_types, "hostPathVolumes"),
     Check("runAsNonRoot", 0, _non_root),
     Check("runAsUser", 23, _as_root),

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
+from kchaos.models.api.by_version import OLDEST
 from kchaos.models.api.errors import ApiError, forbidden
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, get
@@ -16,8 +17,8 @@ from kchaos.models.security.rbac import Tables
 
 PREFIX = "pod-security.kubernetes.io/"
 LEVELS = ("privileged", "baseline", "restricted")
-LATEST = 34
 _VERSION = re.compile(r"v1\.(0|[1-9]\d*)")
+_NOT_IN_USER_NAMESPACES = ("procMount", "runAsNonRoot", "runAsUser")
 TEMPLATES = {
     "deployments": ("spec", "template"),
     "replicasets": ("spec", "template"),
@@ -39,10 +40,9 @@ class Level(NamedTuple):
     def __str__(self) -> str:
         return f"{self.name}:{self.version}"
 
-    @property
-    def minor(self) -> int:
-        """Return the minor version, resolving ``latest``."""
-        return LATEST if self.version == "latest" else int(self.version.rpartition(".")[2])
+    def minor(self, latest: int) -> int:
+        """Return the minor version whose rules a server of the version ``latest`` applies."""
+        return latest if self.version == "latest" else min(latest, int(self.version.rpartition(".")[2]))
 
 
 def level_of(labels: Obj, mode: str) -> Level:
@@ -57,16 +57,18 @@ def level_of(labels: Obj, mode: str) -> Level:
     return Level(name if name in LEVELS else "restricted", version if good else "latest")
 
 
-def evaluate(pod: Obj, level: Level) -> list[tuple[str, str]]:
+def evaluate(pod: Obj, level: Level, latest: int = OLDEST) -> list[tuple[str, str]]:
     """Return (reason, detail) for each of a pod's violations of a level, in the server's order."""
     if level.name == "privileged":
         return []
-    minor = min(level.minor, LATEST)
+    minor = level.minor(max(latest, OLDEST))
     checks = [one for one in BASELINE if minor >= one.since]
     if level.name == "restricted":
         stricter = [one for one in RESTRICTED if minor >= one.since]
         replaced = {one.instead_of for one in stricter}
         checks = [*(one for one in checks if one.id not in replaced), *stricter]
+    if minor >= 35 and pod["spec"].get("hostUsers") is False:
+        checks = [one for one in checks if one.id not in _NOT_IN_USER_NAMESPACES]
     found: list[CheckResult] = [one.run(pod, minor) for one in checks]
     return [one for one in found if one is not None]
 
@@ -94,7 +96,9 @@ def _warn_level(labels: Obj) -> Level:
     return level_of({**labels, PREFIX + "warn": enforced.name}, "warn")
 
 
-def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespace: str) -> list[str]:
+def check(
+    tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespace: str, latest: int = OLDEST
+) -> list[str]:
     """Return the warnings for a pod or workload. Raises 403 if a pod violates the enforced level."""
     if resource.plural != "pods" and resource.plural not in TEMPLATES:
         return []
@@ -108,7 +112,7 @@ def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespa
             return []
         pod = obj
         enforced = level_of(labels, "enforce")
-        if found := evaluate(pod, enforced):
+        if found := evaluate(pod, enforced, latest):
             raise forbidden(
                 "", "pods", obj["metadata"].get("name", ""), f"violates {violation_message(enforced, found)}"
             )
@@ -119,7 +123,7 @@ def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespa
         if not template or not template.get("spec"):
             return []
         pod = {"metadata": template.get("metadata") or {}, "spec": template["spec"]}
-    found = evaluate(pod, warn)
+    found = evaluate(pod, warn, latest)
     return [f"would violate {violation_message(warn, found)}"] if found else []
 
 
@@ -135,7 +139,7 @@ def label_errors(labels: Obj) -> list[tuple[str, str, str]]:
     return out
 
 
-def check_namespace(tables: Tables, obj: Obj, old: Obj | None) -> list[str]:
+def check_namespace(tables: Tables, obj: Obj, old: Obj | None, latest: int = OLDEST) -> list[str]:
     """Return warnings about existing pods that violate a namespace's new level. Raises 422 for invalid labels."""
     labels = obj["metadata"].get("labels") or {}
     name = obj["metadata"].get("name", "")
@@ -162,7 +166,7 @@ def check_namespace(tables: Tables, obj: Obj, old: Obj | None) -> list[str]:
         return []
     violators: dict[str, list[str]] = {}
     for key, pod in sorted(tables("pods").items()):
-        if key.startswith(name + "/") and (found := evaluate(pod, new)):
+        if key.startswith(name + "/") and (found := evaluate(pod, new, latest)):
             violators.setdefault(", ".join(reason for reason, _ in found), []).append(pod["metadata"]["name"])
     lines = []
     for reasons, pods in violators.items():

@@ -21,7 +21,7 @@ def requests_are_not_authorised(patch: Patch) -> None:
 @MUTANTS.caught_by("KC058", BASELINE, "none", ROLLS)
 def pod_security_is_not_enforced(patch: Patch) -> None:
     """Pods keep the level that their namespace enforces."""
-    _without(patch, admission.pod_security)
+    patch.setattr(admission, "pod_security", lambda write, obj: None)
 
 
 @MUTANTS.caught_by("KC058", LIMITED, "none", ROLLS)
