@@ -9,7 +9,7 @@ from functools import lru_cache, partial
 from typing import Any
 
 from kchaos.models.api.decode import decode_error, without_null_items
-from kchaos.models.api.defaults import default_object
+from kchaos.models.api.defaults import default_object, with_gated_defaults
 from kchaos.models.api.errors import (
     ApiError,
     already_exists,
@@ -19,8 +19,10 @@ from kchaos.models.api.errors import (
     no_such_resource,
     not_found,
 )
+from kchaos.models.api.gated_fields import without_disabled
 from kchaos.models.api.hash import rand_suffix
 from kchaos.models.api.patch import json_patch, merge_patch, strategic_merge_patch
+from kchaos.models.api.pods import controller_of
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.resources import BY_PLURAL, Resource
 from kchaos.models.api.selector_text import parse_fields, parse_labels
@@ -29,6 +31,7 @@ from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.validation import status_error, validate_create, validate_update
 from kchaos.models.api.validation.objects import STATED_VOLUME
 from kchaos.models.apiserver import admission, chain
+from kchaos.models.apiserver.binding import on_its_node
 from kchaos.models.apiserver.cluster_ips_and_node_ports import SimulatedAllocator, without_unused
 from kchaos.models.apiserver.deletion import can_be_removed, mark_deleted
 from kchaos.models.apiserver.eviction import charge_budget
@@ -149,11 +152,13 @@ class Registry:
         meta["uid"] = self._uid()
         meta["creationTimestamp"] = stamp(self._rt.wall())
         obj = {**body, "apiVersion": resource.api_version, "kind": resource.kind, "metadata": meta}
-        obj = default_object(obj)
+        obj = self._gated(default_object(obj))
         obj = prepare_create(resource, obj)
         name = meta.get("name", "")
         write = admission.Proposal(self._store, request, resource, None)
         obj = chain.mutate_new(write, obj)
+        if resource.plural == "pods" and obj["spec"].get("nodeName"):
+            obj = on_its_node(obj, self._store, self._security.features)
         for policies in self._security.policies:
             again = partial(chain.mutate_new, write)
             if (changed := policies.mutate(self._store, self._security, request, obj, None, again)) is not obj:
@@ -165,7 +170,7 @@ class Registry:
         if resource.group == RBAC:
             self._security.confirm(request, obj, None)
         stated = resource.plural == "persistentvolumes" and request.identity.user == USER.user
-        if errors := validate_create(obj, STATED_VOLUME if stated else None):
+        if errors := validate_create(obj, STATED_VOLUME if stated else None, self._security.features):
             raise ApiError.from_status(status_error(resource, name, errors))
         if resource.plural == "services":
             obj = self._allocated(request, obj, None)
@@ -179,6 +184,14 @@ class Registry:
         if request.options.get("dry_run"):
             return obj
         return self._store.put(resource.plural, key, obj, request.identity.actor)
+
+    def _gated(self, obj: Obj, old: Obj | None = None) -> Obj:
+        """Return an object with the defaults and without the fields that depend on feature gates."""
+        from_template = old is None and obj["kind"] == "Pod" and controller_of(obj) is not None
+        if from_template or (old is not None and "spec" in old and obj.get("spec") is old["spec"]):
+            return obj  # its spec has been here before
+        features = self._security.features
+        return with_gated_defaults(without_disabled(obj, features), features)
 
     def _allocated(self, request: Request, new: Obj, old: Obj | None) -> Obj:
         self._services.reserved = request.options.get("reserved", ())
@@ -219,7 +232,7 @@ class Registry:
         if request.subresource != "status":
             # What admission adds to a pod, and what a webhook or a policy adds to any object, is stored as it comes.
             as_defaulted = resource.plural != "pods" and not self._has_outside_admission()
-            new = chain.mutate_changed(write, default_object(new, old if as_defaulted else None))
+            new = chain.mutate_changed(write, self._gated(default_object(new, old if as_defaulted else None), old))
             if resource.has_status and "status" in old:
                 new = {**new, "status": old["status"]}
             if resource.group == RBAC:
@@ -233,7 +246,7 @@ class Registry:
                 new = prepare_update(resource, new, old, request.subresource)
             if resource.plural == "services" and new["spec"] != old["spec"]:
                 new = self._allocated(request, new, old)
-            if errors := validate_update(new, old):
+            if errors := validate_update(new, old, self._security.features):
                 raise ApiError.from_status(status_error(resource, request.name, errors))
         chain.check_changed(write, new)
         self._check_policies(request, new, old)
@@ -281,7 +294,7 @@ class Registry:
         if requested_rv and requested_rv != old["metadata"]["resourceVersion"]:
             raise conflict(resource.group, resource.plural, request.name)
         changed = prepare_update(resource, put(old, replicas, "spec", "replicas"), old, "")
-        if errors := validate_update(changed, old):
+        if errors := validate_update(changed, old, self._security.features):
             raise ApiError.from_status(status_error(resource, request.name, errors))
         return scale_of(resource, self._write(resource, request, changed, old))
 
@@ -366,6 +379,7 @@ class Registry:
         kept = [c for c in get(pod, "status", "conditions", default=()) if c["type"] != "PodScheduled"]
         status = {**pod["status"], "conditions": [*kept, _scheduled(stamp(self._rt.wall()))]}
         bound = {**pod, "spec": {**pod["spec"], "nodeName": node}, "status": status}
+        bound = on_its_node(bound, self._store, self._security.features)
         self._store.put("pods", self._key(resource, request), bound, request.identity.actor)
         return dict(_DONE)
 

@@ -35,7 +35,7 @@ class NamespaceStrategy(BuiltinStrategy):
     def validate_update(self, new: Obj, old: Obj, subresource: str) -> Errors:
         """Return the errors of an update."""
         if subresource == "finalize":
-            return validate_update_in_full(new, old, _FINALIZE)
+            return validate_update_in_full(new, old, _FINALIZE, self.features)
         return super().validate_update(new, old, subresource)
 
     def canonical(self, obj: Obj) -> Obj:
@@ -53,15 +53,16 @@ class KeptStatusStrategy(BuiltinStrategy):
 
 
 class ServiceRangeStrategy(KeptStatusStrategy):
-    """ServiceCIDRs, whose status any update may change."""
+    """ServiceCIDRs, whose status any update may change before 1.36."""
 
     def prepare_update(self, new: Obj, old: Obj, subresource: str, now_s: float) -> Obj:
         """Return a changed ServiceCIDR."""
-        return super().prepare_update(new, old, subresource, now_s) if subresource else new
+        wipes = subresource or "ServiceCIDRStatusFieldWiping" in self.features
+        return super().prepare_update(new, old, subresource, now_s) if wipes else new
 
     def reset_fields(self, subresource: str) -> tuple[Path, ...]:
-        """Return no paths: the server lists them under a group that does not exist."""
-        return ()
+        """Return no paths before 1.36: the server lists them under a group that does not exist."""
+        return super().reset_fields(subresource) if "ServiceCIDRStatusFieldWiping" in self.features else ()
 
 
 class VolumeStrategy(BuiltinStrategy):
@@ -86,9 +87,7 @@ class ClaimStrategy(BuiltinStrategy):
 
     def enabled_fields(self, obj: Obj) -> Obj:
         """Return a claim without a source in another namespace, and with each field filled from the other."""
-        if get(obj, "spec", "dataSourceRef", "namespace"):
-            obj = drop(obj, "spec", "dataSourceRef")
-        return within(obj, "spec", with_data_sources)
+        return within(super().enabled_fields(obj), "spec", with_data_sources)
 
 
 class IngressStrategy(BuiltinStrategy):
@@ -135,6 +134,14 @@ class DriverStrategy(BuiltinStrategy):
     def prepare_create(self, obj: Obj, now_s: float) -> Obj:
         """Return a new CSIDriver."""
         return self.enabled_fields(obj)
+
+
+class PolicyStrategy(BuiltinStrategy):
+    """MutatingAdmissionPolicies and their bindings, which a simulation stores as v1beta1."""
+
+    def from_stored(self, obj: Obj) -> Obj:
+        """Return a stored object in the served version, which has the same fields."""
+        return self._typed(obj)
 
 
 class ApiServiceStrategy(BuiltinStrategy):
