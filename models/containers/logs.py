@@ -6,7 +6,6 @@ staging/src/k8s.io/cri-client/pkg/logs.
 
 from __future__ import annotations
 
-import math
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
