@@ -49,7 +49,7 @@ def simulate(do, app, *, replicas=1, pod=None, surge=1, for_s=None, service=None
         json.dumps({"apiVersion": version, "kind": kind, "metadata": {"name": "web"}, "spec": body})
         for version, kind, body in (("apps/v1", "Deployment", spec), ("v1", "Service", service))
     )
-    system = system_of(text, nodes=3, settings=Settings(defaults={"image_pull_s": 0, **assumed}))
+    system = system_of(text, nodes=3, settings=Settings(kubernetes="1.34", defaults={"image_pull_s": 0, **assumed}))
     target = f"node-of({WEB})" if do and catalog().get(do).target == "node" else WEB
     return one(system, *([Step(do=do, args={"target": target}, for_s=for_s)] if do else []))
 
