@@ -86,7 +86,9 @@ def _placement_patch(story: Obj, after: Logs) -> Obj:
     for pod, *lines in zip(story["pods"], *after, strict=True):
         if all(fact.holds for line in lines for fact in judge({"pods": [pod]}, [line])):
             continue
-        if nodes := sorted({node for line in lines if "node" in line for node in line.get("seen", [line["node"]])}):
+        if len({"node" in line for line in lines}) > 1:
+            expect: Obj = {}
+        elif nodes := sorted({node for line in lines if "node" in line for node in line.get("seen", [line["node"]])}):
             expect = {"nodes": nodes} if len(nodes) == 1 else {"scheduled": True, "seen": nodes}
         else:
             keys = list(pod["expect"]) if "reason" in pod["expect"] else ["reason", "message"]
