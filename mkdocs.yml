@@ -84,6 +84,7 @@ nav:
       - trust/README.md
       - trust/conformance.md
       - trust/etcd-model.md
+      - trust/real-cluster.md
       - trust/healthy.md
       - trust/sample-answers.md
       - trust/operators.md

@@ -13,11 +13,12 @@ import sys
 import time
 import uuid
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import cache
 from importlib.metadata import version
 from importlib.util import find_spec
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import hypothesis
 import pytest
@@ -25,6 +26,9 @@ import pytest
 from kchaos.etcd.containers import images
 from kchaos.harness.pools.workers import seldom_collect
 from tests.leftovers import SESSION, leftovers
+
+if TYPE_CHECKING:
+    from tests.real_cluster.cluster import RealCluster
 
 ROOT = Path(__file__).parent.parent
 TOOLS = ROOT / ".tools" / "bin"
@@ -186,6 +190,15 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def _needed(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     if request.node.get_closest_marker("needs"):
         monkeypatch.setenv("PATH", f"{TOOLS}{os.pathsep}{os.environ['PATH']}")
+
+
+@pytest.fixture
+def real_cluster(request: pytest.FixtureRequest) -> Iterator[RealCluster]:
+    """A new real Kubernetes 1.34, or the version of an indirect parameter. Mark the test with its ``needs``."""
+    from tests.real_cluster.cluster import start
+
+    with start(getattr(request, "param", "1.34")) as cluster:
+        yield cluster
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

@@ -62,7 +62,9 @@ def _programs(*commands: str) -> str:
 
 def _master(authority: Authority) -> dict[str, object]:
     usages, hosts = ("server auth", "client auth"), (MASTER, "10.96.0.1", "kubernetes.default.svc")
-    certificate, key = authority.issue("apiserver", ["system:masters"], now_s=time.time(), usages=usages, hosts=hosts).pem
+    certificate, key = authority.issue(
+        "apiserver", ["system:masters"], now_s=time.time(), usages=usages, hosts=hosts
+    ).pem
     return {
         "server.crt": certificate,
         "server.key": key,

@@ -82,7 +82,7 @@ class _Play:
         changes = [(event["type"], event["object"]) for event in map(json.loads, watch.raise_for_status().iter_lines())]
         assert all(kind != "ERROR" for kind, _ in changes), changes
         jobs = self.cluster.get(f"/apis/batch/v1/namespaces/{self.name}/jobs")["items"]
-        return {**verdicts(self.before["items"], changes, lost, next(iter(jobs), None)), "lost_requests": lost}
+        return verdicts(self.before["items"], changes, lost, next(iter(jobs), None))
 
     def _states(self) -> list[str]:
         return [state(pod) for pod in self.cluster.get(self.pods)["items"]]

@@ -40,15 +40,12 @@ def play(round_: Round, situation: Situation, folder: Path) -> Verdicts:
         if round_.after_s:
             cluster.heal()
             cluster.advance(round_.after_s)
-        entries, job, end_s = cluster.history.entries[since:], cluster.get("Job/default/web"), cluster.now
-        changes = [(entry.type, entry.obj) for entry in entries if isinstance(entry, Write) and entry.resource == "pods"]
-        cluster.heal()  # lost requests are recorded when the loss ends
-        cluster.settle()
-        traffic = [
-            entry.data for entry in cluster.history.entries[since:] if isinstance(entry, Mark) and entry.what == "traffic"
-        ]
-        lost = sum(sum(mark["lost"].values()) * (min(mark["end"], end_s) - min(mark["start"], end_s)) for mark in traffic)
-        return verdicts(before, changes, lost, job)
+        cluster._running.session.cluster.finish_traffic()  # else a loss is recorded only when it ends
+        entries = cluster.history.entries[since:]
+        writes = [entry for entry in entries if isinstance(entry, Write) and entry.resource == "pods"]
+        traffic = [entry.data for entry in entries if isinstance(entry, Mark) and entry.what == "traffic"]
+        lost = sum(sum(mark["lost"].values()) * mark["rate"] * (mark["end"] - mark["start"]) for mark in traffic)
+        return verdicts(before, [(write.type, write.obj) for write in writes], lost, cluster.get("Job/default/web"))
 
 
 def _upgrade(situation: Situation, folder: Path) -> Verdicts:

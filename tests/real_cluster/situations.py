@@ -135,6 +135,7 @@ def verdicts(before: Sequence[Obj], changes: Sequence[tuple[str, Obj]], lost: fl
     return {
         "accepted": True,
         "lost": lost > 0,
+        "lost_requests": round(lost),  # to explain a failure; never compared
         "fewest_ready": min(ready),
         "ever_ready": max(ready) > 0,
         "replaced": not first & set(pods),

@@ -27,11 +27,11 @@ parts:
 
 rounds:
   short:  # runs in CI
-    for_s: 15
+    for_s: 20
     situations:
       crash: {do: container-kill, real: {lost: true, fewest_ready: 0, restarted: true, replaced: false}}
       job-completes: {kind: Job, assume: {run_s: 1}, real: {job: Complete, pods: [Succeeded]}}
-      missing-variables: {container: *reads, real: {pods: [CreateContainerConfigError]}}
+      too-large: {container: {resources: {requests: {cpu: "1000"}}}, real: {pods: [Unscheduled]}}
 
   rollouts:
     for_s: 50
@@ -82,7 +82,8 @@ rounds:
         container: {volumeMounts: [{name: settings, mountPath: /settings}]}
         pod: {volumes: [{name: settings, configMap: {name: settings}}]}
         real: {pods: [ContainerCreating]}
-      too-large: {container: {resources: {requests: {cpu: "1000"}}}, real: {pods: [Unscheduled]}}
+        differs: &no-settings a simulated pod starts without its ConfigMap; `kchaos run` reads that from the files (KC319)
+      missing-variables: {container: *reads, real: {pods: [CreateContainerConfigError]}, differs: *no-settings}
       oom-at-start: {container: *limited, assume: {memory: 128Mi}, real: {oom_killed: true, restarted: true, ever_ready: false}}
       memory-fits: {container: *limited, assume: {memory: 16Mi}, real: {oom_killed: false, pods: [Ready]}}
       oom-kill: {container: *limited, do: oom-kill, real: {oom_killed: true, lost: true, replaced: false, pods: [Ready]}}
@@ -90,7 +91,12 @@ rounds:
   jobs:
     for_s: 50
     situations:
-      job-fails: {kind: Job, spec: {backoffLimit: 1}, container: *fails, real: {job: Failed, pods: [Failed, Failed]}}
+      job-fails:
+        kind: Job
+        spec: {backoffLimit: 1}
+        container: *fails
+        real: {job: Failed, pods: [Failed, Failed]}
+        differs: &never-fails only an init container fails by its command; that of a Job exits with 0
       job-deadline: {kind: Job, spec: {activeDeadlineSeconds: 10}, assume: {run_s: 100}, real: {job: Failed, pods: []}}
       job-oom:
         kind: Job
@@ -98,6 +104,7 @@ rounds:
         container: *limited
         assume: {memory: 128Mi}
         real: {job: Failed, oom_killed: true, pods: [Failed, Failed]}
+        differs: the OOM kill comes after start_s, when a Job with no longer a run_s has ended
       job-in-parallel:
         kind: Job
         spec: {completions: 3, parallelism: 2}
@@ -125,7 +132,7 @@ rounds:
     for_s: 45
     situations:
       hook-completes: {do: helm, hook: {when: pre-upgrade}, real: {deployed: true}}
-      hook-fails: {do: helm, hook: {when: pre-upgrade, container: *fails}, real: {deployed: false}}
+      hook-fails: {do: helm, hook: {when: pre-upgrade, container: *fails}, real: {deployed: false}, differs: *never-fails}
       hook-before-its-settings:
         {do: helm, hook: {when: pre-upgrade, container: *reads}, objects: [*settings], real: {deployed: false}}
       hook-after-its-settings:
@@ -205,7 +212,7 @@ rounds:
     for_s: 45
     situations:
       max-unavailable-34: {<<: *two-at-once, real: {fewest_ready: 2}}
-      restart-rule-34: {<<: *restart-rule, real: {accepted: false}}
+      restart-rule-34: {<<: *restart-rule, real: {accepted: true, job: Failed, restarted: false}}
       service-digit-34: {service: 1web, real: {accepted: false}}
 
   changes-1.37:
