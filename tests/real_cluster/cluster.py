@@ -142,6 +142,7 @@ class RealCluster:
             {routes}""")
         self._start("master")
         try:
+            until((self.folder / "api.sock").exists, "kubectl proxy")  # httpx leaks a socket that fails to connect
             until(lambda: self._answers("/readyz"), "the API server")
             for node in NODES:
                 self.power_on(node)
