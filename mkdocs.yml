@@ -87,6 +87,7 @@ nav:
       - trust/conformance.md
       - trust/conformance-suite.md
       - trust/etcd-model.md
+      - trust/real-cluster.md
       - trust/healthy.md
       - trust/sample-answers.md
       - trust/operators.md
