@@ -213,9 +213,7 @@ class Lab:
     def _read_again(self, draft: Draft) -> tuple[Note, ...]:
         """Return the loader's notes on the edited texts: a fix must not introduce warnings."""
         customs = self.question.settings.custom_resources
-        return load(
-            draft.written(self.question.texts), self.question.namespace, self.question.features, customs
-        ).notes
+        return load(draft.written(self.question.texts), self.question.namespace, self.question.features, customs).notes
 
     def attempt(self, draft: Draft, prepared: Prepared, done: CampaignRun) -> Attempt:
         """Collect the findings and weaknesses of a finished campaign."""

@@ -28,7 +28,7 @@ _ADVICE = (
     ("^Pod ", "a Pod hardly changes: run it under a Deployment, or give it a new name"),
     ("^(Secret|ConfigMap)", "give it a new name, and write that where it is used"),
     (
-        "^StatefulSet.* spec: Forbidden",
+        r"^StatefulSet.* \[?spec(: Forbidden|\.(volumeClaimTemplates|serviceName|podManagementPolicy): Invalid)",
         "keep {field} as it was, or run `kubectl delete statefulset {name} --cascade=orphan` just before the upgrade. "
         "Existing claims do not follow a changed template",
     ),

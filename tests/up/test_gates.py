@@ -5,8 +5,9 @@ import json
 import pytest
 
 from kchaos.errors import InvalidScenario
+from kchaos.models.api.changes import parse_gates
+from kchaos.models.api.versions import Features
 from kchaos.models.openapi.builtin import gate_warnings
-from kchaos.up.cluster.feature_gates import parse_gates
 from tests.models.admission.policy_objects import GROUP, bound, mutating, validating
 from tests.up.client import Api, eventually
 from tests.up.running import running
@@ -23,7 +24,7 @@ def test_gates_are_read_as_kube_apiserver_does():
 
 @pytest.mark.parametrize(
     ("text", "hint"),
-    [("Other=true", "the known gates are: MutatingAdmissionPolicy"), ("MutatingAdmissionPolicy", "Policy=true")],
+    [("Other=true", "HPAScaleToZero, MaxUnavailableStatefulSet, Mutating"), ("MutatingAdmissionPolicy", "Policy=true")],
 )
 def test_a_wrong_gate_is_refused(text, hint):
     with pytest.raises(InvalidScenario) as refused:
@@ -32,14 +33,16 @@ def test_a_wrong_gate_is_refused(text, hint):
 
 
 def test_only_the_paths_of_the_gate_name_its_flag():
-    assert "--feature-gates" in gate_warnings(f"{BETA}/mutatingadmissionpolicies/p")[0]
-    assert gate_warnings(f"{BETA}/validatingwebhookconfigurations") == gate_warnings("/apis") == []
+    assert "--feature-gates" in gate_warnings(f"{BETA}/mutatingadmissionpolicies/p", Features("1.34"))[0]
+    assert (
+        gate_warnings(f"{BETA}/validatingwebhookconfigurations", Features()) == gate_warnings("/apis", Features()) == []
+    )
 
 
 def test_files_and_a_saved_cluster_switch_the_gate_on_until_no_policy_is_left(tmp_path):
     policies = [*bound(mutating('Object{data: {"a": "b"}}', on="configmaps")), validating("true")]
     (file := tmp_path / "policies.yaml").write_text("\n---\n".join(map(json.dumps, policies)))
-    with running(file, "--nodes", "1", "--state", tmp_path / "state") as up:
+    with running(file, "--kubernetes", "1.34", "--nodes", "1", "--state", tmp_path / "state") as up:
         assert f"switched on for {file}:1" in up.errors()
         api = Api(up.kubeconfig)
         status = eventually(lambda: api(f"/apis/{GROUP}/v1/validatingadmissionpolicies/p")["status"])

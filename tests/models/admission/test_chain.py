@@ -201,12 +201,12 @@ def test_a_webhook_without_pods_cannot_be_reached_and_its_author_is_told(chain: 
 
 def test_default_roles_have_the_managed_fields_that_the_field_manager_gives() -> None:
     now = "2026-01-01T00:00:00Z"
-    for table, _, obj in default_roles(now, controllers=False):
+    for table, _, obj in default_roles(now, controllers=False, minor=37):
         bare = {**obj, "metadata": {key: value for key, value in obj["metadata"].items() if key != "managedFields"}}
         assert FieldManager(KINDS[table]).update(None, bare, "kube-apiserver", now) == obj
 
 
 def test_roles_are_aggregated_only_where_controllers_run() -> None:
-    alone, full = ({key: obj for _, key, obj in default_roles("", one) if "rules" in obj} for one in (False, True))
+    alone, full = ({key: obj for _, key, obj in default_roles("", one, 37) if "rules" in obj} for one in (False, True))
     assert alone["view"]["rules"] is None and full["view"]["rules"]
     assert full.keys() - alone.keys() == {"csi-attacher-runner", "csi-provisioner-runner"}

@@ -9,6 +9,7 @@ import pytest
 
 from kchaos.models.api.gotypes import members, struct_of
 from kchaos.models.api.resources import ALSO_SERVED, RESOURCES
+from kchaos.models.api.versions import BASE, Features
 from kchaos.models.openapi.builtin import builtin_kinds, gated_kinds, metrics_kinds
 from kchaos.models.openapi.discovery import discovery, version_order
 from kchaos.models.openapi.schemas import definition, definition_name
@@ -20,7 +21,9 @@ def at(path: str, aggregated: bool = False, services: tuple[Any, ...] = ()) -> A
 
 
 def test_the_kinds_of_simulations_agree_with_the_generated_ones() -> None:
-    generated = {(one.api_version, one.resource.plural): one.resource for one in builtin_kinds() + gated_kinds()}
+    generated = {
+        (one.api_version, one.resource.plural): one.resource for one in builtin_kinds(Features(BASE)) + gated_kinds()
+    }
     for resource in RESOURCES:
         real = generated[resource.api_version, resource.plural]
         assert replace(real, short=real.short[:1]) == resource
@@ -29,15 +32,15 @@ def test_the_kinds_of_simulations_agree_with_the_generated_ones() -> None:
 
 def test_schemas_and_go_structs_have_the_same_members() -> None:
     """They come from different generators."""
-    for kind in builtin_kinds():
+    for kind in builtin_kinds(Features(BASE)):
         name, struct = (find(kind.api_version, kind.resource.kind) for find in (definition_name, struct_of))
         assert name is not None and struct is not None
         assert set(definition(name)["properties"]) == set(members(struct))
 
 
 def test_aggregated_discovery_is_the_recorded_one() -> None:
-    assert digest(discovery("/api", builtin_kinds(), True, "")) == "4b01676dd71b1728"
-    assert digest(discovery("/apis", builtin_kinds(), True, "")) == "94feb8ad299ae62e"
+    assert digest(discovery("/api", builtin_kinds(Features(BASE)), True, "")) == "4b01676dd71b1728"
+    assert digest(discovery("/apis", builtin_kinds(Features(BASE)), True, "")) == "94feb8ad299ae62e"
 
 
 def test_resources_are_listed_with_subresources_and_storage_hashes() -> None:

@@ -6,6 +6,7 @@ from urllib.parse import parse_qs
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Request
+from kchaos.models.api.versions import BASE, constants
 from kchaos.models.controlplane.plane import ControlPlane
 from kchaos.models.rest.catalog import Catalog
 from kchaos.models.rest.serving import serve
@@ -30,12 +31,14 @@ class Watch:
 
 class Api:
     def __init__(self, control=None, controllers=False):
-        self.control = control or ControlPlane(World(1))
+        self.control = control or ControlPlane(
+            World(1), constants=constants(BASE)
+        )  # the version of the recorded answers
         self.world, self.store = self.control.world, self.control.store
         serve(self.control, controllers)
         self.failures = []
         self.control.hooks.on_error.append(lambda _request, error: self.failures.append(error))
-        self.catalog = Catalog(self.store.table)
+        self.catalog = Catalog(self.store.table, self.control.constants.features)
         self.world.add_host("outside")
         self._rt = self.world.start("outside", "client")
         self._rt.listen(self._receive)

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from kchaos.models.api.versions import constants
 from kchaos.models.conform.scheduling import run_scheduler_story
 from kchaos.models.scheduler.cycle import nodes_to_find
 from kchaos.models.scheduler.nodeinfo import NodeInfo, interleaved
@@ -108,7 +109,7 @@ def test_a_story_end_to_end() -> None:
         entry("c", "1", "high", "n1"),
         entry("d", "3", "low", None),
     ]
-    lines = run_scheduler_story({"objects": classes, "cluster": {"nodes": nodes}, "pods": pods})
+    lines = run_scheduler_story({"objects": classes, "cluster": {"nodes": nodes}, "pods": pods}, constants("1.34"))
     assert lines[1] == {"pod": "b", "node": "n2"}
     assert (lines[2]["nominated"], lines[2]["victims"]) == ("n1", ["a"])
     assert lines[3]["message"].startswith(
@@ -121,7 +122,7 @@ def test_a_story_end_to_end() -> None:
 )
 def test_recorded_stories(story: str) -> None:
     recorded = json.loads((ROOT / "fixtures" / "recordings" / f"{story}.json").read_text(encoding="utf-8"))
-    for line, entry in zip(run_scheduler_story(recorded), recorded["pods"], strict=True):
+    for line, entry in zip(run_scheduler_story(recorded, constants("1.34")), recorded["pods"], strict=True):
         expected = entry["expect"]
         assert line["node"] in expected["nodes"] if "nodes" in expected else True
         for key in ("reason", "message", "nominated", "victims"):

@@ -26,7 +26,7 @@ class Harness:
         serve(self.cluster.control)
         self.cluster.control.hooks.on_error.append(_raise)
         self.served = ServedCluster(self.cluster, Signer(b"k" * 32), CA, 6443, default_class=True, issuer=issuer)
-        self._catalog = Catalog(self.store.table)
+        self._catalog = Catalog(self.store.table, self.cluster.constants.features)
         self.run(0.2)
 
     def run(self, seconds: float) -> None:

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import BASE, Features
 from kchaos.models.rest.catalog import Catalog
 from kchaos.pki.served import Pki
 from kchaos.up.http.limits import Limits
@@ -50,7 +51,7 @@ class Noting:
     refusal: ApiError | None = None
     requests: list[Request] = field(default_factory=list)
     watches: list[Watch] = field(default_factory=list)
-    catalog: Catalog = field(default_factory=lambda: Catalog(lambda _: {}))
+    catalog: Catalog = field(default_factory=lambda: Catalog(lambda _: {}, Features(BASE)))
     containers: Any = field(default_factory=lambda: SimpleNamespace(has_metrics=False, signer=None, components=None))
     scraper: Any = None
     columns: dict[str, Any] = field(default_factory=dict)
