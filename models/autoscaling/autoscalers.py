@@ -125,10 +125,9 @@ TOLERANCE = 0.1
 
 def tolerated_ratios(hpa: Obj) -> tuple[float, float]:
     """Return between which ratios of metric to target an autoscaler leaves the count alone."""
-    down, up = (get(hpa, "spec", "behavior", way, "tolerance") for way in ("scaleDown", "scaleUp"))
-    return 1.0 - (TOLERANCE if down is None else milli(down) / 1000), 1.0 + (
-        TOLERANCE if up is None else milli(up) / 1000
-    )
+    stated = (get(hpa, "spec", "behavior", way, "tolerance") for way in ("scaleDown", "scaleUp"))
+    down, up = (TOLERANCE if value is None else milli(value) / 1000 for value in stated)
+    return 1.0 - down, 1.0 + up
 
 
 def metrics_of(hpa: Obj) -> list[Obj]:

@@ -330,13 +330,13 @@ class ContainerRuntime(Prober):
             elif not c.sidecar:
                 self._stop_all(state, state.full_grace_s)
         elif c.rules.action(code) == RESTART_ALL:
-            self._restart_all(state, c)
+            self._restart_all(state)
         elif c.comes_back:
             self._back_off(state, c, since_last_s)
         elif c.init:
             self.start_next(state)
 
-    def _restart_all(self, state: PodState, source: Container) -> None:
+    def _restart_all(self, state: PodState) -> None:
         """Kill the containers without hook or grace period. The pod keeps its address and volumes (KEP-5532)."""
         state.restarting = True
         for c in state.containers:
@@ -344,9 +344,9 @@ class ContainerRuntime(Prober):
         for c in state.containers:
             c.remove()
         self._mark_pod(state, "restarted")
-        self._rt.call_later(RESET_S, self._start_over, state, source)
+        self._rt.call_later(RESET_S, self._start_over, state)
 
-    def _start_over(self, state: PodState, _source: Container) -> None:
+    def _start_over(self, state: PodState) -> None:
         state.restarting = False
         for c in state.containers:
             c.reason, c.message = "ContainerCreating", ""

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from kchaos.models.api.by_version import release
 from kchaos.models.api.pods import annotations_of, controller_of, name, uid
 from kchaos.models.api.tree import Obj
+from kchaos.models.containers.processes import SHORTEST_RUN_S
 from kchaos.models.containers.program import outcome
 from kchaos.models.network.overlay import PUBLIC_IP
 from kchaos.models.node.assumptions import DEFAULTS
@@ -16,8 +17,6 @@ from kchaos.models.node.pod_state import NEVER, Container, PodState
 from kchaos.models.served.events import KUBELET, EventWriter
 from kchaos.models.served.pod_status import complete, pod_name
 
-SHORTEST_RUN_S = 0.2
-"""Even `true` needs a moment, in which clients see its container run."""
 _EVENTS = {
     "pulling": (("Normal", "Pulling", 'Pulling image "{image}"'),),
     "pulled": (("Normal", "Pulled", 'Successfully pulled image "{image}" in {pull_s:g}s'),),
@@ -30,6 +29,9 @@ _EVENTS = {
     "unhealthy:readiness": (("Warning", "Unhealthy", "Readiness probe failed"),),
     "unhealthy:liveness": (("Warning", "Unhealthy", "Liveness probe failed"),),
     "unhealthy:startup": (("Warning", "Unhealthy", "Startup probe failed"),),
+    "mount-failed": (("Warning", "FailedMount", "{why}"),),
+    "config-failed": (("Warning", "Failed", "Error: {why}"),),
+    "hook-failed": (("Warning", "FailedPostStartHook", "PostStartHook failed"),),
     "killing": (("Normal", "Killing", "Stopping container {name}"),),
     "backoff": (("Warning", "BackOff", "Back-off restarting failed container {name} in pod {pod}"),),
 }
@@ -107,7 +109,8 @@ class ServedKubelet:
             kubelet.report(state)
         if what in _EVENTS and self._connected(kubelet.node):
             words = {"name": c.name, "image": c.image, "pull_s": state.assumptions.image_pull_s, "pod": pod_name(state)}
-            path = f"spec.{'initContainers' if c.init else 'containers'}{{{c.name}}}"
+            words["why"] = c.message
+            path = f"spec.{'initContainers' if c.init else 'containers'}{{{c.name}}}" if what != "mount-failed" else ""
             for kind, reason, message in _EVENTS[what]:
                 self._events.record(KUBELET, state.pod, kind, reason, message.format_map(words), path, kubelet.node)
 

@@ -31,9 +31,7 @@ _LABELS = ("spec.template.metadata.labels",)
 _COUNTS = Rules(change=status.check_counts, update="kept change")
 _UPSERTED = Facts(create_on_update=True)
 _WEBHOOKS = Facts(counted=("webhooks",), needs_version=True)
-_AUTOSCALER = Facts(
-    status=_COUNTS,
-)
+_AUTOSCALER = Facts(status=_COUNTS)
 
 
 def _status(check: ObjectCheck, steps: str = "kept check") -> Rules:

@@ -102,6 +102,7 @@ def test_a_variable_waits_for_its_config_map_and_then_stays(served):
     served.start(sh("sleep inf", envFrom=[{"configMapRef": {"name": "settings"}}]))
     message = 'configmap "settings" not found'
     assert served.main()["state"] == {"waiting": {"reason": "CreateContainerConfigError", "message": message}}
+    assert served.events("p")["Failed"]["message"] == f"Error: {message}"
     served.create(SETTINGS)
     assert served.main(10)["ready"]
     served.patch("configmaps", "settings", {"data": {"colour": "red"}})
@@ -113,6 +114,7 @@ def test_a_volume_waits_for_its_config_map_and_then_follows_it(served):
     script = "while :; do cat /v/colour /part; echo; sleep 100; done"
     served.start(sh(script, volumeMounts=mounts), volumes=[{"name": "v", "configMap": {"name": "settings"}}])
     assert served.main()["state"] == {"waiting": {"reason": "ContainerCreating"}}
+    assert served.events("p")["FailedMount"]["message"].endswith('"v" : configmap "settings" not found')
     served.create(SETTINGS)
     served.run(10)
     served.patch("configmaps", "settings", {"data": {"colour": "red"}})
