@@ -255,7 +255,9 @@ class ContainerRuntime(Prober):
         if not c.init and self._calls is not None and state.assumptions.calls:
             self._calls.begin(state, self._set_held)
         if not c.init and uses_too_much(state.spec_of(c), state.assumptions):
-            self._rt.call_later(state.assumptions.start_s, self._out_of_memory, state, c, c.epoch)
+            start_s, run_s = state.assumptions.start_s, state.assumptions.run_s
+            ends_first = state.policy != "Always" and run_s <= start_s
+            self._rt.call_later(run_s / 2 if ends_first else start_s, self._out_of_memory, state, c, c.epoch)
         self._containers_changed(state.key)
         if c.sidecar:
             self.start_next(state)
@@ -270,7 +272,7 @@ class ContainerRuntime(Prober):
         if known is None and (c.sidecar or (not c.init and state.policy == "Always")):
             return
         usual_s = state.assumptions.run_s
-        run_s, code = known or ((usual_s / 5, failure_code(state.spec_of(c))) if c.init else (usual_s, 0))
+        run_s, code = known or (usual_s / 5 if c.init else usual_s, failure_code(state.spec_of(c)))
         if run_s != NEVER:
             left = max(0.0, c.begun_s + run_s - self._rt.now())
             self._rt.call_later(left, self._exited, state, c, c.epoch, code, background=run_s > LONG_S)

@@ -96,7 +96,6 @@ rounds:
         spec: {backoffLimit: 1}
         container: *fails
         real: {job: Failed, pods: [Failed, Failed]}
-        differs: &never-fails only an init container fails by its command; that of a Job exits with 0
       job-deadline: {kind: Job, spec: {activeDeadlineSeconds: 10}, assume: {run_s: 100}, real: {job: Failed, pods: []}}
       job-oom:
         kind: Job
@@ -104,7 +103,6 @@ rounds:
         container: *limited
         assume: {memory: 128Mi}
         real: {job: Failed, oom_killed: true, pods: [Failed, Failed]}
-        differs: the OOM kill comes after start_s, when a Job with no longer a run_s has ended
       job-in-parallel:
         kind: Job
         spec: {completions: 3, parallelism: 2}
@@ -132,7 +130,7 @@ rounds:
     for_s: 45
     situations:
       hook-completes: {do: helm, hook: {when: pre-upgrade}, real: {deployed: true}}
-      hook-fails: {do: helm, hook: {when: pre-upgrade, container: *fails}, real: {deployed: false}, differs: *never-fails}
+      hook-fails: {do: helm, hook: {when: pre-upgrade, container: *fails}, real: {deployed: false}}
       hook-before-its-settings:
         {do: helm, hook: {when: pre-upgrade, container: *reads}, objects: [*settings], real: {deployed: false}}
       hook-after-its-settings:
