@@ -1,4 +1,4 @@
-"""What the command of a probe or a container that ends plainly does, whatever the image. In doubt, nothing is claimed."""
+"""What the command of a probe or a container plainly does, whatever the image. In doubt, nothing is claimed."""
 
 from __future__ import annotations
 

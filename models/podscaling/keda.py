@@ -27,6 +27,8 @@ def is_active(scaled: ScaledObject, scrape: Scrape) -> bool:
 
 def replicas_after_cooldown(scaled: ScaledObject, scrape: Scrape, replicas: int) -> int:
     """Return the count that the operator sets once the cool-down is over."""
+    if scaled.paused_at == 0:  # its autoscaler keeps the workload there
+        return replicas
     if scaled.scales_to_zero and not is_active(scaled, scrape):
         return replicas if scaled.has(PAUSED_DOWN) else 0
     return replicas if replicas or scaled.has(PAUSED_UP) else scaled.bounds[0]

@@ -24,8 +24,12 @@ ALLOCATIONS = "/kchaos/service-allocations"
 """Written with every new Service, so that two servers cannot hand out one address or node port."""
 ENCRYPTED = b"k8s:enc:"
 """What every encrypted value begins with."""
+_ONLY_SERVED = (
+    *("flowschemas", "prioritylevelconfigurations", "resourceslices", "clustertrustbundles", "podcertificaterequests"),
+    *("devicetaintrules", "storageversionmigrations"),
+)
 _FOLDERS = {
-    **{plural: plural for plural in (*BY_PLURAL, "flowschemas", "prioritylevelconfigurations", "resourceslices")},
+    **{plural: plural for plural in (*BY_PLURAL, *_ONLY_SERVED)},
     "replicationcontrollers": "controllers",
     "endpoints": "services/endpoints",
     "services": "services/specs",

@@ -2,7 +2,7 @@
 # A row is: command, what its output contains (… is a gap), and optionally its exit code, or `soon` to try it again.
 kubectl:
   Looking around:
-    - [kubectl version, "Server Version: v1.34"]
+    - [kubectl version, "Server Version: v1.37"]
     - [kubectl cluster-info, is running at]
     - [kubectl api-resources, deployments deploy apps/v1 true Deployment]
     - [kubectl api-versions, apps/v1]

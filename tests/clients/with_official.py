@@ -9,7 +9,7 @@ from tests.clients.shared import CONFIG_MAP, DEPLOYMENT, SERVICE, soon
 
 config.load_kube_config()
 api, core, apps = client.ApiClient(), client.CoreV1Api(), client.AppsV1Api()
-assert client.VersionApi().get_code().minor == "34"
+assert client.VersionApi().get_code().minor == "37"
 
 for obj in (CONFIG_MAP, SERVICE, DEPLOYMENT):
     utils.create_from_dict(api, obj)

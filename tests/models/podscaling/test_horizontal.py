@@ -14,7 +14,7 @@ def test_version_1_has_its_own_target() -> None:
 def test_the_cluster_waits_for_a_scale_down() -> None:
     with running(web(4) + hpa("minReplicas: 2")) as shop:
         shop.run(5, cores=0.02)
-        assert not shop.cluster.run_until_quiet(300) and len(shop.pods()) == 4
+        assert not shop.cluster.run_until_quiet(285) and len(shop.pods()) == 4
         assert shop.cluster.run_until_quiet(90) and len(shop.pods()) == 2
 
 

@@ -201,7 +201,7 @@ def test_nodes_read_what_their_pods_need() -> None:
     assert server.refused("get", "secrets", "unused", who=N1) == (
         'secrets "unused" is forbidden: User "system:node:n1" cannot get resource "secrets" in API group "" in the '
         'namespace "shop": '
-        "no relationship found between node 'n1' and this object"
+        "node: no relationship found between node 'n1' and this object"
     )
     assert server.refused("list", "secrets", who=N1).endswith("No Object name found")
     server.ask("get", "nodes", "n1", who=N1, space="")

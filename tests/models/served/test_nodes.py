@@ -16,7 +16,7 @@ def test_a_new_cluster_is_ready_and_describes_its_nodes(served: Harness) -> None
     assert served.served.ready
     status = served.store.table("nodes")["node-2"]["status"]
     assert status["addresses"][0] == {"type": "InternalIP", "address": "192.168.0.2"}
-    assert status["nodeInfo"]["kubeletVersion"].startswith("v1.34.")
+    assert status["nodeInfo"]["kubeletVersion"].startswith("v1.37.")
 
 
 def _patch_status(served: Harness, status: Obj) -> Obj:

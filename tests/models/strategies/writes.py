@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import BASE, Features
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.strategies.base import Strategy
 from kchaos.models.strategies.builtin import builtin_strategy
@@ -13,7 +14,11 @@ CONTAINER = {"name": "app", "image": "app:1"}
 
 def strategy_of(kind: str, api_version: str = "") -> Strategy:
     """Return the strategy of a kind, by default in its preferred version."""
-    found = (one for one in builtin_kinds() if one.resource.kind == kind and api_version in ("", one.api_version))
+    found = (
+        one
+        for one in builtin_kinds(Features(BASE))
+        if one.resource.kind == kind and api_version in ("", one.api_version)
+    )
     return builtin_strategy(next(found))
 
 
