@@ -23,7 +23,14 @@ from tests.recorder.facts import facts_of
 from tests.recorder.play import read_logs, read_stories
 
 Logs = Sequence[Sequence[Obj]]
-REWORDED = {"1.37": {"no new claims to deallocate, ": ""}}
+REWORDED = {
+    "1.37": {
+        "no new claims to deallocate, ": "",
+        ": create Pod": ": Create Pod",
+        ": delete Pod": ": Delete Pod",
+        ": create Claim": ": Create Claim",
+    }
+}
 """Words that differ in many stories. Without an entry here, each fact that has them is kept whole."""
 _HASHES = {"ReplicaSet": "pod-template-hash", "ControllerRevision": "controller.kubernetes.io/hash"}
 
