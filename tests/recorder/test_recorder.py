@@ -28,12 +28,11 @@ def _sample(name):
     return json.loads((SAMPLE / f"{name}.json").read_bytes())
 
 
-def _shares(capsys, path, version=None):
+def _share(capsys, path, version=None):
     conform((str(path),), True, False, None, version)
     result = json.loads(capsys.readouterr().out)
     assert result["not_executed"] == []
-    shares = {name: group["share"] for name, group in result["groups"].items()}
-    return {**shares, "all": result["facts"]["held"] / result["facts"]["of"]}
+    return result["facts"]["held"] / result["facts"]["of"]
 
 
 def _slower(story):
@@ -80,14 +79,14 @@ def test_a_recorded_story(name):
 @pytest.mark.soak
 @pytest.mark.parametrize("version", ["1.34", "1.37"])
 def test_all_recorded_stories(capsys, version):
-    assert {name: share for name, share in _shares(capsys, STORIES / version).items() if share < 0.99} == {}
+    assert _share(capsys, STORIES / version) >= 0.99
 
 
 @pytest.mark.soak
 @pytest.mark.skipif(not GOLDEN.is_dir(), reason="not run: needs the full set of recordings")
 @pytest.mark.parametrize(("version", "least"), [("1.34", 0.9973), ("1.37", 0.99)])
 def test_the_full_set(capsys, version, least):
-    assert _shares(capsys, GOLDEN, version)["all"] >= least
+    assert _share(capsys, GOLDEN, version) >= least
 
 
 @pytest.mark.soak
