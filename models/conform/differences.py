@@ -21,7 +21,7 @@ def as_of(story: Obj, version: str) -> Obj:
     """Return a story with the facts of ``version``. Raises InvalidScenario if they were not recorded."""
     if version_of(story) == version:
         return story
-    file = resources.files(__package__).joinpath(f"differences-{version}.json")
+    file = resources.files(__package__) / f"differences-{version}.json"
     if version_of(story) != "1.34" or not file.is_file():
         raise InvalidScenario(
             f"{story['story']} was recorded on Kubernetes {version_of(story)}, and its facts on {version} are unknown",
