@@ -12,12 +12,16 @@ from kchaos.models.apiserver.store import StoreView
 _COPIED = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
 
-def on_its_node(pod: Obj, store: StoreView, features: Features, labels: Obj | None = None) -> Obj:
-    """Return a pod that has just got its nodeName, with the zone of that node and the ``labels`` of its Binding."""
+def on_its_node(pod: Obj, store: StoreView, features: Features, binding: Obj | None = None) -> Obj:
+    """Return a pod that has just got its nodeName, with the zone of that node and the labels of its Binding."""
     if "ClearingNominatedNodeNameAfterBinding" in features and get(pod, "status", "nominatedNodeName"):
         pod = drop(pod, "status", "nominatedNodeName")
     if "PodTopologyLabelsAdmission" not in features:
         return pod
     of_node = get(store.get("nodes", pod["spec"]["nodeName"]), "metadata", "labels", default={})
-    added = {**(labels or {}), **{key: of_node[key] for key in _COPIED if key in of_node}}
+    copied = _COPIED if binding is None or binding["target"].get("kind") == "Node" else ()
+    added = {
+        **get(binding, "metadata", "labels", default={}),
+        **{key: of_node[key] for key in copied if key in of_node},
+    }
     return put(pod, {**(pod["metadata"].get("labels") or {}), **added}, "metadata", "labels") if added else pod

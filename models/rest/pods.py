@@ -67,7 +67,7 @@ def bind(call: Call) -> Obj:
         raise conflict("", "pods/binding", name, f"pod {name} {why}")
     if meta.get("annotations"):
         pod = put(pod, {**pod["metadata"].get("annotations", {}), **meta["annotations"]}, "metadata", "annotations")
-    pod = on_its_node(put(pod, target["name"], "spec", "nodeName"), call.store, call.features, meta.get("labels"))
+    pod = on_its_node(put(pod, target["name"], "spec", "nodeName"), call.store, call.features, binding)
     call.put(_with_condition(pod, _SCHEDULED, call.now))
     call.answer_with(201)
     return success(code=201)

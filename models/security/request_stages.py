@@ -177,7 +177,7 @@ class Security:
 
     def review(self, request: Request, now_s: float) -> Obj:
         """Return the response to a review request that has already been authorised."""
-        return review(request, request.identity, self.rbac, self.decide, self.authenticator, now_s)
+        return review(request, request.identity, self.rbac, self.decide, self.authenticator, now_s, self.features)
 
     def ordinary(self, identity: Identity) -> bool:
         """Return whether an identity is neither a cluster component nor an administrator.

@@ -15,7 +15,9 @@ from kchaos.models.api.resources import Resource
 from kchaos.models.api.selector_text import parse_fields, parse_labels
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, drop
+from kchaos.models.api.validation.by_version import in_version
 from kchaos.models.api.validation.field import Errors, forbidden, invalid, required, status_error
+from kchaos.models.api.versions import Features
 from kchaos.models.security.attributes import AUTHORIZATION, VIRTUAL, Attributes
 from kchaos.models.security.authentication import (
     ISSUER,
@@ -179,7 +181,13 @@ def _token(authenticator: Authenticator, spec: Obj, now_s: float) -> Obj:
 
 
 def review(
-    request: Request, identity: Identity, rbac: Rbac, decide: Decide, authenticator: Authenticator, now_s: float
+    request: Request,
+    identity: Identity,
+    rbac: Rbac,
+    decide: Decide,
+    authenticator: Authenticator,
+    now_s: float,
+    features: Features,
 ) -> Obj:
     """Return the response to a review request that has already been authorised. Raises ApiError."""
     if request.verb != "create":
@@ -194,7 +202,7 @@ def review(
         return {**out, "spec": spec, "status": _token(authenticator, spec, now_s)}
     if plural == "selfsubjectrulesreviews":
         return {**out, "metadata": {}, "spec": {}, "status": _rules(rbac, identity, spec)}
-    if errors := _errors(request, spec, meta):
+    if errors := in_version(_errors(request, spec, meta), features):
         raise ApiError.from_status(drop(status_error(_NAMELESS, "", errors), "details", "kind"))
     if plural == "localsubjectaccessreviews":
         out["metadata"] = {**meta, "namespace": request.namespace}

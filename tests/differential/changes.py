@@ -41,6 +41,7 @@ def changes_of(story, answers):
         assert isinstance(answer, Answer), f"{story.name} {exchange.n}: {answer}"
         for pointer, expected, got in comparison.differences(exchange, answer):
             value = hidden(got, pointer.rpartition("/")[2])
+            value = "<age>" if re.fullmatch(r"\d+s", str(got)) and "/cells/" in pointer else value
             for prefix in re.findall(r'"([\w-]+)<suffix', expected) if isinstance(expected, str) else ():
                 value = re.sub(rf'(?<="{prefix}){SHAPES["suffix"]}', "<suffix>", value)
             changes.setdefault(exchange.n, []).append((pointer, value))

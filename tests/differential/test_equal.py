@@ -17,9 +17,9 @@ AS_RECORDED = ("--enable-admission-plugins=NodeRestriction", "--allow-privileged
 GOLDEN = ROOT.parent / "shared" / "golden" / "api"
 
 
-def requests(folder, capsys):
+def requests(folder, capsys, *options):
     capsys.readouterr()
-    run_cli(["conform", "--server", "self", str(folder), "--json"])
+    run_cli(["conform", "--server", "self", str(folder), "--json", *options])
     result = json.loads(capsys.readouterr().out)
     return result["requests"], [line["failed"] for line in result["stories"] if line["failed"]]
 
@@ -35,6 +35,19 @@ def test_the_sample(capsys):
     counts, failed = requests(ROOT / "fixtures" / "recordings" / "api", capsys)
     assert failed == []
     assert counts["of"] == counts["status_equal"] == counts["body_equal"] >= 100
+
+
+def test_what_is_new_in_1_37(capsys):
+    counts, failed = requests(ROOT / "tests" / "differential" / "gated.jsonl", capsys, "--kubernetes", "1.37")
+    assert failed == []
+    assert counts["body_equal"] == counts["of"] >= 27
+
+
+@pytest.mark.soak
+@pytest.mark.skipif(not GOLDEN.is_dir(), reason="not run: needs the full set of recordings")
+def test_all_recordings_as_1_37_answers_them(capsys):
+    counts, failed = requests(GOLDEN, capsys, "--kubernetes", "1.37")
+    assert counts["body_equal"] >= 0.985 * counts["of"], failed
 
 
 @pytest.mark.soak

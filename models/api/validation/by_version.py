@@ -14,7 +14,7 @@ from kchaos.models.api.versions import Features
 
 
 class _Wording(NamedTuple):
-    """Since a minor version, an error whose path and detail match has these attributes."""
+    """Since a minor version, an error whose path and detail match these patterns has these attributes."""
 
     since: int
     path: str
@@ -22,10 +22,21 @@ class _Wording(NamedTuple):
     changes: dict[str, Any]
 
 
-_IMMUTABLE = {"type": "Invalid value", "detail": "field is immutable"}
+_UNSHOWN: dict[str, Any] = {"value": None}
+_SET_ONCE = {"detail": "field cannot be modified once set"}
+_IMMUTABLE: dict[str, Any] = {"type": "Invalid value", "detail": "field is immutable"}
+_ONE_OF = "exactly one of nonResourceAttributes or resourceAttributes must be specified"
+_OF_SPEC = {"path": "spec", "detail": _ONE_OF}
 _WORDINGS = (
     _Wording(36, r"rules\[\d+\]\.verbs", "verbs must contain at least one value", {"detail": ""}),
-    _Wording(36, "addressType", "field is immutable", {"value": None}),
+    _Wording(36, "addressType", "field is immutable", _UNSHOWN),
+    _Wording(37, "provisioner|parameters|reclaimPolicy", r"updates to \w+ are forbidden\.", _IMMUTABLE | _UNSHOWN),
+    _Wording(37, "volumeBindingMode|handler", "field is immutable", _UNSHOWN),
+    _Wording(37, r"spec\.providerID", "node updates may not change .*", _IMMUTABLE | _UNSHOWN | _SET_ONCE),
+    _Wording(37, r"endpoints\[\d+\]\.addresses", "must contain at least 1 address", {"detail": ""}),
+    _Wording(
+        37, r"spec\.\w+Attributes", f"{_ONE_OF}|cannot be specified in combination with resourceAttributes", _OF_SPEC
+    ),
     _Wording(37, "roleRef", "cannot change roleRef", _IMMUTABLE),
     _Wording(37, r"metadata\.ownerReferences\[\d+\]\.\w+", "must not be empty", {"type": REQUIRED}),
 )
@@ -50,10 +61,12 @@ def _worded(error: FieldError, minor: int) -> FieldError:
         detail = detail.replace("a qualified name must consist", "a valid label key must consist")
     if minor >= 35 and re.search(r"[lL]abels|[sS]elector|annotations|finalizers|\.key$", path):
         detail = re.sub(r"(must be no more than \d+) characters", r"\1 bytes", detail)
-    if minor < 37:
+    if minor >= 37:
+        path = path.replace("tolerations.tolerations", "tolerations")
+    else:
         path = re.sub(r"(?<=metadata\.ownerReferences)\[\d+\]", "", path)
     error = replace(error, path=path, detail=detail, when=())
     for wording in _WORDINGS:
-        if minor >= wording.since and wording.detail == detail and re.fullmatch(wording.path, path):
+        if minor >= wording.since and re.fullmatch(wording.detail, detail) and re.fullmatch(wording.path, path):
             return replace(error, **wording.changes)
     return error

@@ -17,7 +17,16 @@ from kchaos.models.api.validation.contexts import (
     check_profiles_agree,
     check_user_namespace,
 )
-from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, required, too_long, unsupported
+from kchaos.models.api.validation.field import (
+    Errors,
+    duplicate,
+    forbidden,
+    invalid,
+    not_found,
+    required,
+    too_long,
+    unsupported,
+)
 from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
     check_annotations,
@@ -159,8 +168,22 @@ def check_pod_spec(errors: Errors, spec: Obj, path: str, meta: Obj | None = None
     if spec.get("hostUsers") is False:
         check_user_namespace(errors, spec, path)
     _scalars(errors, spec, path)
+    _env_file_volumes(errors, spec, path)
     if spec.get("hostnameOverride") is not None:
         _hostname_override(errors, spec, f"{path}.hostnameOverride")
+
+
+def _env_file_volumes(errors: Errors, spec: Obj, path: str) -> None:
+    for key in ("initContainers", "containers", "ephemeralContainers"):
+        for index, container in enumerate(spec.get(key) or ()):
+            for place, variable in enumerate(container.get("env") or ()):
+                if "valueFrom" in variable and (name := get(variable, "valueFrom", "fileKeyRef", "volumeName")):
+                    where = f"{path}.{key}[{index}].env[{place}].valueFrom.fileKeyRef.volumeName"
+                    volume = next((volume for volume in spec.get("volumes") or () if volume.get("name") == name), None)
+                    if volume is None:
+                        errors.append(not_found(where, name))
+                    elif "emptyDir" not in volume:
+                        errors.append(invalid(where, name, "referenced volume must be of type emptyDir"))
 
 
 def _hostname_override(errors: Errors, spec: Obj, path: str) -> None:

@@ -12,12 +12,14 @@ _POLICIES = ("Always", "Never", "OnFailure")
 def check_restarts(errors: Errors, container: Obj, path: str, is_init: bool) -> None:
     """Validate restartPolicy and restartPolicyRules."""
     policy, rules = container.get("restartPolicy"), container.get("restartPolicyRules") or []
-    if policy is None:
-        if rules:
-            errors.append(required(f"{path}.restartPolicy", "must specify restartPolicy when restart rules are used"))
+    if policy is None and not rules:
         return
     found: Errors = []
-    if policy not in _POLICIES:
+    if policy is None:
+        errors.append(required(f"{path}.restartPolicy", "must specify restartPolicy when restart rules are used"))
+        if is_init:
+            return
+    elif policy not in _POLICIES:
         found.append(unsupported(f"{path}.restartPolicy", policy, _POLICIES))
     if len(rules) > 20:
         found.append(too_many(f"{path}.restartPolicyRules", len(rules), 20))
