@@ -40,7 +40,7 @@ def main() -> int:
     with TemporaryDirectory(prefix="kchaos-conformance-") as folder:
         command, env = [*apart, *sys.argv[1:], f"--inside={folder}"], {**os.environ, "TMPDIR": folder}
         try:
-            return subprocess.run(command, cwd=ROOT, env=env, start_new_session=True, check=False).returncode
+            return subprocess.run(command, cwd=ROOT, env=env, check=False).returncode
         except KeyboardInterrupt:
             return 130
 
