@@ -23,6 +23,7 @@ def lines(result: Result) -> list[str]:
         ),
         *((f"only on {old}", one) for one in (*compared.mended, *compared.untried)),
     ]
+    changes.sort(key=lambda change: change[1].severity.rank)
     shown = [_line(what, one) for what, one in changes if one.severity is not Severity.INFO or "only" not in what]
     verdicts = (
         f"{result.verdict.upper()} on both"

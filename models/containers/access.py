@@ -161,12 +161,15 @@ class Containers:
         self.on_life: list[Callable[[Obj, str, Life], None]] = []
         """Called with a pod, a container's name and its run, when that begins and whenever something happens to it."""
         self.components: Components | None = None
+        self.runs_commands = True
+        """If not, containers start whatever they lack and end only as assumed. Set it before there are pods."""
 
     # -- following the cluster -----------------------------------------------------------------------------------------
 
     def attach_to(self, kubelet: Kubelet) -> None:
         """Have a kubelet run the commands of its containers here."""
-        kubelet.runtime.programs = self._processes
+        if self.runs_commands:
+            kubelet.runtime.programs = self._processes
 
     def _began(self, state: PodState, container: Container, run: Run) -> None:
         if get(self._tables("pods").get(state.key), "metadata", "uid") != state.uid:

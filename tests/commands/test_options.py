@@ -24,7 +24,8 @@ def test_each_option_has_a_field(name: str, typed: type[ApplicationOptions], apa
     declared = cli.commands[name].make_context(name, ["a.yaml"]).params
     options = typed(**{key: value for key, value in declared.items() if key not in apart})
     assert options.given() == {}
-    assert {one.name for one in fields(typed)} <= {*declared, *(one.name for one in fields(ApplicationOptions))}
+    not_typed = {"compared", *(one.name for one in fields(ApplicationOptions))}
+    assert {one.name for one in fields(typed)} <= {*declared, *not_typed}
 
 
 def test_each_option_of_run_is_under_one_heading(capfd: pytest.CaptureFixture[str]) -> None:

@@ -124,7 +124,7 @@ PAINT = step("patch", "ConfigMap/default/constant", patch={"data": {"colour": "r
 @MUTANTS.caught_by("KC008", CONSTANT, "none", (PAINT,))
 def server_lets_immutable_objects_change(patch: Patch) -> None:
     """An immutable ConfigMap never changes."""
-    patch.setattr(registry, "validate_update", lambda new, old: [])
+    patch.setattr(registry, "validate_update", lambda *_: [])
 
 
 @MUTANTS.caught_by("KC025", SLOW_MEMBERS)

@@ -127,7 +127,7 @@ def run(steps: Sequence[Sequence[Act]], settings: Obj | None = None, **more: Any
     setup = Setup(name="c", command=("c",), installed=(CRD,), settings=settings or {}, **more)
 
     async def main() -> tuple[list[Problem], list[str]]:
-        local = await start_local(application_of(setup), pki(), SPEED, None)
+        local = await start_local(application_of(setup), pki(), SPEED, None, runs_commands=False)
         try:
             await local.apply(CRD, "default")
             script = Script(local)

@@ -24,7 +24,8 @@ HEADINGS = {
     "Everyday options": "--faults --budget --fix --watch --all --config --quiet --verbose --help",
     "The upgrade": "--from --from-values --deployer --prune --wait --fail-on-known",
     "Charts and other inputs": "--values --set --release-name --api-versions --fetch --app --namespace --context",
-    "The cluster": "--kubernetes --nodes --zones --node-size --autoscale --node-delay --topology --clusters",
+    "The cluster": "--kubernetes --feature-gates --nodes --zones --node-size --autoscale --node-delay --topology "
+    "--clusters",
     "Reports and CI": "--output --out --json --dashboard --fail-on --fail-fast --baseline --corpus",
     "More to check": "--properties --rules --sweep --seed",
     "Speed": "--jobs --workers --shard --no-shared-runs",

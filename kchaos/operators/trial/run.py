@@ -45,7 +45,9 @@ DISCOVERY_S = 5.0
 async def run_trial(setup: Setup, job: Job, place: Place, linger: Linger) -> Trace:
     """Make one run, and leave nothing of it behind. Raises KchaosError."""
     setup = msgspec.structs.replace(setup, operations=job.operations, rights=job.rights or setup.rights)
-    local = await start_local(application_of(setup), place.pki, setup.speed, read_reach(setup.webhooks, (), True))
+    # What a pod lacks may be the user's to give, and the case states how pods behave.
+    reach = read_reach(setup.webhooks, (), True)
+    local = await start_local(application_of(setup), place.pki, setup.speed, reach, runs_commands=False)
     try:
         await _install(local, setup)
         with tempfile.TemporaryDirectory(prefix=place.prefix, ignore_cleanup_errors=True) as folder:

@@ -66,14 +66,19 @@ async def start_local(
     speed: float = 1.0,
     webhooks: AllowedHosts | None = _THIS_MACHINE,
     port: int = PORT,
+    runs_commands: bool = True,
 ) -> LocalCluster:
-    """Return a cluster that takes pods, with the application's manifests applied. Raises KchaosError."""
+    """Return a cluster that takes pods, with the application's manifests applied. Raises KchaosError.
+
+    Without ``runs_commands``, pods do not wait for a ConfigMap or a Secret, and their commands do not end them.
+    """
     async with AsyncExitStack() as stack:
         booted = boot_at_speed(application, port, speed, stack.enter_context(ExitStack()))
         assert booted.cluster is not None
         trust = Trust({}, secrets.token_bytes(32), pki.ca_cert, pki.token_key)
         live = RealTimeCluster(booted.control, booted.cluster, booted.clock, asyncio.get_running_loop(), trust)
         stack.callback(live.close)
+        live.containers.runs_commands = runs_commands
         if webhooks is not None:
             stack.push_async_callback(HttpsCaller(live, webhooks).give_up)
         joining.install(live.control, f"https://127.0.0.1:{port}", pki.ca_cert, pki.proxy_ca_cert, pki.is_new)
