@@ -202,7 +202,7 @@ class Containers:
         """Take note of a write: readiness goes into the log, and a pod's logs go with the pod."""
         if event.type == "DELETED":
             self._processes.forget(event.obj["metadata"].get("uid", ""))
-        node = event.obj["spec"].get("nodeName") if event.resource == "pods" else None
+        node = event.obj["spec"].get("nodeName", "") if event.resource == "pods" else ""
         if node in self._tables("nodes") and (kubelet := self._kubelet(node)) is not None:
             self.attach_to(kubelet)
         if event.resource != "pods" or (known := self._lives.get(event.obj["metadata"]["uid"])) is None:

@@ -276,7 +276,7 @@ class Surroundings:
 
     def _volume(self, name: str) -> Mount:
         """Return one of the pod's volumes. Only an emptyDir and the /tmp of a node are known to start empty."""
-        spec = next((one for one in get(self._pod, "spec", "volumes", default=()) if one["name"] == name), {})
+        spec: Obj = next((one for one in get(self._pod, "spec", "volumes", default=()) if one["name"] == name), {})
         if any(field in spec for field in _PROJECTED):
             parts = get(spec, "projected", "sources", default=[spec])
             secret = any("secret" in part or "serviceAccountToken" in part for part in parts)

@@ -316,7 +316,7 @@ def mutating_policy(t):
         "reinvocationPolicy": "Never",
         "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": change}}],
     }
-    api = f"{ADMISSION}/v1beta1"
+    api = f"{ADMISSION}/v1"
     t.me.create(obj("MutatingAdmissionPolicy", t.space, api=api, spec=spec))
     t.me.create(obj("MutatingAdmissionPolicyBinding", t.space, api=api, spec={"policyName": t.space}))
     t.wins_with(t.output(t.admin.create(t.pod(account="me"))))
