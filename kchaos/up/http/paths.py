@@ -81,7 +81,7 @@ class Paths:
         elif (text := health(path, exchange.query, self._minor)) is not None:
             send_text(exchange, 200, text)
         else:
-            raise unknown_path(path)
+            raise unknown_path(path, self._backend.catalog.features)
 
     def _kinds(self) -> tuple[Kind, ...]:
         kinds = self._backend.catalog.kinds()
@@ -95,8 +95,8 @@ class Paths:
         document = discovery(path, self._kinds(), aggregated, self._address, services)
         if document is None:
             add_warnings(exchange, gate_warnings(exchange.path, self._backend.catalog.features))
-            raise unknown_path(exchange.path, services)
-        if parts[0] == "api" or (len(parts) == 3 and parts[1] in builtin_groups()):
+            raise unknown_path(exchange.path, self._backend.catalog.features, services)
+        if parts[0] == "api" or (len(parts) == 3 and parts[1] in builtin_groups(self._backend.catalog.features)):
             _check_route(exchange, MEDIA_TYPES)
         if form is None:
             raise not_acceptable()

@@ -56,7 +56,7 @@ class Resources:
         if kind is None:
             await self._authorise(caller, route, options)
             add_warnings(exchange, gate_warnings(exchange.path, self._backend.catalog.features))
-            raise unknown_path(exchange.path, self._backend.catalog.api_services())
+            raise unknown_path(exchange.path, self._backend.catalog.features, self._backend.catalog.api_services())
         form = refusal(route, exchange.method, exchange.path, kind) or _form(exchange, route, kind, measured)
         if isinstance(form, ApiError):
             await self._authorise(caller, route, options)

@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 from kchaos.models.api.errors import ApiError, not_found, qualified
 from kchaos.models.api.tree import Obj
-from kchaos.models.openapi.builtin import every_kind
+from kchaos.models.api.versions import Features
+from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.up.http.answers import TextError
 
@@ -148,12 +149,12 @@ def name_refusal(name: str) -> ApiError | None:
 
 
 @cache
-def builtin_groups() -> frozenset[str]:
+def builtin_groups(features: Features) -> frozenset[str]:
     """Return the names of the built-in groups."""
-    return frozenset(kind.resource.group for kind in every_kind())
+    return frozenset(kind.resource.group for kind in builtin_kinds(features))
 
 
-def unknown_path(path: str, api_services: Iterable[Obj] = ()) -> ApiError:
+def unknown_path(path: str, features: Features, api_services: Iterable[Obj] = ()) -> ApiError:
     """Return 404: a Status below a built-in group, and otherwise the text of Go's HTTP server.
 
     Below an APIService that names a Service it is 503, since no simulated container can answer in its place.
@@ -163,7 +164,7 @@ def unknown_path(path: str, api_services: Iterable[Obj] = ()) -> ApiError:
         one["metadata"]["name"] == f"{third}.{second}" and one["spec"].get("service") for one in api_services
     ):
         return TextError(503, "service unavailable\n")
-    known = first in ("api", "version") or (first == "apis" and second and second in builtin_groups())
+    known = first in ("api", "version") or (first == "apis" and second and second in builtin_groups(features))
     return no_resource() if known else no_page()
 
 

@@ -7,7 +7,7 @@ from kchaos.models.api.pods import annotations_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.container import trimmed_image
 from kchaos.models.api.validation.contexts import APPARMOR_KEY
-from kchaos.models.api.validation.field import Errors, forbidden, invalid
+from kchaos.models.api.validation.field import Errors, forbidden, invalid, only
 from kchaos.models.api.validation.internal import difference, internal
 from kchaos.models.api.validation.names import range_error, required_members
 from kchaos.models.api.validation.placement import check_tolerations
@@ -94,8 +94,10 @@ def check_pod_update(errors: Errors, new: Obj, old: Obj) -> None:
     if had:
         _only_narrowed(errors, spec, before)
     if (rest := _munged(spec, before)) != before:
-        changes = difference("core/v1.PodSpec", before, rest)
-        errors.append(forbidden("spec", f"pod updates may not change fields other than {_UPDATABLE}\n{changes}"))
+        for when, minor in (("!1.37", 34), ("1.37", 37)):
+            changes = difference("core/v1.PodSpec", before, rest, minor)
+            text = f"pod updates may not change fields other than {_UPDATABLE}\n{changes}"
+            errors += only(when, forbidden("spec", text))
 
 
 def _only_narrowed(errors: Errors, spec: Obj, before: Obj) -> None:
