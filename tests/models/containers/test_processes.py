@@ -202,3 +202,19 @@ def test_shipped_lines_tell_nothing_of_a_secret_that_came_through_a_file(served)
     ((stored, name, life),) = served.containers.running_lives()
     lines = served.containers.lines_without_secrets(stored, name, life).take(served.containers.wall_s())
     assert served.log() == "hi\ntwo\n" and [text for _, text in lines] == [b"hi\n"]
+
+
+def test_a_restart_rule_retries_until_another_code_comes(served):
+    script = "n=$(cat /v/n 2>/dev/null || echo 0); echo $((n + 1)) > /v/n; [ $n -ge 2 ] || exit 42"
+    rules = [{"action": "Restart", "exitCodes": {"operator": "In", "values": [42]}}]
+    main = sh(script, restartPolicy="Never", restartPolicyRules=rules, **SHARED)
+    status = served.start(main, volumes=EMPTY, restartPolicy="Never", after_s=60)
+    assert (status["phase"], served.main()["restartCount"]) == ("Succeeded", 2)
+
+
+def test_a_variable_from_an_env_file_and_an_overridden_hostname(served):
+    source = {"fileKeyRef": {"volumeName": "v", "path": "env", "key": "EPOCHS"}}
+    main = sh("echo $EPOCHS; hostname; sleep inf", env=[{"name": "EPOCHS", "valueFrom": source}])
+    init = sh("echo \"EPOCHS='25'\" > /v/env", "init", **SHARED)
+    served.start(main, initContainers=[init], volumes=EMPTY, hostnameOverride="web.example.com")
+    assert served.log() == "25\nweb.example.com\n"
