@@ -14,6 +14,7 @@ from kchaos.models.api.gotypes import struct_of, types
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Features, gates
+from kchaos.models.openapi.builtin import KIND_GATES
 
 
 class Lacking(NamedTuple):
@@ -44,6 +45,9 @@ def unserved(obj: Obj, label: str, features: Features) -> Lacking | None:
     if features.minor < since_minor:
         text = f"Kubernetes {features.version} has no {kind} in {api_version}: the API server refuses it"
         return Lacking("KC303", "error", "apiVersion", text, f"it needs Kubernetes 1.{since_minor} or later")
+    if kind in KIND_GATES and (gate := KIND_GATES[kind]) not in features:
+        text = f"the feature gate {gate} is off, so there is no {kind}: the API server refuses it"
+        return Lacking("KC303", "error", "kind", text, "switch the gate on, or leave the object out")
     if by_kind(api_version, kind) is None:
         return Lacking("KC312", "info", "kind", f"{label} is left out: nothing that is modelled reads it", "")
     return None

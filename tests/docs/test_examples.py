@@ -7,6 +7,8 @@ from tests.docs.shell import shell
 from tests.support import ROOT
 
 INSTALLING = ("README.md", "docs/install.md", "docs/applications/README.md", "CONTRIBUTING.md")
+REAL_CLUSTER = "docs/trust/real-cluster.md"
+"""Its commands build for an hour. tests/real_cluster tests what they start."""
 RUNNING = (
     "docs/applications/autoscalers.md",
     "docs/applications/concepts.md",
@@ -18,7 +20,7 @@ RUNNING = (
 
 
 def test_every_page_with_commands_is_tested():
-    assert {page for page in PAGES if commands(page)} == {*INSTALLING, *RUNNING}
+    assert {page for page in PAGES if commands(page)} == {*INSTALLING, *RUNNING, REAL_CLUSTER}
     assert [page for page in PAGES if blocks(page, "")] == []
 
 

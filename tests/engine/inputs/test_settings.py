@@ -65,7 +65,7 @@ BAD: list[tuple[str, int, str, str]] = [
     ("version: 1\nworkload: {}\n", 2, "unknown setting workload", "did you mean workloads?"),
     ("kubernetes: 1.3\n", 1, "kubernetes: 1.3 may mean more than one version", "quotes"),
     ("kubernetes: 1\n", 1, "kubernetes: must be text, not a whole number", "quotes"),
-    ('# a\nkubernetes: "9.9"\n', 2, "Kubernetes 9.9 is not modelled", "1.34"),
+    ('# a\nkubernetes: "9.9"\n', 2, "Kubernetes 9.9 is not modelled", "1.37"),
     ("accept:\n- id: KC999\n  reason: x\n  date: 2026-11-01\n", 2, "no rule has the id KC999", "kchaos properties"),
     ("accept:\n- id: kc202\n  reason: x\n  date: 2026-11-01\n", 2, "no rule has the id kc202", "did you mean KC202?"),
     ("accept:\n- id: KC202\n  reason: x\n  date: 2026-13-45\n", 4, "'2026-13-45' is not a date", "2026-11-01"),

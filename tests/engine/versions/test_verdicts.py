@@ -10,13 +10,13 @@ from kchaos.models.api.changes import changes, switchable
 from kchaos.models.api.versions import SUPPORTED, gates
 from tests.support import ask
 
-SLOW_RISE = {"default/web": {"requests_per_s": 60, "cpu_per_request_s": 0.01, "spike": {"times": 4, "within_s": 900}}}
+SLOW_RISE = {"default/web": {"requests_per_s": 240, "cpu_per_request_s": 0.01, "spike": {"times": 4, "within_s": 900}}}
 CASES = {
     # gate: faults, load, and the rules of the errors without the gate and with it
     "MaxUnavailableStatefulSet": ("rollout", {}, [], ["KC202"]),
-    "ContainerRestartRules": ("container-crash", {}, [], ["KC201"]),
+    "ContainerRestartRules": ("container-kill", {}, [], ["KC069"]),
     "RestartAllContainersOnContainerExits": ("none", {}, ["KC309"], []),
-    "HPAConfigurableTolerance": ("none", SLOW_RISE, [], ["KC222"]),
+    "HPAConfigurableTolerance": ("load-spike", SLOW_RISE, [], ["KC222"]),
     "HPAScaleToZero": ("none", {}, ["KC309"], []),
     "RelaxedServiceNameValidation": ("none", {}, ["KC309"], []),
     "StrictIPCIDRValidation": ("none", {}, [], ["KC309"]),

@@ -20,6 +20,7 @@ from kchaos.engine.inputs.deploy.units import Chart, HelmOptions, Tree
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.source import RENDERED, Text
+from kchaos.models.api.versions import features, nearest
 from kchaos.models.openapi.builtin import builtin_kinds
 
 _SOURCE = b"# Source: "
@@ -124,7 +125,8 @@ def _template(
         shown += [flag, hidden[value]]
     # Without a cluster helm knows groups but no kinds: pkg/action/action.go of helm adds those at an install.
     crds = (kind for path in ready.crds for kind in defined_kinds(read(path).data.decode("utf-8", "replace")))
-    served = release.api_versions or (*(f"{one.api_version}/{one.resource.kind}" for one in builtin_kinds()), *crds)
+    kinds = builtin_kinds(features(nearest(options.kubernetes)))
+    served = release.api_versions or (*(f"{one.api_version}/{one.resource.kind}" for one in kinds), *crds)
     command += [f"--api-versions={one}" for one in dict.fromkeys((*served, *options.api_versions))]
     command += [] if release.hooks else ["--no-hooks"]
     command += ["--is-upgrade"] if options.upgrading is not None and options.upgrading.by_helm else []

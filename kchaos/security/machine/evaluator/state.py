@@ -31,7 +31,10 @@ _EVERYBODY: dict[str, list[Obj]] = {
         {"verbs": ["get"], "nonResourceURLs": _PUBLIC + _DISCOVERY},
         *({"verbs": ["create"], "apiGroups": [group], "resources": it} for group, it in _ABOUT_ONESELF.items()),
     ],
-    "system:serviceaccounts": [{"verbs": ["get"], "nonResourceURLs": [*_ISSUER, *(f"{one}/" for one in _ISSUER)]}],
+    "system:serviceaccounts": [
+        {"verbs": ["get"], "nonResourceURLs": [*_ISSUER, *(f"{one}/" for one in _ISSUER)]},
+        {"verbs": ["get", "list", "watch"], "apiGroups": ["certificates.k8s.io"], "resources": ["clustertrustbundles"]},
+    ],
 }
 """https://kubernetes.io/docs/reference/access-authn-authz/rbac/#discovery-roles"""
 

@@ -67,7 +67,7 @@ def test_a_quota_is_charged_in_the_transaction_of_its_object(session):
 
 def test_three_servers_grant_one_eviction_between_them(session):
     pods = list(session.cluster.control.store.table("pods").values())
-    selector = {"matchLabels": pods[0]["metadata"]["labels"]}
+    selector = {"matchLabels": {"app": "web"}}
     at_once(session, create("poddisruptionbudgets", "one", spec={"maxUnavailable": 1, "selector": selector}))
     evictions = [Request("create", "pods", "default", pod["metadata"]["name"], "eviction", {}) for pod in pods[:3]]
     assert at_once(session, *evictions).count("TooManyRequests") == 2
@@ -188,7 +188,7 @@ def test_a_short_drain_is_blamed_only_if_waiting_would_not_help(session, unavail
     scale = Request("patch", "deployments", "default", "web", body={"spec": {"replicas": 6}})
     at_once(session, scale, wait_s=40)
     pods = list(session.cluster.control.store.table("pods").values())
-    spec = {"maxUnavailable": unavailable, "selector": {"matchLabels": pods[0]["metadata"]["labels"]}}
+    spec = {"maxUnavailable": unavailable, "selector": {"matchLabels": {"app": "web"}}}
     at_once(session, create("poddisruptionbudgets", "one", spec=spec))
     nodes = [pod["spec"]["nodeName"] for pod in pods]
     session.inject(step("drain", max(nodes, key=nodes.count)))
