@@ -16,7 +16,7 @@ CASES = {
     "MaxUnavailableStatefulSet": ("rollout", {}, [], ["KC202"]),
     "ContainerRestartRules": ("container-kill", {}, [], ["KC069"]),
     "RestartAllContainersOnContainerExits": ("none", {}, ["KC309"], []),
-    "HPAConfigurableTolerance": ("load-spike", SLOW_RISE, [], ["KC222"]),
+    "HPAConfigurableTolerance": ("load-spike", SLOW_RISE, [], ["KC220"]),
     "HPAScaleToZero": ("none", {}, ["KC309"], []),
     "RelaxedServiceNameValidation": ("none", {}, ["KC309"], []),
     "StrictIPCIDRValidation": ("none", {}, [], ["KC309"]),

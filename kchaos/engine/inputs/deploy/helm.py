@@ -18,9 +18,9 @@ from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, is_file, read
 from kchaos.engine.inputs.deploy.programs import run
 from kchaos.engine.inputs.deploy.units import Chart, HelmOptions, Tree
 from kchaos.errors import InvalidScenario, Location
+from kchaos.models.api.versions import features, nearest
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.source import RENDERED, Text
-from kchaos.models.api.versions import features, nearest
 from kchaos.models.openapi.builtin import builtin_kinds
 
 _SOURCE = b"# Source: "
