@@ -161,12 +161,15 @@ class Containers:
         self.on_life: list[Callable[[Obj, str, Life], None]] = []
         """Called with a pod, a container's name and its run, when that begins and whenever something happens to it."""
         self.components: Components | None = None
+        self.runs_commands = True
+        """If not, containers start whatever they lack and end only as assumed. Set it before there are pods."""
 
     # -- following the cluster -----------------------------------------------------------------------------------------
 
     def attach_to(self, kubelet: Kubelet) -> None:
         """Have a kubelet run the commands of its containers here."""
-        kubelet.runtime.programs = self._processes
+        if self.runs_commands:
+            kubelet.runtime.programs = self._processes
 
     def _began(self, state: PodState, container: Container, run: Run) -> None:
         if get(self._tables("pods").get(state.key), "metadata", "uid") != state.uid:
@@ -199,7 +202,7 @@ class Containers:
         """Take note of a write: readiness goes into the log, and a pod's logs go with the pod."""
         if event.type == "DELETED":
             self._processes.forget(event.obj["metadata"].get("uid", ""))
-        node = event.obj["spec"].get("nodeName") if event.resource == "pods" else None
+        node = event.obj["spec"].get("nodeName", "") if event.resource == "pods" else ""
         if node in self._tables("nodes") and (kubelet := self._kubelet(node)) is not None:
             self.attach_to(kubelet)
         if event.resource != "pods" or (known := self._lives.get(event.obj["metadata"]["uid"])) is None:

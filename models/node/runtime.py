@@ -255,7 +255,9 @@ class ContainerRuntime(Prober):
         if not c.init and self._calls is not None and state.assumptions.calls:
             self._calls.begin(state, self._set_held)
         if not c.init and uses_too_much(state.spec_of(c), state.assumptions):
-            self._rt.call_later(state.assumptions.start_s, self._out_of_memory, state, c, c.epoch)
+            start_s, run_s = state.assumptions.start_s, state.assumptions.run_s
+            ends_first = state.policy != "Always" and run_s <= start_s
+            self._rt.call_later(run_s / 2 if ends_first else start_s, self._out_of_memory, state, c, c.epoch)
         self._containers_changed(state.key)
         if c.sidecar:
             self.start_next(state)
@@ -270,7 +272,7 @@ class ContainerRuntime(Prober):
         if known is None and (c.sidecar or (not c.init and state.policy == "Always")):
             return
         usual_s = state.assumptions.run_s
-        run_s, code = known or ((usual_s / 5, failure_code(state.spec_of(c))) if c.init else (usual_s, 0))
+        run_s, code = known or (usual_s / 5 if c.init else usual_s, failure_code(state.spec_of(c)))
         if run_s != NEVER:
             left = max(0.0, c.begun_s + run_s - self._rt.now())
             self._rt.call_later(left, self._exited, state, c, c.epoch, code, background=run_s > LONG_S)
@@ -330,13 +332,13 @@ class ContainerRuntime(Prober):
             elif not c.sidecar:
                 self._stop_all(state, state.full_grace_s)
         elif c.rules.action(code) == RESTART_ALL:
-            self._restart_all(state, c)
+            self._restart_all(state)
         elif c.comes_back:
             self._back_off(state, c, since_last_s)
         elif c.init:
             self.start_next(state)
 
-    def _restart_all(self, state: PodState, source: Container) -> None:
+    def _restart_all(self, state: PodState) -> None:
         """Kill the containers without hook or grace period. The pod keeps its address and volumes (KEP-5532)."""
         state.restarting = True
         for c in state.containers:
@@ -344,9 +346,9 @@ class ContainerRuntime(Prober):
         for c in state.containers:
             c.remove()
         self._mark_pod(state, "restarted")
-        self._rt.call_later(RESET_S, self._start_over, state, source)
+        self._rt.call_later(RESET_S, self._start_over, state)
 
-    def _start_over(self, state: PodState, _source: Container) -> None:
+    def _start_over(self, state: PodState) -> None:
         state.restarting = False
         for c in state.containers:
             c.reason, c.message = "ContainerCreating", ""

@@ -23,7 +23,14 @@ from tests.recorder.facts import facts_of
 from tests.recorder.play import read_logs, read_stories
 
 Logs = Sequence[Sequence[Obj]]
-REWORDED = {"1.37": {"no new claims to deallocate, ": ""}}
+REWORDED = {
+    "1.37": {
+        "no new claims to deallocate, ": "",
+        ": create Pod": ": Create Pod",
+        ": delete Pod": ": Delete Pod",
+        ": create Claim": ": Create Claim",
+    }
+}
 """Words that differ in many stories. Without an entry here, each fact that has them is kept whole."""
 _HASHES = {"ReplicaSet": "pod-template-hash", "ControllerRevision": "controller.kubernetes.io/hash"}
 
@@ -86,7 +93,9 @@ def _placement_patch(story: Obj, after: Logs) -> Obj:
     for pod, *lines in zip(story["pods"], *after, strict=True):
         if all(fact.holds for line in lines for fact in judge({"pods": [pod]}, [line])):
             continue
-        if nodes := sorted({node for line in lines if "node" in line for node in line.get("seen", [line["node"]])}):
+        if len({"node" in line for line in lines}) > 1:
+            expect: Obj = {}
+        elif nodes := sorted({node for line in lines if "node" in line for node in line.get("seen", [line["node"]])}):
             expect = {"nodes": nodes} if len(nodes) == 1 else {"scheduled": True, "seen": nodes}
         else:
             keys = list(pod["expect"]) if "reason" in pod["expect"] else ["reason", "message"]
