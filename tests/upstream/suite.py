@@ -62,9 +62,9 @@ def _on_a_cluster(specs: Sequence[Spec], processes: int, limit_s: int, folder: P
     try:
         with running("--kubernetes", VERSION, "--no-dashboard") as up:
             flags = [f"--kubeconfig={up.kubeconfig}", f"--kubectl-path={PROGRAMS / 'kubectl'}", "--disable-log-dump"]
-            ended = _ginkgo(folder, [*options, "--grace-period=5s"], flags)
-    except AssertionError as error:  # a failure of its own, which must not cost the results
-        ended.append(Spec("[sig-kchaos] up starts, and logs no exception", "failed", str(error)))
+            ended = _ginkgo(folder, options, flags)
+    except AssertionError as error:  # a failure of its own, which must not cost the other results
+        ended.append(Spec("[sig-kchaos] server and suite run to their end without an error", "failed", str(error)))
     return ended
 
 
@@ -77,10 +77,10 @@ def _ginkgo(folder: Path, options: list[str], flags: list[str]) -> list[Spec]:
         command += ["--", "--provider=skeleton", *flags]
         subprocess.run(command, cwd=own, env=env, stdout=log, stderr=log, check=False)
     report = own / "report.json"
-    nodes = json.loads(report.read_bytes())[0]["SpecReports"] or () if report.exists() else ()
+    suites = json.loads(report.read_bytes()) if report.exists() else ()
+    nodes = [node for found in suites for node in found["SpecReports"] or ()]
     specs = [_spec(node) for node in nodes if node["LeafNodeType"] == "It" and node["State"] != "skipped"]
-    if not specs:
-        raise SystemExit(f"the suite ran no spec:\n{(own / 'log').read_text(encoding='utf-8')[-4000:]}")
+    assert specs, f"the suite reported no spec:\n{(own / 'log').read_text(encoding='utf-8')[-4000:]}"
     return specs
 
 
