@@ -69,7 +69,7 @@ def _inside(everything: bool, focus: str, limit_s: int, folder: Path) -> int:
     REPORT.parent.mkdir(exist_ok=True)
     REPORT.write_bytes(msgspec.json.format(msgspec.json.encode(earlier | results)))
     states = {spec.name: found.state if (found := (earlier | results).get(spec.name)) else "not run" for spec in specs}
-    if all(name in reasons or state == "passed" for name, state in states.items()):
+    if earlier or not focus:
         PAGE.write_text(page(states, reasons), encoding="utf-8")
     return int(bool(surprises))
 

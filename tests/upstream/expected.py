@@ -42,6 +42,9 @@ class Reason(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     hollow: bool = False
 
 
+UNEXPLAINED = Reason("Not explained", "These are expected to pass, and did not in the run that wrote this page.", ())
+
+
 def reasons_of(names: Sequence[str], file: Path = EXPECTED) -> dict[str, Reason]:
     """Return the first reason that matches each spec, in the file's order. Those without one are expected to pass."""
     found: dict[str, Reason] = {}
@@ -55,6 +58,8 @@ def reasons_of(names: Sequence[str], file: Path = EXPECTED) -> dict[str, Reason]
 
 def page(states: Mapping[str, str], reasons: Mapping[str, Reason]) -> str:
     """Return the page, given the state of every spec."""
+    unexplained = [name for name, state in states.items() if state != "passed" and name not in reasons]
+    reasons = {**reasons, **dict.fromkeys(unexplained, UNEXPLAINED)}
     passed = sum(state == "passed" and name not in reasons for name, state in states.items())
     table, sections = HEAD.format(version=VERSION, passed=passed, total=len(states)), []
     for reason in dict.fromkeys(reasons.values()):

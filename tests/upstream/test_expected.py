@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.upstream.expected import PAGE, page, reasons_of
+from tests.upstream.expected import PAGE, UNEXPLAINED, page, reasons_of
 from tests.upstream.suite import Spec
 
 REASONS = """
@@ -26,6 +26,7 @@ def test_the_page_counts_no_hollow_pass_and_says_what_was_not_run(tmp_path: Path
     text = page(states, reasons_of(list(states), file))
     assert "**1 of its 4 specs pass**" in text and "| Hollow | 1 | 1 |\n| Packets | 2 | 1 |\n" in text
     assert text.endswith("None is sent.\n\n- a: dns tcp\n- a: dns udp (*not run*)\n")
+    assert "| Not explained | 1 | 1 |" in page(states | {"a: api": "failed"}, reasons_of(list(states), file))
     with pytest.raises(SystemExit, match=r"no further spec is called 'a: dns \*'"):
         reasons_of(["a: dns is not slow"], file)
 
@@ -38,7 +39,8 @@ def test_the_saved_page_lists_each_spec_that_does_not_count_under_its_reason() -
         for section in text.split("\n## ")[1:]
         for name in re.findall(r"^- (.*?)(?: \(\*[\w ]+\*\))?$", section, re.MULTILINE)
     }
-    assert {name: reason.title for name, reason in reasons_of(list(titles)).items()} == titles
+    reasons = reasons_of(list(titles))
+    assert {name: reasons.get(name, UNEXPLAINED).title for name in titles} == titles
     assert [int(total) - int(passed) for passed, total in re.findall(r"(\d+) of its (\d+) specs", text)] == [
         len(titles)
     ]
