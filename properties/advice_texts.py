@@ -154,7 +154,7 @@ TABLE: tuple[Remedy, ...] = (
         "too long a name",
         "give it a shorter name: the names derived from it are longer",
         API,
-        ("63 characters", "253 characters"),
+        ("63 characters", "253 characters", "63 bytes", "253 bytes"),
     ),
     # a rollout is stuck
     Remedy(

@@ -198,8 +198,9 @@ class HorizontalPodAutoscalers(Controller):
             return decide.by_bounds(current, current, history)
         return decide.by_metrics(scaler, seen, history, now_s)
 
-    def _noted(self, decision: Decision) -> Decision:
-        return decide.noting_zero(decision) if "HPAScaleToZero" in self._features else decision
+    def _noted(self, scaler: Obj, decision: Decision) -> Decision:
+        by_keda = not decision.wanted and autoscaler(scaler).kind == "ScaledObject"  # its operator takes that step
+        return decide.noting_zero(decision) if "HPAScaleToZero" in self._features and not by_keda else decision
 
     def _observed(self, scaler: Obj, status: Obj) -> Obj:
         generation = scaler["metadata"].get("generation") if "HPAGeneration" in self._features else None
@@ -218,7 +219,7 @@ class HorizontalPodAutoscalers(Controller):
                 raise
             return  # synced again when the target appears
         decision = decide.by_bounds(_replicas(scale), self._bounded(autoscaler(scaler), _replicas(scale)), History())
-        decision = self._noted(decision)
+        decision = self._noted(scaler, decision)
         if decision.wanted != decision.current:
             await self._rescale(scaler, scale, decision, retries=0)
         status = decide.status_without_metrics(scaler.get("status") or {}, decision, self.ctx.now())
@@ -247,7 +248,7 @@ class HorizontalPodAutoscalers(Controller):
         if (target := self._target(autoscaler(scaler))) is None:
             return status, ()  # the cache is behind
         seen = self._observe(scaler, target)._replace(replicas=_replicas(scale), existing=_existing(scale))
-        decision = self._noted(self._decide(scaler, state, seen, now_s))
+        decision = self._noted(scaler, self._decide(scaler, state, seen, now_s))
         state.history = decision.history
         if decision.wanted != decision.current:
             try:

@@ -15,7 +15,7 @@ from kchaos.models.manifests.load import Text
 INPUTS = Path(__file__).parent / "inputs"
 
 
-def request(name, faults="none", *, edits=(), budget=8, nodes=None, zones=None, settings=None):
+def request(name, faults="none", *, edits=(), budget=8, nodes=None, zones=None, settings=None, **more):
     """Return the request to run ``inputs/NAME.yaml``, after ``edits``: pairs of old and new text."""
     text = (INPUTS / f"{name}.yaml").read_text(encoding="utf-8")
     for old, new in edits:
@@ -27,6 +27,7 @@ def request(name, faults="none", *, edits=(), budget=8, nodes=None, zones=None, 
         settings=settings or Settings(),
         faults=faults,
         budget=BudgetOption(examples=budget),
+        **more,
     )
 
 

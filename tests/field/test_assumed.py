@@ -64,8 +64,9 @@ def only_warning(result, rule):
         (SPARE, {"edits": [TWO, in_pod("nodeSelector: {pool: edge}")], "nodes": 6}, "3 nodes that match"),
         (SPREAD, TWO_NODES, "both pods of Deployment portal on one node"),
         (SPREAD, {"edits": THREE_ZONES}, "(2, 1, 0)"),
-        (SPREAD, {"edits": [("maxSkew: 1", "maxSkew: 2")]}, "set maxSkew: 1"),
-        (SPREAD, {"edits": [NO_SELECTOR]}, "selects no pod"),
+        # The scheduler of 1.37 puts these two pods on one node, so that the run has no luck to warn of.
+        (SPREAD, {"edits": [("maxSkew: 1", "maxSkew: 2")], "kubernetes": "1.34"}, "set maxSkew: 1"),
+        (SPREAD, {"edits": [NO_SELECTOR], "kubernetes": "1.34"}, "selects no pod"),
     ],
 )
 def test_luck_is_a_warning(name, options, words):

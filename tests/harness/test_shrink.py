@@ -113,7 +113,7 @@ def test_a_real_failure_shrinks_to_its_cause(seed: int) -> None:
         seed=seed,
         steps=(*around, *drains, *noisy),
         topology=msgspec.to_builtins(system.topology),
-        inputs=inputs_of(objects, [], Settings(), "1.34"),
+        inputs=inputs_of(objects, [], Settings(), system.constants.features.version),
         noise={"type": "seeded", "seed": seed, "p": 0.02},
     )
     outcome = run(system, booted, scenario)
@@ -157,7 +157,7 @@ def test_the_smaller_system_fails_for_the_same_reason() -> None:
     objects = [one.obj for one in loaded(THREE).manifests]
     system = system_of(THREE, nodes=3, zones=1)
     drains = tuple(Step(do="drain", args={"target": f"node-{i}"}, when=At(float(i))) for i in (1, 2))
-    inputs = inputs_of(objects, [], Settings(), "1.34")
+    inputs = inputs_of(objects, [], Settings(), system.constants.features.version)
     scenario = Scenario(steps=drains, topology=msgspec.to_builtins(system.topology), inputs=inputs)
     prop, violation = next((p, v) for p, v in run(system, boot(system), scenario).violations if p.id == "KC203")
     assert "at its limit of 1 of 3 pods unavailable" in violation.advice
