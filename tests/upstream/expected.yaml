@@ -15,6 +15,14 @@
     - "storage: * should provide node allocatable *"
     - "storage: EmptyDir wrapper volumes *"
 
+- title: A pass by luck
+  hollow: true
+  why: >-
+    A rollout must stall at an image that does not exist. In kchaos every image exists, so this passes only if the spec
+    is quicker than the rollout.
+  specs:
+    - "apps: Daemon set should rollback without unnecessary restarts"
+
 - title: The suite's own program reads a volume
   why: These read files and their modes with `agnhost mounttest`. kchaos does not imitate the suite's test image.
   specs:
