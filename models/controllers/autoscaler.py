@@ -86,7 +86,9 @@ class HorizontalPodAutoscalers(Controller):
             return
         if old is not None and old["spec"]["scaleTargetRef"] != new["spec"]["scaleTargetRef"]:
             self._forget(key_of(new))
-        self._schedule_sync(new, at_once=self._features.minor >= 37 and (old is None or old["spec"] != new["spec"]))
+        changed = old is None or old["spec"] != new["spec"]
+        # KEDA's would be synced before the load is known, and keep a pod that its operator takes away.
+        self._schedule_sync(new, changed and self._features.minor >= 37 and autoscaler(new).kind != "ScaledObject")
 
     def _target_changed(self, kind: str, old: Obj | None, new: Obj | None) -> None:
         if new is not None and (old is None or old["spec"].get("replicas") != new["spec"].get("replicas")):
@@ -198,9 +200,8 @@ class HorizontalPodAutoscalers(Controller):
             return decide.by_bounds(current, current, history)
         return decide.by_metrics(scaler, seen, history, now_s)
 
-    def _noted(self, scaler: Obj, decision: Decision) -> Decision:
-        by_keda = not decision.wanted and autoscaler(scaler).kind == "ScaledObject"  # its operator takes that step
-        return decide.noting_zero(decision) if "HPAScaleToZero" in self._features and not by_keda else decision
+    def _noted(self, decision: Decision) -> Decision:
+        return decide.noting_zero(decision) if "HPAScaleToZero" in self._features else decision
 
     def _observed(self, scaler: Obj, status: Obj) -> Obj:
         generation = scaler["metadata"].get("generation") if "HPAGeneration" in self._features else None
@@ -219,7 +220,7 @@ class HorizontalPodAutoscalers(Controller):
                 raise
             return  # synced again when the target appears
         decision = decide.by_bounds(_replicas(scale), self._bounded(autoscaler(scaler), _replicas(scale)), History())
-        decision = self._noted(scaler, decision)
+        decision = self._noted(decision)
         if decision.wanted != decision.current:
             await self._rescale(scaler, scale, decision, retries=0)
         status = decide.status_without_metrics(scaler.get("status") or {}, decision, self.ctx.now())
@@ -248,7 +249,7 @@ class HorizontalPodAutoscalers(Controller):
         if (target := self._target(autoscaler(scaler))) is None:
             return status, ()  # the cache is behind
         seen = self._observe(scaler, target)._replace(replicas=_replicas(scale), existing=_existing(scale))
-        decision = self._noted(scaler, self._decide(scaler, state, seen, now_s))
+        decision = self._noted(self._decide(scaler, state, seen, now_s))
         state.history = decision.history
         if decision.wanted != decision.current:
             try:

@@ -100,7 +100,7 @@ def test_a_real_failure_shrinks_to_its_cause(seed: int) -> None:
     """A drain blocked by a PDB, among eight other steps, shrinks to the drain alone on a smaller system."""
     text = (SITUATIONS / "budget-blocks-drain.yaml").read_text(encoding="utf-8")
     other = (SITUATIONS / "endpoint-race.healthy.yaml").read_text(encoding="utf-8")
-    system = system_of(text + "---\n" + other)
+    system = system_of(text + "---\n" + other, settings=Settings(kubernetes="1.34"))
     booted = boot(system, seed)
     workloads = list(booted.workloads)
     drains = [Step(do="drain", args={"target": node}) for node in booted.placed]
@@ -113,7 +113,7 @@ def test_a_real_failure_shrinks_to_its_cause(seed: int) -> None:
         seed=seed,
         steps=(*around, *drains, *noisy),
         topology=msgspec.to_builtins(system.topology),
-        inputs=inputs_of(objects, [], Settings(), system.constants.features.version),
+        inputs=inputs_of(objects, [], Settings(), "1.34"),
         noise={"type": "seeded", "seed": seed, "p": 0.02},
     )
     outcome = run(system, booted, scenario)
@@ -157,7 +157,7 @@ def test_the_smaller_system_fails_for_the_same_reason() -> None:
     objects = [one.obj for one in loaded(THREE).manifests]
     system = system_of(THREE, nodes=3, zones=1)
     drains = tuple(Step(do="drain", args={"target": f"node-{i}"}, when=At(float(i))) for i in (1, 2))
-    inputs = inputs_of(objects, [], Settings(), system.constants.features.version)
+    inputs = inputs_of(objects, [], Settings(), "1.34")
     scenario = Scenario(steps=drains, topology=msgspec.to_builtins(system.topology), inputs=inputs)
     prop, violation = next((p, v) for p, v in run(system, boot(system), scenario).violations if p.id == "KC203")
     assert "at its limit of 1 of 3 pods unavailable" in violation.advice

@@ -6,9 +6,8 @@ import pytest
 
 from kchaos.check.property import Context, Monitors
 from kchaos.history.view import View
-from kchaos.models.autoscaling import autoscalers
 from kchaos.models.autoscaling.autoscalers import metrics_of
-from kchaos.models.controllers import autoscaler, autoscaler_behavior, autoscaler_decide
+from kchaos.models.controllers import autoscaler, autoscaler_behavior, autoscaler_decide, autoscaler_metrics
 from kchaos.properties.autoscalers import PROPERTIES
 from tests.models.podscaling.shop import hpa, running, web
 from tests.properties.planted import Case, Cases, Found
@@ -32,14 +31,14 @@ def _after_a_change(cores: float, *spec: str, **totals: float) -> Found:
 @CASES.bug("KC035", "formula")
 def no_tolerance(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     if bad:
-        patch.setattr(autoscalers, "TOLERANCE", 0.0)
+        patch.setattr(autoscaler_metrics, "tolerated_ratios", lambda _: (1.0, 1.0))
     return _after_a_change(0.17)
 
 
 @CASES.bug("KC035", "formula")
 def too_much_tolerance(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     if bad:
-        patch.setattr(autoscalers, "TOLERANCE", 1.0)
+        patch.setattr(autoscaler_metrics, "tolerated_ratios", lambda _: (0.0, 2.0))
     return _after_a_change(0.3)
 
 
