@@ -130,7 +130,11 @@ rounds:
     for_s: 45
     situations:
       hook-completes: {do: helm, hook: {when: pre-upgrade}, real: {deployed: true}}
-      hook-fails: {do: helm, hook: {when: pre-upgrade, container: *fails}, real: {deployed: false}}
+      hook-fails:
+        do: helm
+        hook: {when: pre-upgrade, container: *fails}
+        real: {deployed: false}
+        differs: "`kchaos run --from` does not report a hook whose command can only fail"
       hook-before-its-settings:
         {do: helm, hook: {when: pre-upgrade, container: *reads}, objects: [*settings], real: {deployed: false}}
       hook-after-its-settings:
