@@ -22,7 +22,7 @@ sends no packet, so it is not a conformant Kubernetes.
 
 The command runs the specs that are expected to pass, and fails if one does not. It needs Linux, `unshare` and `ip`, and
 Go to build the suite once. `ARGS="--all"` runs the others too, `--focus REGEX` chooses by name, and `--limit SECONDS`
-bounds the wait.
+bounds the wait. Each spec counts by its latest run: on a busy machine some time out, and pass when run again.
 
 The reasons are model-labelled, from the specs' source. A spec stops at its first failure, so more may lie behind it.
 A spec that is marked *not run* has only been classified, and one marked *interrupted* was still waiting at the limit.
