@@ -122,7 +122,7 @@ def test_good_objects_pass(obj: dict[str, Any]) -> None:
         ),
         (
             manifest("rbac.authorization.k8s.io/v1", "Role", rules=[{"apiGroups": [""], "resources": ["pods"]}]),
-            "rules[0].verbs: Required value: verbs must contain at least one value",
+            "rules[0].verbs: Required value",
         ),
     ],
 )

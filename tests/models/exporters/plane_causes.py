@@ -59,7 +59,7 @@ up on=apiserver@* | 3 | api-crash=2 halves=2
 up on=kube-scheduler@* | 3 | halves=2 cert=2
 up on=kube-controller-manager@* | 3 | halves=2
 up on=etcd@* | 3 | halves=2
-kubernetes_build_info git_version=v1.37.* major=1 minor=37 | 9 | api-crash=8 halves=6 cert=8
+kubernetes_build_info git_version=v1.34.* major=1 minor=34 | 9 | api-crash=8 halves=6 cert=8
 process_start_time_seconds on=apiserver@master-2 | 0 | api-restart=310
 process_start_time_seconds on=kube-scheduler@master-0 | 0 | new-leader=20 apart=+
 leader_election_master_status name=kube-scheduler on=*@master-0 | 1 | apart=0 cert=0
