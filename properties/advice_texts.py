@@ -338,7 +338,14 @@ TABLE: tuple[Remedy, ...] = (
         "an init container fails",
         "correct the command of that init container, or remove it: no container starts before it has succeeded",
         WAITS,
-        ("always exits with",),
+        ("command of init container",),
+    ),
+    Remedy("a command fails", "correct the command of that container", WAITS, ("command of container",)),
+    Remedy(
+        "a container stays down",
+        "remove that container's restartPolicy: nothing replaces a pod in which one container stays down",
+        WAITS,
+        ("its own restartPolicy",),
     ),
     Remedy(
         "long probe delay",

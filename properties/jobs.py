@@ -16,7 +16,7 @@ from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
 from kchaos.properties.causes import because, obstacle
 from kchaos.properties.common import Obj, declare, owned, stateless
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
-from kchaos.properties.pending_reasons import failing_init, group_reasons, why_pod_unready
+from kchaos.properties.pending_reasons import failing_command, group_reasons, why_pod_unready
 from kchaos.properties.stale_views import FreshViewMonitor
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
@@ -337,7 +337,7 @@ class _Ends(UnderFaults):
                 f"and backoffLimit is {limit}"
             )
             advice = remedy("out of tries")
-        if why := failing_init(get(job, "spec", "template", "spec", default={})):
+        if why := failing_command(get(job, "spec", "template", "spec", default={})):
             text, advice = f"{text}: {why}", advice_for_message(WAITS, why)
         return self._fails(job, text, advice, since)
 

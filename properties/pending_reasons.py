@@ -64,6 +64,9 @@ def why_container_unready(context: Context, pod: Obj, status: Obj, workload: str
     """Return why a container is not ready; empty if unknown."""
     if why := gives_up(context, pod, status, workload):
         return why
+    policy = _spec(pod, status).get("restartPolicy", "Always")
+    if policy != "Always" and get(status, "state", "terminated") and pod["spec"].get("restartPolicy") == "Always":
+        return f"container {status['name']} has exited, and its own restartPolicy is {policy}"
     reason = str(get(status, "state", "waiting", "reason", default=""))
     delay_s = int(get(_spec(pod, status), "readinessProbe", "initialDelaySeconds", default=0))
     if get(status, "state", "running") and delay_s >= MAX_PROBE_DELAY_S:
@@ -73,17 +76,19 @@ def why_container_unready(context: Context, pod: Obj, status: Obj, workload: str
     return reason
 
 
-def failing_init(spec: Obj) -> str:
-    """Describe the init container of a pod's spec that can only fail; empty if there is none."""
-    for one in spec.get("initContainers") or ():
-        if one.get("restartPolicy") != "Always" and (code := failure_code(one)):
-            return f"the command of init container {one['name']} always exits with {code}"
+def failing_command(spec: Obj) -> str:
+    """Describe the container of a pod's spec that must complete and can only fail; empty if there is none."""
+    completing = spec.get("containers") if spec.get("restartPolicy", "Always") != "Always" else ()
+    for what, containers in (("init container", spec.get("initContainers")), ("container", completing)):
+        for one in containers or ():
+            if one.get("restartPolicy") != "Always" and (code := failure_code(one)):
+                return f"the command of {what} {one['name']} always exits with {code}"
     return ""
 
 
 def why_pod_unready(context: Context, pod: Obj, workload: str) -> str:
     """Return why a pod's containers are not ready."""
-    if why := failing_init(pod["spec"]):
+    if why := failing_command(pod["spec"]):
         return why
     statuses = [
         *get(pod, "status", "initContainerStatuses", default=()),

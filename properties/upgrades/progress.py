@@ -17,10 +17,11 @@ from kchaos.models.deploy.readiness import lacking, needed_id, unhealthy
 from kchaos.models.deploy.release import Release, Version
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
 from kchaos.properties.advice import rollout_advice
+from kchaos.properties.advice_texts import WAITS, advice_for_message
 from kchaos.properties.causes import obstacle
 from kchaos.properties.common import workload_of
 from kchaos.properties.disruption import Handlers, describe_faults
-from kchaos.properties.pending_reasons import CreateFailures
+from kchaos.properties.pending_reasons import CreateFailures, failing_command
 from kchaos.properties.upgrades.base import DuringUpgrade
 from kchaos.properties.upgrades.refusals import explained
 
@@ -85,6 +86,7 @@ class _Stall:
     advice: str = ""
     cause: str = ""
     field: str = ""
+    outcome: str = "never ends"
 
 
 class _Stalls(DuringUpgrade):
@@ -139,6 +141,9 @@ class _Stalls(DuringUpgrade):
         if obj["kind"] == CLAIM:
             advice = "remove the claim if no pod mounts it, or give it a StorageClass that binds at once"
             return _Stall("no pod mounts it, and most StorageClasses bind a claim only for its first pod", advice)
+        for pods in pods_of([(obj, None)]):
+            if words := failing_command(pods.spec):
+                return _Stall(words, advice_for_message(WAITS, words), field=pods.path, outcome="fails")
         if obj["kind"] not in ROLLED:
             return None  # nothing says how long a hook takes
         return _Stall(f"{why}. {refusal}".removesuffix(". "), rollout_advice(refusal, obj))
@@ -164,7 +169,7 @@ class Progress(_Stalls):
         """Judge the end. After a refusal, that is what counts."""
         if mark.data["state"] == "settled" and not self.did("refused"):
             for ident, stall in self.stalls(self.before, self.after):
-                summary, certain = f"the {mark.data['way']} never ends: {stall.words}", not ident.startswith(CLAIM)
+                summary, certain = f"the {mark.data['way']} {stall.outcome}: {stall.words}", not ident.startswith(CLAIM)
                 figures = {"cause": stall.cause, "field": stall.field, "unbounded": True}
                 yield self.violation(mark.t, ident, summary, stall.advice, certain, "", **figures)
 
@@ -182,7 +187,7 @@ class Rollback(_Stalls):
             advice = f"ship the change of {field or named(ident)} in a release of its own, and never go back past that"
             yield self.violation(refused.t, ident, f"{when} is refused: {words}", advice, False, field=field)
         for ident, stall in () if self.did("refused") else self.stalls(self.after, self.before):
-            yield self.violation(mark.t, ident, f"{when} never ends: {stall.words}", stall.advice, False)
+            yield self.violation(mark.t, ident, f"{when} {stall.outcome}: {stall.words}", stall.advice, False)
 
 
 class Interruptions(_Stalls):

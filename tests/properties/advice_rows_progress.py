@@ -7,6 +7,7 @@ from kchaos.scenario import At, Step
 from tests.models.admission.policy_objects import bound, validating
 from tests.properties.advice_setups import (
     BROKEN,
+    CONTAINER,
     DRAIN,
     DRAINS,
     GPU,
@@ -54,6 +55,11 @@ from tests.support import step
 
 _NON_ROOT = bound(validating("object.spec.containers.all(c, has(c.securityContext))", on="pods"))
 _DRAIN = step("drain", "node-of(Deployment/default/web)")
+_LOGS = {"name": "logs", "image": "registry.example/logs:1"}
+
+
+def _running(command: str) -> Obj:
+    return {"containers": [{"name": "c", "image": "busybox", "command": [command]}]}
 
 
 def _hook_if(expression: str) -> Obj:
@@ -292,6 +298,14 @@ PROGRESS_ROWS = (
         "KC206",
         app(pod={"initContainers": [{"name": "init", "image": "busybox", "command": ["false"]}]}),
         app(pod={"initContainers": [{"name": "init", "image": "busybox", "command": ["true"]}]}),
+    ),
+    row("a command fails", "KC209", job(pod=_running("false"), backoffLimit=0), job(pod=_running("true")), RUN),
+    row(
+        "a container stays down",
+        "KC069",
+        app(pod={"containers": [{**CONTAINER, "restartPolicy": "Never"}, _LOGS]}),
+        app(pod={"containers": [CONTAINER, _LOGS]}),
+        step("container-kill", WEB),
     ),
     row(
         "long probe delay",

@@ -13,6 +13,8 @@ from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.node.runtime import LONG_S
 from kchaos.properties import causes
+from kchaos.properties.advice_texts import WAITS, advice_for_message
+from kchaos.properties.pending_reasons import failing_command
 
 RULE = "KC321"
 
@@ -51,6 +53,8 @@ def job_notes(loaded: Loaded, booted: Boot, rerun: Sequence[str] = (), known: Se
                 f"; its containers end with {why}" if why else ""
             )
             hint = "raise the memory limit of its containers" if "OOMKilled" in why else "see what its containers do"
+            if cause := failing_command(job["spec"]["template"]["spec"]):
+                text, hint = f"Job {name} fails: {cause}", advice_for_message(WAITS, cause)
             yield Note(RULE, "error", one.file, one.line, text, hint, one.id)
         elif get(job, "spec", "suspend"):
             yield one.note(RULE, "info", "spec.suspend", f"Job {name} is suspended: it creates no pods")

@@ -164,6 +164,13 @@ BROKEN = {
         "error KC255",
         "a hook that",
     ),
+    "hook fails": (
+        "helm4",
+        [web()],
+        [web(), job(notes=hook("pre-upgrade"), command=["sh", "-c", "echo no; exit 3"])],
+        "error KC252",
+        "the upgrade fails: the command of container main always exits with 3",
+    ),
     "no surge": ("kubectl", [web(), QUOTA], [web(image="web:2"), QUOTA], "error KC252", "exceeded quota"),
     "claim pruned": ("helm4", [with_claim(), claim()], [with_claim()], "error KC253", "deleted with the data"),
     "only with prune": ("argo-cd", [with_claim(), claim()], [with_claim()], "warning KC253", "if the deployer prunes"),
