@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from math import inf
 
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.cluster.simulated import Cluster
@@ -148,13 +149,12 @@ def _restart_kubelet(cluster: Cluster, node: str) -> Once:
 
     That really takes 0.1 s, but kube-proxy puts the endpoint back only with its next sync, so here it lasts that long.
     A new kubelet spreads its first probes, so the pods of a workload take turns. Since 1.35 it keeps the status that
-    it finds (KEP-4781: ChangeContainerStatusOnKubeletRestart is off).
+    it finds (KEP-4781: ChangeContainerStatusOnKubeletRestart is off), but for containers younger than ten seconds.
     """
     world, kubelet = cluster.world, cluster.kubelets[node]
     if not world.hosts[node].up or world.hosts[node].paused:
         return Once({"kubelets_restarted": 0})
-    if cluster.constants.features.minor >= 35:
-        return Once({"kubelets_restarted": 1})
+    kept_before_s = kubelet.rt.now() + KUBELET_START_S - 10 if cluster.constants.features.minor >= 35 else -inf
     owner, for_s = world.processes[kubelet.rt.address].owner, cluster.constants.proxy_min_sync_s + 0.1
     turns: Counter[str] = Counter()
     for state in kubelet.pod_states.values():
@@ -162,7 +162,7 @@ def _restart_kubelet(cluster: Cluster, node: str) -> Once:
         from_s = kubelet.rt.now() + KUBELET_START_S + 2 * for_s * turns[workload]
         turns[workload] += 1
         for c in state.containers:
-            if c.ready and state.spec_of(c).get("readinessProbe"):
+            if c.ready and state.spec_of(c).get("readinessProbe") and c.begun_s >= kept_before_s:
                 world.loop.run_as(owner, kubelet.runtime.unready, state, c, from_s, from_s + for_s)
     return Once({"kubelets_restarted": 1})
 

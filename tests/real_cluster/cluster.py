@@ -117,6 +117,10 @@ class RealCluster:
         self._ip(f"netns delete {node}")
         self.run("bash", SCRIPT, "remove_cgroups", f"{self.folder.name}/{node}")
 
+    def restart_kubelet(self, node: str) -> None:
+        """Kill a node's kubelet, which starts again half a second later."""
+        self.run("bash", SCRIPT, "kill_kubelet", node)
+
     def partition(self, node: str, from_nodes: bool = False) -> None:
         """Drop all packets between a node and the control plane, and with ``from_nodes`` the other nodes too."""
         self._drop("--append", node)

@@ -67,6 +67,12 @@ programs() { # each starts again when it ends, as under an init system
   cat >/dev/null
 }
 
+kill_kubelet() { # NODE
+  for pid in $(ip netns pids "$1"); do
+    if grep -qsx kubelet "/proc/$pid/comm"; then kill -KILL "$pid"; fi
+  done
+}
+
 in_node() {
   mount -t proc proc /proc
   echo "$1" >/proc/sys/kernel/hostname

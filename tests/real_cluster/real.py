@@ -31,6 +31,8 @@ def _node_fault(cluster: RealCluster, round_: Round) -> None:
         cluster.run("kubectl", "drain", NODE, "--timeout=10s", check=False)  # it fails if a budget refuses
     elif round_.fault == "node-power-loss":
         cluster.power_off(NODE)
+    elif round_.fault == "kubelet-restart":
+        cluster.restart_kubelet(NODE)
     else:
         cluster.partition(NODE, from_nodes={"network-partition": False, "zone-partition": True}[round_.fault])
     time.sleep(round_.for_s)
@@ -64,7 +66,7 @@ class _Play:
         try:
             cluster.kubectl("create", "--validate=false", "-n", self.name, "-f", "-", stdin=situation.text())
         except RuntimeError as error:
-            if " is invalid" not in str(error):
+            if " is invalid" not in str(error) and "no matches for kind" not in str(error):
                 raise
             return str(error)
         if situation.do or self.round.fault:

@@ -140,6 +140,7 @@ def verdicts(before: Sequence[Obj], changes: Sequence[tuple[str, Obj]], lost: fl
         "ever_ready": max(ready) > 0,
         "replaced": not first & set(pods),
         "restarted": any(status["restartCount"] for status in containers),
+        "restarted_containers": sorted({status["name"] for status in containers if status["restartCount"]}),
         "oom_killed": "OOMKilled" in ends,
         "pods": sorted(map(state, pods.values())),
         "job": job and next((end for end in ("Complete", "Failed") if holds(job, end)), "Running"),

@@ -24,6 +24,34 @@ parts:
       restartPolicyRules: [{action: Restart, exitCodes: {operator: In, values: [137]}}]
     assume: {start_s: 0, run_s: 15}
     do: container-kill
+  - &restart-all
+    container:
+      restartPolicy: Always
+      restartPolicyRules: [{action: RestartAllContainers, exitCodes: {operator: In, values: [137]}}]
+    pod: {initContainers: [{name: side, restartPolicy: Always, args: [wait]}]}
+    do: container-kill
+  - &to-zero
+    apiVersion: autoscaling/v2
+    kind: HorizontalPodAutoscaler
+    metadata: {name: web}
+    spec:
+      scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}
+      minReplicas: 0
+      maxReplicas: 2
+      metrics: [{type: External, external: {metric: {name: waiting}, target: {type: AverageValue, averageValue: 5}}}]
+  - &loose-range
+    apiVersion: networking.k8s.io/v1
+    kind: NetworkPolicy
+    metadata: {name: other}
+    spec: {podSelector: {matchLabels: {app: other}}, ingress: [{from: [{ipBlock: {cidr: 10.1.2.3/16}}]}]}
+  - &mutation
+    apiVersion: admissionregistration.k8s.io/v1
+    kind: MutatingAdmissionPolicy
+    metadata: {name: unbound}
+    spec:
+      reinvocationPolicy: Never
+      matchConstraints: {resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}]}
+      mutations: [{patchType: ApplyConfiguration, applyConfiguration: {expression: "Object{}"}}]
 
 rounds:
   short:  # runs in CI
@@ -130,11 +158,7 @@ rounds:
     for_s: 45
     situations:
       hook-completes: {do: helm, hook: {when: pre-upgrade}, real: {deployed: true}}
-      hook-fails:
-        do: helm
-        hook: {when: pre-upgrade, container: *fails}
-        real: {deployed: false}
-        differs: "`kchaos run --from` does not report a hook whose command can only fail"
+      hook-fails: {do: helm, hook: {when: pre-upgrade, container: *fails}, real: {deployed: false}}
       hook-before-its-settings:
         {do: helm, hook: {when: pre-upgrade, container: *reads}, objects: [*settings], real: {deployed: false}}
       hook-after-its-settings:
@@ -215,7 +239,17 @@ rounds:
     situations:
       max-unavailable-34: {<<: *two-at-once, real: {fewest_ready: 2}}
       restart-rule-34: {<<: *restart-rule, real: {accepted: true, job: Failed, restarted: false}}
+      restart-all-34: {<<: *restart-all, real: {restarted_containers: [web], pods: [Ready]}}
       service-digit-34: {service: 1web, real: {accepted: false}}
+      to-zero-34: {objects: [*to-zero], real: {accepted: false}}
+      loose-range-34: {objects: [*loose-range], real: {accepted: true}}
+      mutation-34: {objects: [*mutation], real: {accepted: false}}
+
+  kubelet-1.34:
+    fault: kubelet-restart
+    for_s: 20
+    situations:
+      kubelet-restart-34: {assume: {start_s: 12}, real: {fewest_ready: 0, restarted: false, pods: [Ready]}}
 
   changes-1.37:
     kubernetes: "1.37"
@@ -223,4 +257,15 @@ rounds:
     situations:
       max-unavailable-37: {<<: *two-at-once, real: {fewest_ready: 1}}
       restart-rule-37: {<<: *restart-rule, real: {accepted: true, job: Complete, restarted: true}}
+      restart-all-37: {<<: *restart-all, real: {restarted_containers: [side, web], pods: [Ready]}}
       service-digit-37: {service: 1web, real: {accepted: true}}
+      to-zero-37: {objects: [*to-zero], real: {accepted: true}}
+      loose-range-37: {objects: [*loose-range], real: {accepted: false}}
+      mutation-37: {objects: [*mutation], real: {accepted: true}}
+
+  kubelet-1.37:
+    kubernetes: "1.37"
+    fault: kubelet-restart
+    for_s: 20
+    situations:
+      kubelet-restart-37: {assume: {start_s: 12}, real: {fewest_ready: 1, restarted: false, pods: [Ready]}}

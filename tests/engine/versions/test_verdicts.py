@@ -1,14 +1,19 @@
 """Each change that can alter a verdict does so, from the version on that has it, and its gate switches it."""
 
+import json
 from pathlib import Path
 
 import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.inputs.settings.read import Settings
+from kchaos.history.record import Write
 from kchaos.models.api.changes import changes, switchable
+from kchaos.models.api.pods import ready
 from kchaos.models.api.versions import SUPPORTED, gates
-from tests.support import ask
+from kchaos.scenario import At, Step
+from tests.properties.advice_setups import WEB, app
+from tests.support import ask, one, step, system_of
 
 SLOW_RISE = {"default/web": {"requests_per_s": 240, "cpu_per_request_s": 0.01, "spike": {"times": 4, "within_s": 900}}}
 CASES = {
@@ -37,6 +42,18 @@ def test_the_verdict_differs(gate):
     since, (*_, before, after) = gates()[gate].on, CASES[gate]
     assert (errors(gate, since - 1), errors(gate, since)) == (before, after)
     assert errors(gate, since, **{gate: False}) == before
+
+
+@pytest.mark.parametrize(("version", "age_s", "unready"), [("1.34", 20, True), ("1.35", 20, False), ("1.35", 4, True)])
+def test_a_new_kubelet_keeps_old_containers_ready(version, age_s, unready):
+    web = app(replicas=1, box={"readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1}})
+    system = system_of(
+        json.dumps(web), nodes=1, zones=1, settings=Settings(kubernetes=version, defaults={"start_s": 0})
+    )
+    restart = Step(do="kubelet-restart", args={"target": "node-1"}, when=At(age_s))
+    entries = one(system, step("container-kill", WEB), restart).run.entries
+    states = [ready(entry.obj) for entry in entries if isinstance(entry, Write) and entry.resource == "pods"]
+    assert states[states.index(True) :] == ([True, False, True] if unready else [True])
 
 
 def test_every_gate_is_accounted_for_once():
