@@ -17,6 +17,7 @@ from kchaos.models.apiserver.store import Event, key_of
 from kchaos.models.autoscaling.metrics import Metrics
 from kchaos.models.containers.logs import ContainerLines, Life, Log, LogOptions, Query, log_options
 from kchaos.models.containers.metrics import MetricsServer
+from kchaos.models.containers.pod_certificates import NewKey, PodCertificates
 from kchaos.models.containers.ports import Page, listens
 from kchaos.models.containers.processes import Processes
 from kchaos.models.containers.program import Run, command_of, outcome, own_run
@@ -131,6 +132,7 @@ class Containers:
     ``kubelet`` returns None for a node that cannot be reached. ``wall_s`` is the cluster's wall clock, and
     ``real_time`` converts from it. ``soon`` calls back from within the simulated world. ``real_now`` is for a clock
     that can pause. ``world_s`` is how far the world has run, which on a busy machine is behind the clock.
+    With ``new_key``, kubelets ask for the certificates of pods.
     """
 
     def __init__(
@@ -145,6 +147,7 @@ class Containers:
         soon: Callable[..., None] = _at_once,
         real_now: Callable[[], float] | None = None,
         world_s: Callable[[], float] | None = None,
+        new_key: NewKey | None = None,
     ) -> None:
         self._tables = tables
         self._kubelet = kubelet
@@ -157,7 +160,8 @@ class Containers:
         self._real_now = real_now or (lambda: real_time(wall_s()))
         self._soon = soon
         self._lives: Lives = {}
-        self._processes = Processes(self._surroundings, real_time, self._began)
+        certificates = PodCertificates(tables, kubelet, new_key) if new_key is not None else None
+        self._processes = Processes(self._surroundings, real_time, self._began, certificates)
         self.on_life: list[Callable[[Obj, str, Life], None]] = []
         """Called with a pod, a container's name and its run, when that begins and whenever something happens to it."""
         self.components: Components | None = None

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.containers.pod_certificates import PodCertificates
 from kchaos.models.containers.program import Run, outcome, own_run
 from kchaos.models.containers.surroundings import Surroundings, Volumes, with_references
 from kchaos.models.node.assumptions import DEFAULTS
@@ -49,7 +50,7 @@ class Processes:
     """The ``Programs`` of all container runtimes of a cluster.
 
     ``surroundings`` makes the view from a container of a pod. ``real_time`` converts from the wall clock.
-    ``began`` is told of each start of a container's command.
+    ``began`` is told of each start of a container's command. Without ``certificates``, no pod waits for one.
     """
 
     def __init__(
@@ -57,7 +58,9 @@ class Processes:
         surroundings: Callable[[Obj, Obj, Volumes], Surroundings],
         real_time: Callable[[float], float],
         began: Callable[[PodState, Container, Run], None],
+        certificates: PodCertificates | None,
     ) -> None:
+        self._certificates = certificates
         self._began = began
         self._surroundings = surroundings
         self._real_time = real_time
@@ -70,6 +73,8 @@ class Processes:
         """Drop what belongs to the uid of a deleted pod, claim or node."""
         self.volumes.pop(owner, None)
         self._views.pop(owner, None)
+        if self._certificates is not None:
+            self._certificates.forget(owner)
         for started in self._started.pop(owner, {}).values():
             _end(started)
 
@@ -93,7 +98,8 @@ class Processes:
         """Return why a pod's volumes cannot be set up. Once a container has run, they keep what they have."""
         if state.uid in self._started or state.running:
             return ""
-        return self._fresh(state, state.pod["spec"]["containers"][0]).missing_volume()
+        why = self._certificates.mount(state.pod, self.volumes) if self._certificates is not None else ""
+        return why or self._fresh(state, state.pod["spec"]["containers"][0]).missing_volume()
 
     def create(self, state: PodState, c: Container) -> str:
         """Give a container new files from its image, and its variables. Return why that fails."""

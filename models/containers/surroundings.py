@@ -19,6 +19,8 @@ from kchaos.models.security.rbac import Tables
 
 Volumes = dict[str, dict[str, Volume]]
 """By the uid of their pod, claim or node, and by their name. That of a container's own files is ``/NAME``."""
+CERTIFICATES = "certificates of "
+"""Before a volume's name in ``Volumes``: the files of its ``podCertificate`` sources, once all are issued."""
 _PROJECTED = ("configMap", "secret", "downwardAPI", "projected")
 _SOURCES = {"configMap": ("configmaps", "ConfigMap"), "secret": ("secrets", "Secret")}
 _LOCALHOST = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n"
@@ -41,6 +43,16 @@ def with_references(text: str, values: Mapping[str, str]) -> str:
         return result
 
     return _REFERENCE.sub(value, text)
+
+
+def pem_blocks(text: str) -> list[str]:
+    """Return the PEM blocks of a text, without what stands between them."""
+    return [f"{block}\n" for block in re.findall(r"-----BEGIN[^-]*-----[^-]*-----END[^-]*-----", text)]
+
+
+def mount_failure(volume: Obj, why: str) -> str:
+    """Return the kubelet's message for a volume that it cannot set up."""
+    return f'MountVolume.SetUp failed for volume "{volume["name"]}" : {why}'
 
 
 class Lacking(Exception):
@@ -218,7 +230,7 @@ class Surroundings:
             try:
                 self._projection(volume, lambda _: "")
             except Lacking as error:
-                return f'MountVolume.SetUp failed for volume "{volume["name"]}" : {error}'
+                return mount_failure(volume, str(error))
         return ""
 
     def _projection(self, source: Obj, token: Callable[[Obj], str]) -> Files:
@@ -258,14 +270,16 @@ class Surroundings:
         ]
         if not bundles and not ref.get("optional"):
             raise Lacking(f"no ClusterTrustBundle matches {ref.get('name') or ref.get('signerName')}")
-        blocks = {
-            block for text in bundles for block in re.findall(r"-----BEGIN[^-]*-----[^-]*-----END[^-]*-----", text)
-        }
-        return "".join(f"{block}\n" for block in sorted(blocks))
+        return "".join(sorted({block for text in bundles for block in pem_blocks(text)}))
+
+    def _certificates(self, name: str) -> Files:
+        """Return the files of a volume's ``podCertificate`` sources. Keys do not outlive `kchaos up`."""
+        own = self._volumes.get(get(self._pod, "metadata", "uid", default=""), {})
+        return own.get(CERTIFICATES + name, Volume()).files
 
     def _projected(self, volume: Obj) -> Files | None:
         try:
-            return self._projection(volume, self._token)
+            return self._projection(volume, self._token) | self._certificates(volume["name"])
         except Lacking:  # it keeps what it has
             return None
 
@@ -279,8 +293,9 @@ class Surroundings:
         spec: Obj = next((one for one in get(self._pod, "spec", "volumes", default=()) if one["name"] == name), {})
         if any(field in spec for field in _PROJECTED):
             parts = get(spec, "projected", "sources", default=[spec])
-            secret = any("secret" in part or "serviceAccountToken" in part for part in parts)
-            complete = set() if any("podCertificate" in part for part in parts) else {"/"}
+            certified = any("podCertificate" in part for part in parts)
+            secret = certified or any("secret" in part or "serviceAccountToken" in part for part in parts)
+            complete = set() if certified and not self._certificates(name) else {"/"}
             volume = self._kept(self._pod, name, Volume(complete=complete, secret=secret))
             volume.source, volume.foreign = partial(self._projected, spec), set()
             if "configMap" in spec or "secret" in spec:  # which may be deleted before the first read

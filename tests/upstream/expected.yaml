@@ -98,9 +98,3 @@
     - "network: Services should serve *"
     - "node: Container Lifecycle Hook *"
     - "node: PreStop *"
-
-- title: Not modelled
-  why: The kubelet asks for no certificate for a projected `podCertificate`, so the file that these read holds none.
-  specs:
-    - "auth: Projected PodCertificate * should issue certificate *"
-    - "auth: Projected PodCertificate should honor UserAnnotations *"

@@ -19,6 +19,7 @@ from kchaos.models.served import api_controllers
 from kchaos.models.served.clock import Clock
 from kchaos.sim.loop import Owner
 from kchaos.up.cluster.backend import ClusterBackend
+from kchaos.up.cluster.pod_keys import new_pod_key
 from kchaos.up.cluster.real_time import RealTimeDriver
 
 LOG = logging.getLogger("kchaos.up")
@@ -80,6 +81,7 @@ class RealTimeCluster:
             soon=self.pump.soon,
             real_now=time.time,
             world_s=self.reached_s,
+            new_key=new_pod_key,
         )
         if cluster is not None:
             control.store.subscribe(self.containers.committed)

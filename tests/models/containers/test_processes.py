@@ -8,7 +8,7 @@ from kchaos.models.api.pods import condition, ready
 from kchaos.models.api.tree import get
 from kchaos.models.containers.access import Containers
 from kchaos.models.containers.steps import Output
-from tests.models.served.harness import Harness, pod
+from tests.models.served.harness import CA, Harness, pod
 
 SHARED = {"volumeMounts": [{"name": "v", "mountPath": "/v"}]}
 EMPTY = [{"name": "v", "emptyDir": {}}]
@@ -24,10 +24,10 @@ def probe(script, **more):
 
 
 class Served(Harness):
-    def __init__(self):
+    def __init__(self, new_key=None):
         super().__init__()
         kubelets = self.cluster.kubelets
-        self.containers = Containers(self.store.table, kubelets.get, None, kubelets["node-1"].rt.wall)
+        self.containers = Containers(self.store.table, kubelets.get, None, kubelets["node-1"].rt.wall, new_key=new_key)
         self.store.subscribe(self.containers.committed)
         self.cluster.machines.each_kubelet(lambda kubelet: kubelet.runtime.observers.append(self.containers.observed))
 
@@ -120,6 +120,22 @@ def test_a_volume_waits_for_its_config_map_and_then_follows_it(served):
     served.patch("configmaps", "settings", {"data": {"colour": "red"}})
     served.run(100)
     assert served.log() == "blueblue\nredblue\n" and "Read-only" in served.exec("touch /v/f")
+
+
+def test_a_volume_waits_for_its_trust_bundle(served):
+    source = {"clusterTrustBundle": {"name": "roots", "path": "ca.pem"}}
+    served.start(sh("cat /v/ca.pem; sleep inf", **SHARED), volumes=[{"name": "v", "projected": {"sources": [source]}}])
+    assert served.main()["state"] == {"waiting": {"reason": "ContainerCreating"}}
+    assert served.events("p")["FailedMount"]["message"].endswith("no ClusterTrustBundle matches roots")
+    bundle = {"apiVersion": "certificates.k8s.io/v1", "kind": "ClusterTrustBundle", "metadata": {"name": "roots"}}
+    served.create(bundle | {"spec": {"trustBundle": f"{CA}a comment\n{CA}"}})
+    assert served.main(10)["ready"] and served.log() == CA
+
+
+def test_an_image_volume_is_read_only_and_its_files_are_assumed(served):
+    main = sh("sleep inf", readinessProbe=probe("cat /v/model"), **SHARED)
+    served.start(main, volumes=[{"name": "v", "image": {"reference": "models:1"}}])
+    assert served.main(10)["ready"] and "Read-only" in served.exec("touch /v/f")
 
 
 @pytest.mark.parametrize("optional", [False, True])
