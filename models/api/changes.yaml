@@ -93,8 +93,8 @@ followed:
     what: They can be mounted, and a pod waits for one that it needs.
     source: pkg/volume/projected/projected.go
   - gate: PodCertificateRequest
-    what: PodCertificateRequests are served, but no kubelet makes one.
-    source: pkg/registry/certificates/rest/storage_certificates.go
+    what: A kubelet makes a PodCertificateRequest for a projected `podCertificate`, and the pod waits for a signer.
+    source: pkg/kubelet/podcertificate/podcertificatemanager.go
   - gate: DRADeviceTaintRules
     what: DeviceTaintRules are served, but evict nothing.
     source: pkg/registry/resource/rest/storage_resource.go
