@@ -30,7 +30,7 @@ verdicts:
     what: MutatingAdmissionPolicy and its binding are served.
     source: pkg/registry/admissionregistration/rest/storage_apiserver.go
   - since: 35
-    what: A kubelet that restarts keeps its containers' status, so probed pods stay Ready.
+    what: A kubelet that restarts keeps its containers' status, so probed pods older than ten seconds stay Ready.
     source: pkg/kubelet/prober/worker.go
 
 # What else the models follow.
