@@ -86,6 +86,9 @@ followed:
   - gate: HPAGeneration
     what: A HorizontalPodAutoscaler has generations, and is synced at once when it appears or changes.
     source: pkg/controller/podautoscaler/horizontal.go
+  - gate: PersistentVolumeClaimUnusedSinceTime
+    what: In a served cluster, a bound claim has the condition `Unused`.
+    source: pkg/controller/volume/pvcprotection/pvc_protection_controller.go
   - gate: ClusterTrustBundle
     what: ClusterTrustBundles are served.
     source: pkg/registry/certificates/rest/storage_certificates.go
@@ -146,7 +149,6 @@ left_out:
     - DeclarativeValidationBeta
     - ExcludeAdmissionWebhookVirtualResources
     - InPlacePodVerticalScalingInitContainers
-    - PersistentVolumeClaimUnusedSinceTime
     - PodLevelResourcesFixDefaulting
     - WebhookRoundTripLoadBalancing
   They concern parts of a machine that are not simulated:

@@ -104,6 +104,9 @@ class Controller:
     def start(self) -> None:
         """Start working. Called once all informers have synced."""
 
+    def serve(self) -> None:
+        """Begin what only a served cluster needs. Called after ``start``, and again when controllers are added."""
+
     def spawn(self, work: Callable[[], Awaitable[None]], what: str) -> None:
         """Start work that has no queue. In a served cluster, a bug in it costs only that work."""
 

@@ -73,6 +73,8 @@ class ControllerManager:
         self._syncing = False
         for controller in added:
             controller.start()
+        for controller in self.controllers if self.context.served else ():
+            controller.serve()
         if self.on_added is not None:
             self.on_added()
         self.start_added()
