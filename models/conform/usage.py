@@ -9,7 +9,9 @@ from kchaos.models.apiserver.store import Event, Store
 from kchaos.models.autoscaling.autoscalers import autoscalers
 from kchaos.models.autoscaling.metrics import Metrics, PodSample, Scrape
 from kchaos.models.controllers.autoscaler import HorizontalPodAutoscalers
+from kchaos.models.controllers.base import Context
 from kchaos.models.controllers.catalog import CONTROLLERS
+from kchaos.models.served.services import EndpointsController
 
 WINDOW_S = 10.0
 
@@ -21,7 +23,13 @@ class _Autoscalers(HorizontalPodAutoscalers):
         return WINDOW_S
 
 
-STORY_CONTROLLERS = tuple(_Autoscalers if one is HorizontalPodAutoscalers else one for one in CONTROLLERS)
+class _Endpoints(EndpointsController):
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        ctx.served = True  # recordings show all that a client sees, so every controller acts as in a served cluster
+
+
+STORY_CONTROLLERS = (*(_Autoscalers if one is HorizontalPodAutoscalers else one for one in CONTROLLERS), _Endpoints)
 
 
 class Usage:

@@ -17,6 +17,12 @@ from kchaos.models.controllers.base import Context, Controller
 FINALIZER = "kubernetes"
 FINALIZER_ESTIMATE_S = 15
 """How long content with finalizers is expected to take (finalizerEstimateSeconds)."""
+LIST_S = 0.002
+"""What a list takes in a served cluster, whose server would answer at once.
+
+Without it, the controller reports on pods before any watch has shown their deletion. It is a low estimate: with it, a
+pass over all kinds takes 0.1 s, and recorded ones took 0.2 s or more.
+"""
 KINDS = tuple(
     one.plural for one in RESOURCES if one.namespaced and one.plural not in ("bindings", "events", "pods", "leases")
 )
@@ -119,6 +125,8 @@ class NamespaceController(Controller):
 
     async def _remaining(self, kind: str, space: str) -> list[Obj]:
         found: list[Obj] = (await self.api.list(kind, space))["items"]
+        if self.ctx.served:
+            await self.rt.sleep(LIST_S)
         return found
 
     async def _delete_all(self, kind: str, space: str, remaining: dict[str, int], finalizers: dict[str, int]) -> int:

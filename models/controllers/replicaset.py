@@ -196,10 +196,12 @@ class ReplicaSetController(Controller):
             obj, error = response
             if obj is not None:
                 self.event(owner, "Normal", "SuccessfulCreate", f"Created pod: {name(obj)}")
-            else:
-                assert error is not None
-                self._expect.creation_seen(key)  # also after a timeout, or a lost request would never be retried
-                self.event(owner, "Warning", "FailedCreate", f"Error creating: {error.message}")
+                return
+            assert error is not None
+            if self.ctx.served and "because it is being terminated" in error.message:
+                return  # no Event, and the expectation that stays open holds back further attempts
+            self._expect.creation_seen(key)  # also after a timeout, or a lost request would never be retried
+            self.event(owner, "Warning", "FailedCreate", f"Error creating: {error.message}")
 
         _, error = await slow_start(self.rt, self.api, [request] * count, on_response)
         for _ in range(count - answered):
