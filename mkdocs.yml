@@ -28,6 +28,7 @@ nav:
       - applications/files.md
       - applications/repositories.md
       - applications/programs.md
+      - applications/needs.md
       - applications/properties.md
       - applications/campaigns.md
       - applications/upgrades.md

@@ -14,6 +14,7 @@ from kchaos.commands.certs.options import certs
 from kchaos.commands.comment.options import comment
 from kchaos.commands.conform.options import conform
 from kchaos.commands.etcd.options import etcd
+from kchaos.commands.graph.options import graph
 from kchaos.commands.operator.options import operator
 from kchaos.commands.rbac.options import rbac
 from kchaos.commands.run.options import formats_option, run
@@ -34,6 +35,7 @@ def cli() -> None:
 
     \b
       kchaos run DIR            run an application through every single fault
+      kchaos graph DIR          show which workload needs which Service
       kchaos up                 serve a simulated cluster to kubectl, helm and any other client
       kchaos operator -- CMD    run your own controller through crashes and stale views
       kchaos etcd               run a real etcd cluster under faults
@@ -49,6 +51,7 @@ cli.add_command(certs)
 cli.add_command(comment)
 cli.add_command(conform)
 cli.add_command(etcd)
+cli.add_command(graph)
 cli.add_command(inject)
 cli.add_command(operator)
 cli.add_command(rbac)

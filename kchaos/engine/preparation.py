@@ -17,6 +17,7 @@ from kchaos.engine.lint.idle import idle_notes
 from kchaos.engine.lint.jobs import job_notes
 from kchaos.engine.lint.load import load_notes
 from kchaos.engine.lint.manifests import manifest_notes
+from kchaos.engine.lint.needs import need_notes
 from kchaos.engine.lint.placement import placement_notes
 from kchaos.engine.lint.programs import program_notes
 from kchaos.engine.lint.routes import route_notes
@@ -92,6 +93,7 @@ class InputNotes:
         woken = [key for key, one in system.load.targets.items() if one.autoscaled and key not in booted.workloads]
         self._later = [
             *program_notes(loaded, around, settings),
+            *need_notes(loaded.manifests, context.manifests, settings),
             *placement_notes(loaded, prepared.cluster_nodes, booted),
             *route_notes(loaded, system, booted),
             *(one for one in idle_notes(loaded, booted) if one.level != "info" or one.object not in woken),

@@ -37,6 +37,7 @@
 - name: Keycloak
   source: https://github.com/bitnami/charts/blob/main/bitnami/keycloak/README.md
   images: [keycloak]
+  needs: [{to: start, setting: 'db|database|jdbc', source: 'https://www.keycloak.org/server/db'}]
   votes: false
 
 - name: Gatekeeper

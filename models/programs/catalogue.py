@@ -8,9 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import msgspec
+
+NeededTo = Literal["start", "ready", "alive", "answer", "optional"]
+"""A Service is needed to start, to be ready, to stay alive, to answer, or not at all."""
 
 
 class Fact(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -42,6 +45,15 @@ class HighAvailability(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown
     source: str = ""
 
 
+class Needed(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """What a program needs the hosts in some of its settings for."""
+
+    to: NeededTo
+    setting: str = ""
+    default: str = ""
+    source: str = ""
+
+
 class Program(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A program, or one role of it. ``source`` backs the facts that name none of their own."""
 
@@ -64,6 +76,7 @@ class Program(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     never_exits: Fact | bool = False
     no_shell: Fact | bool = False
     high_availability: HighAvailability | None = None
+    needs: tuple[Needed, ...] = ()
 
 
 class BuiltIn(Program, frozen=True, kw_only=True):

@@ -3,6 +3,7 @@
   images: [prometheus]
   commands: [prometheus]
   tools: [promtool]
+  needs: [{to: optional, source: 'https://prometheus.io/docs/concepts/jobs_instances/'}]
   data:
     paths: [/prometheus, /bitnami/prometheus]
     options: [storage.tsdb.path, storage.local.path]
@@ -81,6 +82,9 @@
 - name: Kibana
   source: https://github.com/bitnami/charts/blob/main/bitnami/kibana/README.md
   images: [kibana]
+  needs:
+    - {to: answer, setting: elasticsearch|hosts, default: elasticsearch,
+       source: 'https://www.elastic.co/guide/en/kibana/8.17/docker.html#docker-defaults'}
   votes: false
 
 - name: Promtail

@@ -19,9 +19,9 @@ from kchaos.models.deploy.release import DEFINITION, DEPLOYERS, Release, Version
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.manifests.source import Deployed
+from kchaos.models.needs.addresses import MIGRATES
 
 _WAITS = re.compile(r"\b(until|while)\b|wait[-_ ]?(for|on)|\bwait\b|pg_isready|nc -\w*z|dockerize")
-_MIGRATES = re.compile(r"(?i)migrat|db[-_:]?(init|upgrade|setup)|init[-_]?db|flyway|liquibase|alembic")
 _OF_A_HOST = re.compile(r"(?i)host|addr|url|uri|endpoint|server|service|dsn|broker")
 
 
@@ -141,7 +141,7 @@ def _named(pods: Pods, known: Sequence[str]) -> Iterator[tuple[str, bool]]:
             for index, variable in enumerate(container.get("env") or ())
         }
         loops = (batch or ".initContainers" in path) and _WAITS.search(f"{command} {container.get('image')}")
-        migrates = batch and _MIGRATES.search(f"{given_name(pods.owner)} {command}")
+        migrates = batch and MIGRATES.search(f"{given_name(pods.owner)} {command}")
         for ident in known:
             name = re.escape(ident.rpartition("/")[2])
             if ident.startswith("Job/"):

@@ -31,6 +31,10 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
             "serve, and follows its `failurePolicy` while they do not; its workload is applied first. "
             "Any other webhook without an entry makes the verdict unknown if it fails closed on workloads."
         ),
+        "needs": (
+            "What a workload (`namespace/name`) needs a Service (`namespace/name`) or a host outside for: `start`, "
+            "`ready`, `alive`, `answer`, `optional`, a list of these, or `none`. It replaces what `kchaos graph` finds."
+        ),
         "exclude": "What is not read in a folder: patterns as in .gitignore, relative to this file.",
         "custom_resources": (
             "Whether an operator creates pods for a custom resource, by `group/Kind`. `true`: "
@@ -51,6 +55,7 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
     "Program": {
         "name": "Its name in findings. With the name of a built-in entry, the keys that you leave out come from that.",
         **_SOURCE,
+        "needs": "What it needs the hosts in its settings for. The first entry that fits counts.",
         "images": "Ends of image names, without tag. `ledger` also fits `shop-ledger`; `=ledger` does not.",
         "since": "The first major version in the image's tag that the entry is for.",
         "role": "Regular expressions, of which one must be found in the settings for the entry to apply.",
@@ -70,6 +75,12 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
         "high_availability": "How a program with `data` is made highly available.",
     },
     "Fact": _FACT,
+    "Needed": {
+        "to": "What for: `start`, `ready`, `alive`, `answer` or `optional`.",
+        "setting": "A regular expression for the names of variables, options or keys, in any case. If unset, all.",
+        "default": "The host that it calls if none of these settings names one.",
+        **_SOURCE,
+    },
     "Data": {
         **_FACT,
         "paths": "Its usual data directories. If unset, its state is in memory.",

@@ -24,6 +24,7 @@ _EXAMPLES = {
     **dict.fromkeys(("images", "commands", "tools"), "[ledger]"),
     "data": "{paths: [/data]}",
     "high_availability": "{advice: run three members}",
+    "needs": "[{to: start, setting: DB_HOST}]",
     "paths": "[/data]",
     "env": "[DATA_DIR]",
     "ports": "[5432]",
@@ -68,7 +69,8 @@ def _item_error(key: str, item: Any) -> tuple[str, str] | None:
         return f"{item} is not an absolute path", f"write /{item}"
     if key == "images" and (bare := re.sub(r"@.*|:[^/]*$", "", item).lower()) != item:
         return "must be a name in lower case, without tag or digest", f"write {bare}"
-    if key in ("when", "unless", "role"):
+    if key in ("when", "unless", "role", "needs"):
+        item = item.get("setting", "") if key == "needs" else item
         try:
             re.compile(item)
         except (re.error, OverflowError) as error:

@@ -34,6 +34,7 @@ from kchaos.engine.inputs.property_rules import IDENT
 from kchaos.engine.inputs.settings.calls import call_error, call_schema, operation_error, operation_schema
 from kchaos.engine.inputs.settings.docs import add_descriptions
 from kchaos.engine.inputs.settings.load import KEY, check_load_entries, load_schema
+from kchaos.engine.inputs.settings.needs import check_needs, need_path, needs_schema
 from kchaos.engine.inputs.settings.placement import Placement, check_placement, placement_schema
 from kchaos.engine.inputs.settings.programs import check_programs
 from kchaos.engine.inputs.settings.properties import Written, declarations, property_schema
@@ -89,6 +90,7 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     defaults: dict[str, Any] = {}
     workloads: dict[str, dict[str, Any]] = {}
     load: dict[str, dict[str, Any]] = {}
+    needs: dict[str, dict[str, Any]] = {}
     webhooks: dict[str, dict[str, Any]] = {}
     custom_resources: dict[str, bool] = {}
     """``group/Kind`` -> whether its operator creates pods."""
@@ -232,6 +234,7 @@ def settings_from(value: Any, where: str, node: Any) -> SettingsFile:
         lambda i, field: at_field(where, node, f"properties[{i}].{field}"),
         Path(where).parent,
     )
+    check_needs(settings.needs, WORKLOAD, where, node)
     user_ids = [one.id for one in declared]
     for name in settings.feature_gates:
         from kchaos.models.api.changes import check_name
@@ -307,6 +310,7 @@ def _lines(settings: Settings, node: Any) -> dict[str, int]:
     ]
     paths += [f'webhooks["{key}"]{more}' for key in settings.webhooks for more in ("", ".patch", ".down_with")]
     paths += [f'load["{key}"]' for key in settings.load]
+    paths += [need_path(key, target) for key, entry in settings.needs.items() for target in ("", *entry)]
     paths += [f"accept[{index}].object" for index in range(len(settings.accept))]
     paths += ["placement", *settings.placement.paths()]
     return {path: line_of(node, path) for path in paths}
@@ -412,10 +416,11 @@ def schema() -> dict[str, Any]:
         "additionalProperties": {"$ref": "#/$defs/Load"},
         "propertyNames": {"pattern": f"^{KEY}$"},
     }
+    properties["needs"] = needs_schema(WORKLOAD)
     found["$defs"] |= msgspec.json.schema(Program)["$defs"]
     properties["programs"]["items"] = {"$ref": "#/$defs/Program"}
     placement_schema(found["$defs"], WORKLOAD)
-    for name in ("defaults", "workloads", "load", "webhooks", "placement"):
+    for name in ("defaults", "workloads", "load", "needs", "webhooks", "placement"):
         properties[name]["default"] = {}
     add_descriptions(found["$defs"])
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", "title": FILE, **found}

@@ -13,6 +13,7 @@ from kchaos.hints import did_you_mean
 from kchaos.models.load.stated import Overload
 from kchaos.models.manifests.yamltree import line_of
 from kchaos.models.node.apicall import VERBS
+from kchaos.models.programs.catalogue import NeededTo
 from kchaos.models.security.webhooks import RESPONSE_MODES
 
 QUANTITY = r"[+]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+|[numkMGTPE]|[KMGTPE]i)?"
@@ -82,6 +83,7 @@ _CHOICES = {
     "verb": VERBS,
     "answers": RESPONSE_MODES,
     "severity": tuple(Severity),
+    "to": get_args(NeededTo),
     "overload": get_args(Overload),
     "sync_mode": ("Push", "Pull"),
     "purge_mode": ("Gracefully", "Directly"),

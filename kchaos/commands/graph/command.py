@@ -1,0 +1,39 @@
+"""`kchaos graph`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import click
+from msgspec.structs import replace
+
+from kchaos.commands.shared.application import application
+from kchaos.commands.shared.option_values import ApplicationOptions
+from kchaos.commands.shared.printing import encodable
+from kchaos.engine.inputs.needs import Needs
+from kchaos.engine.inputs.service_graph import read_service_graph
+from kchaos.engine.preparation import NothingToRun
+from kchaos.errors import ExitCode, InvalidScenario
+from kchaos.harness.system.output import terminal_safe
+from kchaos.models.manifests.load import load
+from kchaos.reports.graph import FORMATS
+
+
+def graph(options: ApplicationOptions, service_graphs: Sequence[Path], form: str) -> int:
+    """Print the graph, and return the exit code. Raises KchaosError."""
+    observed = [call for path in service_graphs for call in read_service_graph(path)]
+    request = application(options)
+    loaded = load(request.texts, request.namespace, request.features, request.settings.custom_resources)
+    context = load(request.context, request.namespace, request.features)
+    if not (loaded.manifests or loaded.custom):
+        raise NothingToRun(loaded.notes, [text.name for text in request.texts])
+    needs = Needs([*loaded.manifests, *context.manifests], request.settings)
+    for at, text, hint in needs.mistakes:
+        raise InvalidScenario(text, location=at, hint=hint)
+    found = needs.graph([*loaded.custom, *context.custom], request.namespace, observed)
+    gaps = [note for note in (*loaded.notes, *context.notes) if note.level in ("error", "unknown")]
+    remarks = [f"{note.file}:{note.line}: {note.message}" for note in gaps]
+    remarks += [f"The pods of {one.id.replace('/', ' ', 1)} are not in the files." for one in loaded.custom if one.pods]
+    click.echo(encodable(terminal_safe(FORMATS[form](replace(found, remarks=(*found.remarks, *remarks))))))
+    return int(ExitCode.PASS)

@@ -1,0 +1,92 @@
+"""The graph of needs. It is never complete: an address inside an image is in no manifest."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Literal, get_args
+
+import msgspec
+
+from kchaos.models.programs.catalogue import NeededTo
+
+Basis = Literal["stated", "proved", "observed", "inferred"]
+"""In kchaos.yaml; by a wait, a probe or a route; in a service graph; from an address among the settings."""
+OUTSIDE = "outside//"
+"""Before a host that is no Service of the files."""
+
+
+class Evidence(msgspec.Struct, frozen=True):
+    """Where a need shows. ``what`` names a variable, probe or file, and never has its value."""
+
+    what: str
+    file: str
+    line: int
+
+
+class Edge(msgspec.Struct, frozen=True):
+    """A workload, route or webhook needs a Service or something outside, each by its id."""
+
+    source: str
+    target: str
+    to: NeededTo
+    basis: Basis
+    evidence: tuple[Evidence, ...]
+    port: int | None = None
+
+    @property
+    def outside(self) -> bool:
+        """Return whether the target is outside the files."""
+        return self.target.startswith(OUTSIDE)
+
+
+class Graph(msgspec.Struct, frozen=True):
+    """``services`` has the workloads behind each Service, and ``uncalled`` those that nothing leads to."""
+
+    workloads: tuple[str, ...]
+    services: dict[str, tuple[str, ...]]
+    edges: tuple[Edge, ...]
+    uncalled: tuple[str, ...]
+    remarks: tuple[str, ...]
+
+
+def merged(edges: Iterable[Edge]) -> list[Edge]:
+    """Return one edge for each source, target and purpose. What is needed to answer is not optional too."""
+    alike: dict[tuple[str, str, str], list[Edge]] = {}
+    for edge in edges:
+        alike.setdefault((edge.source, edge.target, edge.to), []).append(edge)
+    found = []
+    for (source, target, to), some in alike.items():
+        if to != "optional" or (source, target, "answer") not in alike:
+            some.sort(key=lambda edge: get_args(Basis).index(edge.basis))
+            evidence = tuple(dict.fromkeys(one for edge in some for one in edge.evidence))
+            found.append(msgspec.structs.replace(some[0], evidence=evidence))
+    return found
+
+
+def rings(edges: Iterable[Edge], behind: Mapping[str, tuple[str, ...]]) -> Iterator[list[Edge]]:
+    """Yield the rings in which no workload becomes ready first, if each edge is a wait for any pod of its target."""
+    waits: dict[str, dict[str, Edge]] = {}
+    waiting: dict[str, list[str]] = {}
+    services: dict[str, list[str]] = {}
+    for edge in edges:
+        if behind.get(edge.target) and waits.setdefault(edge.source, {}).setdefault(edge.target, edge) is edge:
+            waiting.setdefault(edge.target, []).append(edge.source)
+    for service in waiting:
+        for workload in behind[service]:
+            services.setdefault(workload, []).append(service)
+    ready = [workload for workload in services if workload not in waits]
+    for workload in ready:
+        for service in services.get(workload, ()):
+            for other in waiting.pop(service, ()):
+                del waits[other][service]
+                if not waits[other]:
+                    ready.append(other)
+    seen: dict[str, None] = {}
+    for workload in (one for one, left in waits.items() if left):
+        path: dict[str, Edge] = {}
+        while workload not in seen:
+            seen[workload] = None
+            path[workload] = next(iter(waits[workload].values()))
+            workload = behind[path[workload].target][0]
+        if workload in path:
+            yield list(path.values())[list(path).index(workload) :]

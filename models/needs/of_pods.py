@@ -1,0 +1,207 @@
+"""The needs of workloads. A wait or a probe can prove one; any other address among the settings suggests one."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from kchaos.models.api.ids import object_id
+from kchaos.models.api.tree import Obj
+from kchaos.models.manifests.pod_templates import Pods
+from kchaos.models.manifests.redact import SECRET_NAME
+from kchaos.models.needs.addresses import MIGRATES, Address, address, words
+from kchaos.models.needs.graph import OUTSIDE, Basis, Edge
+from kchaos.models.needs.services import Services
+from kchaos.models.needs.settings import Given, Line, Stored, is_script
+from kchaos.models.programs.catalogue import Needed, NeededTo
+
+LISTED = 3
+"""Settings are a list of all addresses if they name the Services of so many workloads that have the same settings."""
+SHORT = 12
+"""In an init container's script of so many lines, every address is taken to be part of its wait."""
+PROBES: dict[str, NeededTo] = {"startupProbe": "start", "readinessProbe": "ready", "livenessProbe": "alive"}
+
+_CONNECTS = re.compile(
+    r"\b(nc|ncat|netcat|curl|wget|pg_isready|psql|mysql\w*|mariadb[\w-]*|(redis|valkey)-cli|mongo(sh)?|cqlsh"
+    r"|grpc[_-]health[_-]probe|grpcurl|etcdctl|telnet) |/dev/tcp/"
+)
+_WAITER = re.compile(r"\b(wait-for(-it)?(\.sh)?|wait4x|dockerize .*-wait)[ =]")
+_LOOP = re.compile(r"\b(until|while)\b")
+_WAITS = re.compile(r"(?i)\b(until|while|sleep|getent|nslookup)\b|wait|\bcheck|ready")
+_MAY_GO_ON = re.compile(
+    r"(?<![\w-])(if|case|for|break|--)(?![\w-])|\|\|(?! *(exit [1-9]|false))|-(lt|le|gt|ge) |\bexit 0|--timeout| -t "
+)
+_DATABASE = re.compile(r"(?i)db|database|sql|pg|postgres|mongo")
+_TELEMETRY = re.compile(
+    r"(?i)otel|otlp|opentelemetry|jaeger|zipkin|trac(e|ing)|statsd|collector|telemetry|instana|datadog|newrelic"
+    r"|sentry_dsn|pushgateway|pyroscope|fluent|logstash|\bapm|_apm|smtp"
+)
+_MAKES_CERTIFICATES = re.compile(r"cert-?gen|cfssl|openssl")
+_NOT_CALLED = re.compile(
+    r"(?i)public|origin|callback|redirect|cors|allow|advertis|no_proxy|listen|bind|trusted|whitelist|audience"
+    r"|server_name|\bsans?\b|dns_?names?|common_?name|\becho\b|runbook|documentation|description|xmlns|schema"
+)
+_MAY_BE_ITS_OWN = re.compile(
+    r"(?i)ext(ernal|_)|(?<!data)base|root|site|issuer|domain|front|home|self|(web|app|server)_?url|^host|^(\w+)_\3_url"
+)
+_LOCAL = re.compile(
+    r"localhost(\..*)?|(0|127|169\.254)\..*|kubernetes(\.default.*)?|[\d.]{,6}|true|false|none|null|do|then"
+)
+_HOST = re.compile(r"[a-z][a-z0-9-]*|([a-z0-9-]+\.)+[a-z]{2,}|\d+(\.\d+){3}")
+_NO_SERVER = ("file", "unix", "sqlite", "sqlite3", "s3", "s3a", "gs", "classpath", "spiffe", "oci")
+_OF_A_STORE = re.compile(r"postgres.*|mysql.*|mariadb|mongodb.*|rediss?|amqps?|nats|kafka|ldaps?|sqlserver|clickhouse")
+
+
+class _Call(NamedTuple):
+    """An address in a line. ``target`` is what it leads to; ``whole`` is as in ``Resolved``."""
+
+    target: str
+    whole: bool
+    address: Address
+    line: Line
+
+
+class PodNeeds:
+    """Finds the needs of workloads. ``lists`` names the settings that only list addresses."""
+
+    def __init__(self, services: Services, stored: Stored) -> None:
+        self._services, self._stored = services, stored
+        self.lists: dict[str, None] = {}
+
+    def waits(self, pods: Pods) -> Iterator[Edge]:
+        """Yield what init containers, loops and probes ask for."""
+        for path, spec in pods.containers():
+            given, init = Given(pods, path, spec, self._stored), is_init(path, spec)
+            yield from self._of_command(pods, given, init)
+            for probe, to in () if init else PROBES.items():
+                what = f"{probe} of {spec.get('name')}"
+                lines = given.command(what, f"{probe}.exec.command")
+                sure = not _MAY_GO_ON.search(_whole(lines))
+                for call in self._calls(pods, lines):
+                    yield from self._wait(pods, call, to, sure and _CONNECTS.search(_statement(call.line)) is not None)
+                # The kubelet looks these up with the node's resolver, which may not know Services.
+                hosts = [given.field(f"{probe}.{how}.host", what) for how in ("httpGet", "tcpSocket")]
+                for call in self._calls(pods, hosts):
+                    yield from self._wait(pods, call, to, False)
+
+    def _of_command(self, pods: Pods, given: Given, init: bool) -> Iterator[Edge]:
+        lines = given.command(f"{'init ' * init}container {given.spec.get('name')}", "command", "args")
+        whole, alone = _whole(lines), init or len(pods.spec.get("containers") or ()) == 1
+        calls = list(self._calls(pods, lines))
+        for call in calls:
+            text = _statement(call.line)
+            waits = _WAITER.search(text) or (_LOOP.search(text) and _CONNECTS.search(text))
+            if waits and "while true" not in text:
+                yield from self._wait(pods, call, "start", alone and not _MAY_GO_ON.search(whole))
+            elif init and (_WAITS.search(whole if len(lines) <= SHORT else text) or _CONNECTS.search(text)):
+                yield from self._wait(pods, call, "start", False)
+        about = f"{given.spec.get('name')} {given.spec.get('image')} {whole}"
+        migrates, waits_for_something = MIGRATES.search(about), not calls and re.search("(?i)wait", about)
+        for call in self._calls(pods, given.variables.values() if init else ()):
+            own = not call.line.text.origin
+            if (migrates and _DATABASE.search(call.address.key)) or (waits_for_something and own):
+                yield from self._wait(pods, call, "start", False)
+
+    def _wait(self, pods: Pods, call: _Call, to: NeededTo, proved: bool) -> Iterator[Edge]:
+        """Yield an edge, unless pods only look for their peers."""
+        proved = proved and call.whole
+        if not self._is_own(pods, call) or (proved and not self._services.headless(call.target)):
+            yield self._edge(pods, call, to, "proved" if proved else "inferred")
+
+    def suggested(self, workloads: Sequence[tuple[Pods, dict[str, tuple[Needed, ...]]]]) -> Iterator[Edge]:
+        """Yield what all other addresses suggest. Each workload comes with the catalogue's facts, by container."""
+        groups: dict[frozenset[str], list[tuple[str, list[Edge]]]] = {}
+        for pods, facts in workloads:
+            by_origin: dict[str, list[Edge]] = {}
+            for origin, edge in self._settings(pods, facts):
+                by_origin.setdefault(origin, []).append(edge)
+            for origin, edges in by_origin.items():
+                groups.setdefault(frozenset(edge.target for edge in edges), []).append((origin, edges))
+        for targets, users in groups.items():
+            named = {one for target in targets for one in self._services.behind.get(target, ())}
+            if len(named & {edges[0].source for _, edges in users}) >= LISTED:
+                self.lists |= dict.fromkeys(origin or edges[0].source for origin, edges in users)
+                continue
+            for _, edges in users:
+                yield from (edge for edge in edges if edge.source not in self._services.behind.get(edge.target, ()))
+
+    def _settings(self, pods: Pods, facts: dict[str, tuple[Needed, ...]]) -> Iterator[tuple[str, Edge]]:
+        for path, spec in pods.containers():
+            given, known = Given(pods, path, spec, self._stored), facts.get(spec.get("name", ""), ())
+            init, about = is_init(path, spec), f"{spec.get('name')} {spec.get('image')}"
+            # Other init containers often put the settings into place.
+            if _MAKES_CERTIFICATES.search(about) or (init and (_WAITS.search(about) or not spec.get("volumeMounts"))):
+                continue
+            lines = list(given.variables.values())
+            lines += () if init else given.command(f"container {spec.get('name')}", "command", "args")
+            files = [line for name, text in given.files() if not is_script(name, text) for line in given.lines(text)]
+            calls = [*self._calls(pods, lines), *self._calls(pods, files, in_file=True)]
+            for call in calls:
+                telemetry = _TELEMETRY.search(f"{call.address.key} {call.target.rpartition('/')[2]}")
+                fitting = (fact.to for fact in known if re.search(fact.setting, call.address.key, re.IGNORECASE))
+                to = next(fitting, "optional" if telemetry and not _TELEMETRY.search(about) else "answer")
+                yield call.line.text.origin, self._edge(pods, call, to, "inferred")
+            for fact in known:
+                target = self._services.resolve(fact.default, pods.space)[0]
+                if target and not any(re.search(fact.setting, one.address.key, re.IGNORECASE) for one in calls):
+                    image = given.field("image", f"the default of the image of {spec.get('name')}").evidence()
+                    yield "", Edge(object_id(pods.owner), target, fact.to, "inferred", (image,))
+
+    def _calls(self, pods: Pods, lines: Iterable[Line], in_file: bool = False) -> Iterator[_Call]:
+        for line in lines:
+            for word in words(line.value):
+                target, whole = self._services.resolve(word["host"], pods.space)
+                if in_file and not (target or ".svc" in word["host"] or "://" in line.value):
+                    continue
+                found = address(word, line.key, line.earlier)
+                if found is None or _NOT_CALLED.search(found.key) or found.scheme in _NO_SERVER:
+                    continue
+                at = line._replace(secret=True) if _is_secret(found.key) else line
+                if target and self._is_meant(found, target, line):
+                    yield _Call(target, whole, found, at)
+                elif not target and _is_outside(found, in_file):
+                    yield _Call(OUTSIDE + (f"a host in {line.text.what}" if at.secret else found.host), True, found, at)
+
+    def _is_meant(self, found: Address, service: str, line: Line) -> bool:
+        """Return whether a word is more than the name of a Service by chance, as in ``DB_TYPE=mysql``."""
+        whole_value = found.host == line.value and re.search(r"(?i)(service|svc)$", found.key)
+        on_its_port = found.port in self._services.ports(service)
+        return bool(found.scheme or found.named or on_its_port or ".svc" in found.host or whole_value)
+
+    def _is_own(self, pods: Pods, call: _Call) -> bool:
+        return object_id(pods.owner) in self._services.behind.get(call.target, ())
+
+    def _edge(self, pods: Pods, call: _Call, to: NeededTo, basis: Basis) -> Edge:
+        port = None if call.line.secret else call.address.port
+        return Edge(object_id(pods.owner), call.target, to, basis, (call.line.evidence(),), port)
+
+
+def is_init(path: str, container: Obj) -> bool:
+    """Return whether a container must end before the next one starts."""
+    return ".initContainers[" in path and container.get("restartPolicy") != "Always"
+
+
+def _is_outside(found: Address, in_file: bool) -> bool:
+    """Return whether a word is the host of a server. Files are full of links and defaults, so they need more."""
+    if _LOCAL.fullmatch(found.host) or not _HOST.fullmatch(found.host):
+        return False
+    if ".svc" in found.host or _OF_A_STORE.fullmatch(found.scheme):
+        return True
+    if in_file or _MAY_BE_ITS_OWN.search(found.key):
+        return False
+    dotted = "." in found.host
+    bare = found.named and (dotted or found.port or re.search(r"(?i)(host|addr|address|-h)$", found.key))
+    return bool(found.scheme or bare or (dotted and found.port))
+
+
+def _is_secret(key: str) -> bool:
+    return bool(SECRET_NAME.search(key) or re.search(r"(?i)(?<!proxy_)pass\b|pwd", key))
+
+
+def _statement(line: Line) -> str:
+    return line.earlier + line.value
+
+
+def _whole(lines: Iterable[Line]) -> str:
+    return " ".join(line.value for line in lines) + " "

@@ -1,0 +1,75 @@
+"""Waits that never end and liveness probes that ask others are found; their twins are not."""
+
+import pytest
+
+from kchaos.engine.inputs.settings.read import Settings
+from kchaos.engine.lint.needs import need_notes
+from tests.models.needs.support import DATABASE, env, probe, service, sh, text_of, workload
+from tests.support import loaded
+
+WEB = service("web", 80)
+
+
+def waits(name, host, port=5432):
+    return workload(name, init=[sh(f"until nc -z {host} {port}; do sleep 1; done")])
+
+
+def notes(objects, **settings):
+    found = need_notes(loaded(text_of(objects)).manifests, (), Settings(**settings))
+    return [f"{one.level} {one.rule} {one.message} → {one.hint}" for one in found]
+
+
+ELSEWHERE = {**service("db"), "metadata": {"name": "db", "namespace": "data"}}
+OWN = workload(**probe("readiness", "curl -f http://web/ready"))
+CASES = {
+    "ring": (
+        [waits("web", "db"), WEB, waits("db", "web", 80), service("db")],
+        [waits("web", "db"), WEB, workload("db", **env(WEB_URL="http://web")), service("db")],
+        ("error KC338", "Deployment web waits for Service db; Deployment db waits for Service web"),
+    ),
+    "own Service": (
+        [OWN, WEB],
+        [OWN, service("web", 80, publishNotReadyAddresses=True)],
+        ("error KC338", "the first is never ready → ask localhost instead"),
+    ),
+    "port of the pods": (
+        [waits("web", "db", 8080), *DATABASE],
+        [waits("web", "db", 8080), workload("db"), service("db", clusterIP="None")],
+        ("error KC338", "on port 8080, which it lacks → write a port of the Service, not of its pods: 5432"),
+    ),
+    "other namespace": (
+        [waits("web", "db"), ELSEWHERE],
+        [waits("web", "db.data"), ELSEWHERE],
+        ("warning KC338", "did you mean db.data?"),
+    ),
+    "typing mistake": (
+        [waits("web", "postgress"), service("postgres")],
+        [waits("web", "made-by-an-operator"), service("postgres")],
+        ("warning KC338", "did you mean postgres?"),
+    ),
+    "liveness": (
+        [workload(**env(H="db"), **probe("liveness", "pg_isready -h $H", periodSeconds=5)), *DATABASE],
+        [workload(**env(H="db"), **probe("liveness", "pg_isready -h localhost")), *DATABASE],
+        ("warning KC339", "asks Service db: when that is away for 15 s, all pods of Deployment web are restarted"),
+    ),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_a_case_and_its_twin(name):
+    broken, twin, (start, words) = CASES[name]
+    (found,) = notes(broken)
+    assert found.startswith(start) and words in found
+    assert notes(twin) == []
+
+
+def test_the_same_name_in_a_namespace_outside_the_files_is_no_ring():
+    assert notes([waits("web", "web.other.svc", 80), WEB]) == []
+
+
+def test_stated_needs_count_and_correct():
+    ring, twin, _ = CASES["ring"]
+    assert any(one.startswith("error KC338") for one in notes(twin, needs={"default/db": {"default/web": "ready"}}))
+    (remark,) = notes(ring, needs={"default/db": {"default/web": "none"}})
+    assert remark.startswith("info KC312") and "does not yet reach" in remark
+    assert notes(twin, needs={"default/wbe": {}})[0].endswith("did you mean default/web?")
