@@ -45,7 +45,7 @@ def _text(graph: Graph) -> str:
             lines.append(f"  {_title(edge.target):{width}}  {purpose:13}  {edge.basis:8}  {_where(edge)}")
     lines.append("")
     if graph.uncalled:
-        lines += wrapped(listed([_title(one) for one in graph.uncalled], 30), "Nobody seems to call: ", 2)
+        lines += wrapped(listed(graph.uncalled, 30), "Nobody seems to call: ", 2)
     guesses = " What is inferred is a guess from an address." * any(edge.basis == "inferred" for edge in graph.edges)
     for text in (*graph.remarks, INCOMPLETE + guesses, "To add or correct needs in kchaos.yaml: --format needs"):
         lines += wrapped(text, "", 2)

@@ -11,7 +11,7 @@ CONTEXT = 160
 MIGRATES = re.compile(r"(?i)migrat|db[-_:]?(init|upgrade|setup)|init[-_]?db|flyway|liquibase|alembic")
 """In the name or command of what can't end without its database."""
 
-_USER = re.compile(r"(?<=://)(?:[^\s/:]*:(?!\d+[/,?])(?:(?!://)\S)*|[^\s/]*)@")
+_USER = re.compile(r"(?<=://)(?:[^\s/:]*:(?!\d+(?:,|\S*\?\S*@))(?:(?!://)\S)*|[^\s/]*)@")
 _WORD = re.compile(r"(?<![\w.$-])(?P<host>\w[\w-]*(?:\.\w[\w-]*)*)\.?(?::(?P<port>\d{2,5}))?(?![\w.@=-])")
 _OTHERS = r"""(?:[\w.:/-]+["']?(?:, ?|;)["']?)*"""
 _SCHEME = re.compile(r"(?<![\w+])([a-z][\w+]*):///?(?:[\w.:-]+,)*$")
@@ -21,6 +21,7 @@ _OF_A_HOST = re.compile(
     r"(?i)(?:^-h|(?:host|host_?name|addr|address|server|endpoint|url|uri|dsn|broker|seed|quorum|connect|upstream"
     r"|backend|proxy_pass|contact_?point|nodes|data source)(?:e?s)?(?:[_.-]?(?:list|\d+))?)$"
 )
+_PORT = re.compile(r"""["']? +(?:-[pP] |--port[= ])["']?(\d{2,5})\b""")
 _TOOL = re.compile(
     r"""(?:\b(?:nc|ncat|netcat|nslookup|dig|getent hosts|ping|telnet|curl|wget|wait-for[\w.-]*)"""
     r"""(?: +(?:-[\w-]+|\d+))* +["']?|/dev/tcp/)$"""
@@ -46,7 +47,7 @@ def address(word: re.Match[str], key: str, earlier: str) -> Address | None:
     """Return what surrounds a word; None if it is part of a path. Its line follows ``earlier``, or is under ``key``."""
     start = word.start()
     before = (earlier + word.string[max(0, start - CONTEXT) : start])[-CONTEXT:]
-    after = word.string[word.end() : word.end() + 8]
+    after = word.string[word.end() : word.end() + 20]
     scheme, tool = _SCHEME.search(before), _TOOL.search(before)
     if after.startswith("://") or (before.endswith("/") and not (scheme or tool)):
         return None
@@ -57,6 +58,8 @@ def address(word: re.Match[str], key: str, earlier: str) -> Address | None:
     port = word["port"] or (
         spaced[1] if tool and (spaced := re.match(r"""["']?[ /](\d{2,5})(?![\w.])""", after)) else ""
     )
+    if not port and own and own[1] in ("-h", "--host") and (option := _PORT.match(after)):
+        port = option[1]
     whole = not re.match(r"""["']?:(?![_$])""", after)  # else it is a key itself
     return Address(
         word["host"],

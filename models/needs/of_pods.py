@@ -27,15 +27,16 @@ _CONNECTS = re.compile(
     r"|grpc[_-]health[_-]probe|grpcurl|etcdctl|telnet) |/dev/tcp/"
 )
 _WAITER = re.compile(r"\b(wait-for(-it)?(\.sh)?|wait4x|dockerize .*-wait)[ =]")
-_LOOP = re.compile(r"\b(until|while)\b")
+_AS_COMMAND = r"(?:^|[;&|({]|\b(?:do|then|else) |-\w*c )\s*"
+_LOOP = re.compile(_AS_COMMAND + r"(until|while)\b(?! +(true|:))")
 _WAITS = re.compile(r"(?i)\b(until|while|sleep|getent|nslookup)\b|wait|\bcheck|ready")
 _MAY_GO_ON = re.compile(
-    r"(?<![\w-])(if|case|for|break|--)(?![\w-])|\|\|(?! *(exit [1-9]|false))|-(lt|le|gt|ge) |\bexit 0|--timeout| -t "
+    _AS_COMMAND + r"(if|case|for|break|exit 0|timeout|--)(?![\w-])|\|\|(?! *(exit [1-9]|false))|-(lt|le|gt|ge) | -- "
 )
 _DATABASE = re.compile(r"(?i)db|database|sql|pg|postgres|mongo")
 _TELEMETRY = re.compile(
     r"(?i)otel|otlp|opentelemetry|jaeger|zipkin|trac(e|ing)|statsd|collector|telemetry|instana|datadog|newrelic"
-    r"|sentry_dsn|pushgateway|pyroscope|fluent|logstash|\bapm|_apm|smtp"
+    r"|sentry_dsn|pushgateway|pyroscope|fluent|logstash|\bapm|_apm|smtp|metrics_export"
 )
 _MAKES_CERTIFICATES = re.compile(r"cert-?gen|cfssl|openssl")
 _NOT_CALLED = re.compile(
@@ -49,6 +50,7 @@ _LOCAL = re.compile(
     r"localhost(\..*)?|(0|127|169\.254)\..*|kubernetes(\.default.*)?|[\d.]{,6}|true|false|none|null|do|then"
 )
 _HOST = re.compile(r"[a-z][a-z0-9-]*|([a-z0-9-]+\.)+[a-z]{2,}|\d+(\.\d+){3}")
+_OF_A_PASSWORD = re.compile(r"(?i)(pass(word|wd|phrase)?|pwd|auth|secret|token|key|(^| )-[ap])$")
 _NO_SERVER = ("file", "unix", "sqlite", "sqlite3", "s3", "s3a", "gs", "classpath", "spiffe", "oci")
 _OF_A_STORE = re.compile(r"postgres.*|mysql.*|mariadb|mongodb.*|rediss?|amqps?|nats|kafka|ldaps?|sqlserver|clickhouse")
 
@@ -91,9 +93,9 @@ class PodNeeds:
         calls = list(self._calls(pods, lines))
         for call in calls:
             text = _statement(call.line)
-            waits = _WAITER.search(text) or (_LOOP.search(text) and _CONNECTS.search(text))
-            if waits and "while true" not in text:
-                yield from self._wait(pods, call, "start", alone and not _MAY_GO_ON.search(whole))
+            if _WAITER.search(text) or _LOOP.search(text):
+                connects = _WAITER.search(text) or _CONNECTS.search(text)
+                yield from self._wait(pods, call, "start", bool(connects and alone and not _MAY_GO_ON.search(whole)))
             elif init and (_WAITS.search(whole if len(lines) <= SHORT else text) or _CONNECTS.search(text)):
                 yield from self._wait(pods, call, "start", False)
         about = f"{given.spec.get('name')} {given.spec.get('image')} {whole}"
@@ -129,7 +131,7 @@ class PodNeeds:
     def _settings(self, pods: Pods, facts: dict[str, tuple[Needed, ...]]) -> Iterator[tuple[str, Edge]]:
         for path, spec in pods.containers():
             given, known = Given(pods, path, spec, self._stored), facts.get(spec.get("name", ""), ())
-            init, about = is_init(path, spec), f"{spec.get('name')} {spec.get('image')}"
+            init, about = is_init(path, spec), f"{spec.get('name')} {str(spec.get('image')).rpartition('/')[2]}"
             # Other init containers often put the settings into place.
             if _MAKES_CERTIFICATES.search(about) or (init and (_WAITS.search(about) or not spec.get("volumeMounts"))):
                 continue
@@ -157,7 +159,7 @@ class PodNeeds:
                 found = address(word, line.key, line.earlier)
                 if found is None or _NOT_CALLED.search(found.key) or found.scheme in _NO_SERVER:
                     continue
-                at = line._replace(secret=True) if _is_secret(found.key) else line
+                at = line._replace(secret=True) if SECRET_NAME.search(found.key) else line
                 if target and self._is_meant(found, target, line):
                     yield _Call(target, whole, found, at)
                 elif not target and _is_outside(found, in_file):
@@ -186,6 +188,8 @@ def _is_outside(found: Address, in_file: bool) -> bool:
     """Return whether a word is the host of a server. Files are full of links and defaults, so they need more."""
     if _LOCAL.fullmatch(found.host) or not _HOST.fullmatch(found.host):
         return False
+    if _OF_A_PASSWORD.search(found.key) and not found.scheme:
+        return False
     if ".svc" in found.host or _OF_A_STORE.fullmatch(found.scheme):
         return True
     if in_file or _MAY_BE_ITS_OWN.search(found.key):
@@ -195,13 +199,9 @@ def _is_outside(found: Address, in_file: bool) -> bool:
     return bool(found.scheme or bare or (dotted and found.port))
 
 
-def _is_secret(key: str) -> bool:
-    return bool(SECRET_NAME.search(key) or re.search(r"(?i)(?<!proxy_)pass\b|pwd", key))
-
-
 def _statement(line: Line) -> str:
     return line.earlier + line.value
 
 
 def _whole(lines: Iterable[Line]) -> str:
-    return " ".join(line.value for line in lines) + " "
+    return " ; ".join(line.value for line in lines) + " "

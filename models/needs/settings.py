@@ -66,17 +66,21 @@ class Line(NamedTuple):
 
 
 class Stored:
-    """The entries of the ConfigMaps and Secrets."""
+    """The entries of the ConfigMaps and Secrets. ``absent`` names those that were asked for in vain."""
 
     def __init__(self, manifests: Iterable[Manifest]) -> None:
         self._manifests = {one.id: one for one in manifests if one.obj["kind"] in ("ConfigMap", "Secret")}
         self._entries: dict[str, dict[str, Text]] = {}
+        self.absent: dict[str, None] = {}
 
     def entries(self, kind: str, space: str, name: object) -> dict[str, Text]:
         """Return those of one object, by key."""
         ident = f"{kind}/{space}/{name}"
+        if ident not in self._manifests:
+            self.absent |= {f"{kind} {name}": None} if name else {}
+            return {}
         if ident not in self._entries:
-            self._entries[ident] = dict(_entries(self._manifests[ident])) if ident in self._manifests else {}
+            self._entries[ident] = dict(_entries(self._manifests[ident]))
         return self._entries[ident]
 
 

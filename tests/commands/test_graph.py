@@ -39,7 +39,7 @@ def test_the_printed_needs_are_read_back(cli):
     ("form", "expected"),
     [
         ("text", "api.example.com (outside)  to answer      inferred  variable API_URL  [app.yaml:1]"),
-        ("text", "Nobody seems to call: Deployment default/db"),
+        ("text", "Nobody seems to call: Deployment/default/db"),
         ("mermaid", 'n2["api.example.com (outside)"]\n  n0 -.->|answer| n2'),
         ("dot", 'n0 -> n2 [label="answer", style=dashed]'),
     ],
@@ -67,6 +67,7 @@ def test_needs_add_and_remove(graph):
         ("web:\n    default/db: start", 2, "such as default/web"),
         ("default/web:\n    default/bd: start", 3, "did you mean default/db?"),
         ("default/web:\n    db: start", 3, "write default/db"),
+        ("default/web:\n    ddb: start", 3, "write default/db"),
         ("default/web:\n    default/db: strat", 3, "did you mean start?"),
         ("default/web:\n    default/db:", 3, "write start, ready"),
         ("default/web: [default/db]", 2, "must be a mapping"),
@@ -82,7 +83,7 @@ def test_wrong_needs(graph, entry, line, hint):
     "text",
     [
         json.dumps({"status": "success", "data": {"result": [{"metric": ISTIO, "value": [1, "5"]}]}}, indent=1),
-        '# TYPE x counter\nup 1\ntraces_service_graph_request_total{client="web",server="db"} 5\n',
+        '# TYPE x counter\nup 1\ntraces_service_graph_request_total{client="web",server="sql://u:p@db/x"} 5\n',
         '{client="web", server="db"} => 5 @[1]\n{client="user", server="web"} => 5 @[1]\n',
     ],
 )

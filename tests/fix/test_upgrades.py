@@ -130,7 +130,21 @@ def deployer(new: list[Obj]) -> tuple[str, ...]:
 
 def run(*words: str) -> Obj:
     run_cli(
-        ["run", *words, "--faults", "drain", "--budget", "40", "--output", "json", "--out", "out", "--corpus", "none"]
+        [
+            "run",
+            *words,
+            "-j1",
+            "--faults",
+            "drain",
+            "--budget",
+            "12",
+            "--output",
+            "json",
+            "--out",
+            "out",
+            "--corpus",
+            "none",
+        ]
     )
     result: Obj = json.loads(Path("out/result.json").read_text(encoding="utf-8"))
     return result

@@ -26,8 +26,17 @@ RESTLESS = ("watch-misses-what-came-while-it-was-closed", "preemption-takes-equa
 """These keep a cluster busy for as long as a run may last, so their runs are cut short. `make mutants` waits."""
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("mutant", MUTANTS, ids=[one.name for one in MUTANTS])
+FIRST = {one.caught_by: one for one in reversed(MUTANTS)}
+"""CI plants one mutant for each property, and `make soak` the others."""
+
+
+@pytest.mark.parametrize(
+    "mutant",
+    [
+        pytest.param(one, id=one.name, marks=pytest.mark.slow if FIRST[one.caught_by] is one else pytest.mark.soak)
+        for one in MUTANTS
+    ],
+)
 def test_killed(mutant: Mutant, monkeypatch: pytest.MonkeyPatch) -> None:
     """The property that was chosen beforehand fails, and does not in the same scenario when nothing is planted."""
     if mutant.name in RESTLESS:

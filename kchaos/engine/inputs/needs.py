@@ -9,7 +9,7 @@ from kchaos.engine.inputs.settings.needs import NONE, need_path
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.errors import Location
 from kchaos.harness.words import listed
-from kchaos.hints import did_you_mean
+from kchaos.hints import closest, did_you_mean
 from kchaos.models.api.ids import named, object_id
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.loaded import Manifest
@@ -30,7 +30,8 @@ class Needs:
         self._manifests, self._settings = manifests, settings
         self._pods = list(pods_of((one.obj, one) for one in manifests))
         self.services = Services(manifests, self._pods)
-        self._of_pods = PodNeeds(self.services, Stored(manifests))
+        self._stored = Stored(manifests)
+        self._of_pods = PodNeeds(self.services, self._stored)
         self._workloads = [object_id(pods.owner) for pods in self._pods]
         self._by_name: dict[str, list[str]] = {}
         """Workloads and Services, by ``namespace/name`` and by ``/name``."""
@@ -71,6 +72,8 @@ class Needs:
         remarks = []
         if lists := [named(ident) for ident in self._of_pods.lists]:
             remarks.append(f"Settings that list the addresses of their own users make no needs: {listed(lists, 3)}.")
+        if self._stored.absent:
+            remarks.append(f"Not in the files, and so not searched: {listed(list(self._stored.absent), 5)}.")
         if strangers:
             remarks.append(f"Callers in the service graph that are not in the files: {listed(list(strangers), 5)}.")
         return Graph(tuple(self._workloads), self.services.behind, tuple(edges), self._uncalled(edges), tuple(remarks))
@@ -122,6 +125,8 @@ class Needs:
         meant = [self.services.resolve(name, workload.partition("/")[0])[0]]
         for ident in self._by_name.get(name if "/" in name else f"/{name}", ()):
             meant += self._in_front.get(ident, [ident])
+        if "/" not in name and "." not in name:
+            meant.append(closest(f"Service/{workload.partition('/')[0]}/{name}", self.services.objects, cutoff=0.96))
         keys = _keys(one for one in meant if one in self.services.objects)
         if "/" not in name and not keys:
             return OUTSIDE + name

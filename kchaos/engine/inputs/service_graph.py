@@ -47,6 +47,7 @@ def read_service_graph(path: Path) -> list[Observed]:
             ),
         )
         if client and server:
+            server = server.rpartition("@")[2].rpartition("://")[2].partition("/")[0]  # of a URL, only the host
             found.append(Observed(client, spaces[0], server, spaces[1], str(path), line))
     if not found:
         raise InvalidScenario("no series in it names a caller and a callee", location=Location(str(path)), hint=_QUERY)

@@ -22,7 +22,7 @@ _NEVER = {"start": "never starts", "ready": "is never ready", "alive": "is resta
 
 
 def need_notes(own: Sequence[Manifest], context: Sequence[Manifest], settings: Settings) -> Iterator[Note]:
-    """Yield the notes on what the files prove and kchaos.yaml states. No guess counts."""
+    """Yield the notes on what the files prove and kchaos.yaml states. No guess makes an error."""
     workloads = {object_id(pods.owner): pods for pods in pods_of((one.obj, one) for one in own)}
     if not settings.needs and not any(map(_may_wait, workloads.values())):
         return
@@ -36,10 +36,11 @@ def need_notes(own: Sequence[Manifest], context: Sequence[Manifest], settings: S
     if settings.needs:
         text = "`needs` is checked for rings, but the outage of a Service does not yet reach those that need it"
         yield Note("KC312", "info", settings.at("needs").file, 0, text, "`kchaos graph` shows whom it would reach")
-    edges = [edge for edge in needs.waits() if edge.basis != "inferred" and edge.to in _NEVER]
-    for edge in (one for one in edges if one.source in workloads):
+    waits = [edge for edge in needs.waits() if edge.to in _NEVER]
+    edges = [edge for edge in waits if edge.basis != "inferred"]
+    for edge in (one for one in waits if one.source in workloads):
         yield from _unreachable(edge, services)
-        if edge.to == "alive":
+        if edge.to == "alive" and edge.basis != "inferred":
             yield _liveness(edge, workloads[edge.source])
     # Such a Service leads to a pod as soon as it has an address.
     early = {ident for ident, one in services.objects.items() if get(one, "spec", "publishNotReadyAddresses")}
@@ -76,17 +77,17 @@ def _unreachable(edge: Edge, services: Services) -> Iterator[Note]:
     if not edge.outside:
         ports = services.ports(edge.target)
         forwards = not services.headless(edge.target) and get(services.objects[edge.target], "spec", "selector")
-        if edge.port and forwards and edge.port not in ports:
-            hint = f"write a port of the Service, not of its pods: {', '.join(map(str, ports))}"
+        if edge.basis == "proved" and edge.port and forwards and edge.port not in ports:
+            hint = f"write a port of the Service: {', '.join(map(str, ports))}"
             yield _note(UNMET, "error", edge, f"{outcome}: {_asks(edge)} on port {edge.port}, which it lacks", hint)
         return
     name, *rest = _target(edge).split(".")
     if (
-        edge.basis == "proved"
+        edge.basis != "stated"
         and rest[1:2] == ["svc"] * bool(rest)
         and (meant := _meant(name, space, services.objects))
     ):
-        text = f"{outcome} unless something else provides it: {_asks(edge)}, which is no Service of these files"
+        text = f"{_asks(edge)}, which is no Service of these files, though {meant} is: it may wait for ever"
         yield _note(UNMET, "warning", edge, text, f"did you mean {meant}?")
 
 

@@ -11,7 +11,7 @@ WEB = service("web", 80)
 
 
 def waits(name, host, port=5432):
-    return workload(name, init=[sh(f"until nc -z {host} {port}; do sleep 1; done")])
+    return workload(name, init=[sh(f"until nc -z {host} {port}; do echo waiting for it; sleep 1; done")])
 
 
 def notes(objects, **settings):
@@ -35,7 +35,7 @@ CASES = {
     "port of the pods": (
         [waits("web", "db", 8080), *DATABASE],
         [waits("web", "db", 8080), workload("db"), service("db", clusterIP="None")],
-        ("error KC338", "on port 8080, which it lacks → write a port of the Service, not of its pods: 5432"),
+        ("error KC338", "on port 8080, which it lacks → write a port of the Service: 5432"),
     ),
     "other namespace": (
         [waits("web", "db"), ELSEWHERE],
@@ -46,6 +46,16 @@ CASES = {
         [waits("web", "postgress"), service("postgres")],
         [waits("web", "made-by-an-operator"), service("postgres")],
         ("warning KC338", "did you mean postgres?"),
+    ),
+    "port as an option": (
+        [workload(init=[sh("until pg_isready -h db -p 5433; do sleep 1; done")]), *DATABASE],
+        [workload(init=[sh("until mysqladmin -h db -p5433 ping; do sleep 1; done")]), *DATABASE],
+        ("error KC338", "on port 5433"),
+    ),
+    "lookup": (
+        [workload(init=[sh("until nslookup db.default.svc; do sleep 1; done")]), ELSEWHERE],
+        [workload(init=[sh("until nslookup db.data.svc; do sleep 1; done")]), ELSEWHERE],
+        ("warning KC338", "did you mean db.data?"),
     ),
     "liveness": (
         [workload(**env(H="db"), **probe("liveness", "pg_isready -h $H", periodSeconds=5)), *DATABASE],

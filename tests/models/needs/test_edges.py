@@ -33,6 +33,10 @@ NAMESPACE = {"name": "NS", "valueFrom": {"fieldRef": {"fieldPath": "metadata.nam
         (env(DB_HOST="shop.rds.example.com"), "~shop.rds.example.com answer"),
         (env(CACHE_ADDR="cache:6379"), "~cache answer"),
         (env(OTEL_EXPORTER_OTLP_ENDPOINT="http://agent:4317"), "~agent optional"),
+        ({"image": "ghcr.io/open-telemetry/demo:1"} | env(OTEL_ENDPOINT="http://agent:4317"), "~agent optional"),
+        (env(X="amqp://user:123/abc@mq.example.com"), "~mq.example.com answer"),
+        (env(REDIS_AUTH="like.a.host:6379") | probe("liveness", "redis-cli -a like.a.host:6379 ping"), ""),
+        (sh("until rpk topic list --brokers db:5432; do sleep 1; done"), "db answer, db start"),
         (env(DB_TYPE="db", DB_NAME="db", IMAGE="db:15", DATA="/var/lib/db"), ""),
         (env(PUBLIC_URL="https://shop.example.com", NO_PROXY="db,db.default.svc", HOST="0.0.0.0"), ""),
         (env(A_URL="http://localhost:80", B_URL="file://db/x", WIKI_WIKI_URL="https://wiki.example.com"), ""),
@@ -94,6 +98,11 @@ def test_nothing_of_a_secret_is_shown():
     ]
     assert {"web db answer", "web ~a host in B of Secret urls answer"} < set(needs(objects))
     assert not any(word in repr(graph_of(objects)) for word in ("hunter2", "hidden", "6543"))
+
+
+def test_what_is_absent_is_named():
+    (remark,) = graph_of([workload(envFrom=[{"secretRef": {"name": "urls"}}])]).remarks
+    assert remark == "Not in the files, and so not searched: Secret urls."
 
 
 def test_the_default_of_a_known_program():
