@@ -20,7 +20,8 @@ from kchaos.models.programs.catalogue import plain_variables
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 SECRET_NAME = re.compile(r"(?i)passw|passphrase|secret|token|credential|api[-_.]?key|private[-_.]?key|authorization")
 _OPTION = re.compile(
-    r"(?i)((?:[\w.-]*(?:passw\w*|passphrase|secret|token|credentials?|api[-_.]?key|private[-_.]?key)[\w.-]*\s*[=:]\s*"
+    r"(?i)((?:(?<![\w.-])[\w.-]*(?:passw\w*|passphrase|secret|token|credentials?|api[-_.]?key|private[-_.]?key)"
+    r"[\w.-]*\s*[=:]\s*"
     r"|authorization:\s*(?:basic|bearer)?\s*))([^\s'\",;@$][^\s'\",;@]*)"
 )
 """The name of an option or header, then its value. ``$(VARIABLE)`` is not a secret."""

@@ -11,8 +11,8 @@ CONTEXT = 160
 MIGRATES = re.compile(r"(?i)migrat|db[-_:]?(init|upgrade|setup)|init[-_]?db|flyway|liquibase|alembic")
 """In the name or command of what can't end without its database."""
 
-_USER = re.compile(r"(?<=://)(?:[^\s/:]*:(?!\d+(?:,|\S*\?\S*@))(?:(?!://)\S)*|[^\s/]*)@")
-_WORD = re.compile(r"(?<![\w.$-])(?P<host>\w[\w-]*(?:\.\w[\w-]*)*)\.?(?::(?P<port>\d{2,5}))?(?![\w.@=-])")
+_USER = re.compile(r"(?<=://)(?:[^\s/:]*:(?!\d+(?:,|[^\s?]{,200}\?\S{,200}@))(?:(?!://)\S)*|[^\s/]*)@")
+_WORD = re.compile(r"(?<![\w.$-])(?P<host>\w[\w-]*+(?:\.\w[\w-]*+)*+)\.?(?::(?P<port>\d{2,5}))?(?![\w.@=-])")
 _OTHERS = r"""(?:[\w.:/-]+["']?(?:, ?|;)["']?)*"""
 _SCHEME = re.compile(r"(?<![\w+])([a-z][\w+]*):///?(?:[\w.:-]+,)*$")
 _KEY = re.compile(rf"""(?<![\w.-])([\w.-]*\w)["']?(\s*[=:]\s*|\s+)["'\[( ]*{_OTHERS}(?:[\w+:]+://+)?$""")
@@ -21,6 +21,7 @@ _OF_A_HOST = re.compile(
     r"(?i)(?:^-h|(?:host|host_?name|addr|address|server|endpoint|url|uri|dsn|broker|seed|quorum|connect|upstream"
     r"|backend|proxy_pass|contact_?point|nodes|data source)(?:e?s)?(?:[_.-]?(?:list|\d+))?)$"
 )
+_HEADER = re.compile(r"""(-H|--header)[ =]["']?[\w-]+: *(\w+://)?$""")
 _PORT = re.compile(r"""["']? +(?:-[pP] |--port[= ])["']?(\d{2,5})\b""")
 _TOOL = re.compile(
     r"""(?:\b(?:nc|ncat|netcat|nslookup|dig|getent hosts|ping|telnet|curl|wget|wait-for[\w.-]*)"""
@@ -36,6 +37,8 @@ class Address(NamedTuple):
     scheme: str
     key: str
     named: bool
+    statement: str
+    """What stands before it in its statement, if the line is one of a script."""
 
 
 def words(line: str) -> Iterator[re.Match[str]]:
@@ -44,12 +47,12 @@ def words(line: str) -> Iterator[re.Match[str]]:
 
 
 def address(word: re.Match[str], key: str, earlier: str) -> Address | None:
-    """Return what surrounds a word; None if it is part of a path. Its line follows ``earlier``, or is under ``key``."""
+    """Return what surrounds a word; None in a path or header. Its line follows ``earlier``, or is under ``key``."""
     start = word.start()
     before = (earlier + word.string[max(0, start - CONTEXT) : start])[-CONTEXT:]
     after = word.string[word.end() : word.end() + 20]
     scheme, tool = _SCHEME.search(before), _TOOL.search(before)
-    if after.startswith("://") or (before.endswith("/") and not (scheme or tool)):
+    if after.startswith("://") or _HEADER.search(before) or (before.endswith("/") and not (scheme or tool)):
         return None
     own = _KEY.search(before)
     if own and not re.search("[=:]", own[2]) and own[1][0] != "-" and before[: own.start()].strip():
@@ -67,4 +70,5 @@ def address(word: re.Match[str], key: str, earlier: str) -> Address | None:
         scheme[1] if scheme else "",
         f"{key} {own[1]}".strip() if own else key,
         bool(whole and (named or tool)),
+        re.split(r";|\bdo\b", before)[-1],
     )

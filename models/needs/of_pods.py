@@ -15,6 +15,7 @@ from kchaos.models.needs.graph import OUTSIDE, Basis, Edge
 from kchaos.models.needs.services import Services
 from kchaos.models.needs.settings import Given, Line, Stored, is_script
 from kchaos.models.programs.catalogue import Needed, NeededTo
+from kchaos.models.programs.containers import mappings
 
 LISTED = 3
 """Settings are a list of all addresses if they name the Services of so many workloads that have the same settings."""
@@ -26,12 +27,13 @@ _CONNECTS = re.compile(
     r"\b(nc|ncat|netcat|curl|wget|pg_isready|psql|mysql\w*|mariadb[\w-]*|(redis|valkey)-cli|mongo(sh)?|cqlsh"
     r"|grpc[_-]health[_-]probe|grpcurl|etcdctl|telnet) |/dev/tcp/"
 )
-_WAITER = re.compile(r"\b(wait-for(-it)?(\.sh)?|wait4x|dockerize .*-wait)[ =]")
+_WAITER = re.compile(r"(\bwait-for(-it)?(\.sh)?( -[\w-]+( \d+)?)*|\bwait4x \w+| -wait)[ =][\"']?(\w+://)?$")
 _AS_COMMAND = r"(?:^|[;&|({]|\b(?:do|then|else) |-\w*c )\s*"
-_LOOP = re.compile(_AS_COMMAND + r"(until|while)\b(?! +(true|:))")
+_LOOP = re.compile(_AS_COMMAND + r"(until +(?!!)|while +(?=!|\[|test))")
 _WAITS = re.compile(r"(?i)\b(until|while|sleep|getent|nslookup)\b|wait|\bcheck|ready")
 _MAY_GO_ON = re.compile(
     _AS_COMMAND + r"(if|case|for|break|exit 0|timeout|--)(?![\w-])|\|\|(?! *(exit [1-9]|false))|-(lt|le|gt|ge) | -- "
+    r"|--resolve|--connect-to"
 )
 _DATABASE = re.compile(r"(?i)db|database|sql|pg|postgres|mongo")
 _TELEMETRY = re.compile(
@@ -74,14 +76,14 @@ class PodNeeds:
     def waits(self, pods: Pods) -> Iterator[Edge]:
         """Yield what init containers, loops and probes ask for."""
         for path, spec in pods.containers():
-            given, init = Given(pods, path, spec, self._stored), is_init(path, spec)
+            given, init = Given(pods, path, spec, self._stored), _is_init(path, spec)
             yield from self._of_command(pods, given, init)
             for probe, to in () if init else PROBES.items():
                 what = f"{probe} of {spec.get('name')}"
                 lines = given.command(what, f"{probe}.exec.command")
                 sure = not _MAY_GO_ON.search(_whole(lines))
                 for call in self._calls(pods, lines):
-                    yield from self._wait(pods, call, to, sure and _CONNECTS.search(_statement(call.line)) is not None)
+                    yield from self._wait(pods, call, to, sure and _CONNECTS.search(call.address.statement) is not None)
                 # The kubelet looks these up with the node's resolver, which may not know Services.
                 hosts = [given.field(f"{probe}.{how}.host", what) for how in ("httpGet", "tcpSocket")]
                 for call in self._calls(pods, hosts):
@@ -92,7 +94,7 @@ class PodNeeds:
         whole, alone = _whole(lines), init or len(pods.spec.get("containers") or ()) == 1
         calls = list(self._calls(pods, lines))
         for call in calls:
-            text = _statement(call.line)
+            text = call.address.statement
             if _WAITER.search(text) or _LOOP.search(text):
                 connects = _WAITER.search(text) or _CONNECTS.search(text)
                 yield from self._wait(pods, call, "start", bool(connects and alone and not _MAY_GO_ON.search(whole)))
@@ -131,7 +133,7 @@ class PodNeeds:
     def _settings(self, pods: Pods, facts: dict[str, tuple[Needed, ...]]) -> Iterator[tuple[str, Edge]]:
         for path, spec in pods.containers():
             given, known = Given(pods, path, spec, self._stored), facts.get(spec.get("name", ""), ())
-            init, about = is_init(path, spec), f"{spec.get('name')} {str(spec.get('image')).rpartition('/')[2]}"
+            init, about = _is_init(path, spec), f"{spec.get('name')} {str(spec.get('image')).rpartition('/')[2]}"
             # Other init containers often put the settings into place.
             if _MAKES_CERTIFICATES.search(about) or (init and (_WAITS.search(about) or not spec.get("volumeMounts"))):
                 continue
@@ -151,8 +153,9 @@ class PodNeeds:
                     yield "", Edge(object_id(pods.owner), target, fact.to, "inferred", (image,))
 
     def _calls(self, pods: Pods, lines: Iterable[Line], in_file: bool = False) -> Iterator[_Call]:
+        aliases = [name for one in mappings(pods.spec, "hostAliases") for name in one.get("hostnames") or ()]
         for line in lines:
-            for word in words(line.value):
+            for word in (one for one in words(line.value) if one["host"] not in aliases):
                 target, whole = self._services.resolve(word["host"], pods.space)
                 if in_file and not (target or ".svc" in word["host"] or "://" in line.value):
                     continue
@@ -179,7 +182,7 @@ class PodNeeds:
         return Edge(object_id(pods.owner), call.target, to, basis, (call.line.evidence(),), port)
 
 
-def is_init(path: str, container: Obj) -> bool:
+def _is_init(path: str, container: Obj) -> bool:
     """Return whether a container must end before the next one starts."""
     return ".initContainers[" in path and container.get("restartPolicy") != "Always"
 
@@ -197,10 +200,6 @@ def _is_outside(found: Address, in_file: bool) -> bool:
     dotted = "." in found.host
     bare = found.named and (dotted or found.port or re.search(r"(?i)(host|addr|address|-h)$", found.key))
     return bool(found.scheme or bare or (dotted and found.port))
-
-
-def _statement(line: Line) -> str:
-    return line.earlier + line.value
 
 
 def _whole(lines: Iterable[Line]) -> str:

@@ -30,7 +30,7 @@ MAX_VALUE = 4000
 """A longer value is not put into another, where it could grow without end."""
 _REFERENCE = re.compile(r"\$\((\w+)\)|\$\{(\w+)(?::?-([^{}]*))?\}|\$(\w+)|\$\([^()]*\)|\{\{[^{}]*\}\}")
 _ASSIGNMENT = re.compile(r"""\s*(?:export )?(\w+)=["']?([\w.:/,-]+)["']?;?\s*""")
-_HEADING = re.compile(r"""[\s-]*["']?([\w.-]+)["']?\s*[:=]\s*[\[|>-]*\s*""")
+_HEADING = re.compile(r"""[\s-]*+["']?([\w.-]+)["']?\s*[:=]\s*[\[|>-]*\s*""")
 _COMMENT = re.compile(r"\s*(#|//|;|--\s|<!--)")
 _BY_ROLE = re.compile(r"(?i)\s*if .*\$\W?(hostname|\w*role)\b")
 _LINK = re.compile(r"(\w+)_SERVICE_HOST")

@@ -37,7 +37,7 @@
 - name: Keycloak
   source: https://github.com/bitnami/charts/blob/main/bitnami/keycloak/README.md
   images: [keycloak]
-  needs: [{to: start, setting: 'db|database|jdbc', source: 'https://www.keycloak.org/server/db'}]
+  needs: [{to: start, setting: 'db|database|jdbc', source: 'https://github.com/keycloak/keycloak/issues/19607'}]
   votes: false
 
 - name: Gatekeeper

@@ -92,7 +92,7 @@
 - name: Kafka
   source: https://github.com/apache/kafka/blob/trunk/docker/jvm/Dockerfile
   images: [kafka]
-  needs: [{to: start, setting: zookeeper.connect, source: 'https://kafka.apache.org/39/documentation.html#zk'}]
+  needs: [{to: start, setting: zookeeper.connect, source: 'https://github.com/strimzi/strimzi-kafka-operator/issues/3111'}]
   commands: [kafka-server-start]
   tools: [connect-distributed, connect-standalone, connect-mirror-maker, kafka-mirror-maker, kafka-topics,
           kafka-console-consumer, kafka-console-producer, kafka_connect_run, kafka_mirror_maker_2_run]

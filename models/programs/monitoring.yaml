@@ -84,7 +84,7 @@
   images: [kibana]
   needs:
     - {to: answer, setting: elasticsearch|hosts, default: elasticsearch,
-       source: 'https://www.elastic.co/guide/en/kibana/8.17/docker.html#docker-defaults'}
+       source: 'https://elastic.co/guide/en/kibana/7.11/docker.html'}
   votes: false
 
 - name: Promtail

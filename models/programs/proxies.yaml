@@ -8,7 +8,7 @@
   ingress_class: kong
   ingress_images: '[/ ]kong(-gateway)?[:@ ]'
   images: [kong, kong-gateway]
-  needs: [{to: start, setting: pg_host, source: 'https://github.com/Kong/kong/blob/master/kong.conf.default'}]
+  needs: [{to: start, setting: pg_host, source: 'https://github.com/Kong/kong/issues/13010'}]
 
 - name: Traefik
   source: https://github.com/docker-library/docs/blob/master/traefik/content.md
