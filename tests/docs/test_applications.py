@@ -54,6 +54,14 @@ def test_the_second_python_example(page, project):
     assert "1 passed" in shell("python -m pytest test_example.py", project)
 
 
+def test_the_examples_of_needs(project):
+    page = "docs/applications/needs.md"
+    (project / "kchaos.yaml").write_text(*blocks(page, "yaml"), encoding="utf-8")
+    for command in commands(page):
+        printed = shell(command, project)
+        assert "payments.example.com (outside)" in printed and "shoppingassistantservice" not in printed
+
+
 def test_the_example_files_load(tmp_path):
     file = tmp_path / "example"
     file.write_text(*blocks("docs/applications/files.md", "yaml"), encoding="utf-8")

@@ -154,7 +154,7 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str], known: 
         backend=str(header.get("topology", {}).get("backend", "")),
         members=len(header.get("topology", {}).get("members", ())),
         seed=int(header.get("seed", 0)),
-        seconds=round(end_s, 3),
+        seconds=_rounded(end_s),
         operations=sum(counts.values()),
         ok=counts[Outcome.OK],
         failed=counts[Outcome.FAILED],
@@ -260,8 +260,8 @@ def fault_lines(marks: Sequence[Mark]) -> Iterable[FaultLine]:
         recorded = evidence[step].data if step in evidence else {}
         yield FaultLine(
             name=began[0].data["name"],
-            at_s=round(began[0].t, 3),
-            until_s=round(healed[step], 3) if step in healed else None,
+            at_s=_rounded(began[0].t),
+            until_s=_rounded(healed[step]) if step in healed else None,
             targets=tuple(str(one.data["args"].get("target", "")) for one in began if one.data["action"] == "injected"),
             args={name: value for name, value in began[0].data["args"].items() if name != "target"},
             bit=recorded.get("status") == "bit",
@@ -330,3 +330,8 @@ def _remarks(counts: Counter[str], rate: float, low_rate: float) -> Iterable[str
         )
     if total and counts[Outcome.UNKNOWN] / total > MANY_UNKNOWN:
         yield f"{counts[Outcome.UNKNOWN]} of {total} outcomes are unknown: such operations prove little"
+
+
+def _rounded(time_s: float) -> float:
+    """Round to milliseconds by way of microseconds, which a saved run has, so that it gives the same figure."""
+    return round(round(time_s, 6), 3)
