@@ -22,6 +22,7 @@ from kchaos.commands.security.options import security
 from kchaos.commands.shared.application_options import application_options
 from kchaos.commands.shared.log_options import LOGS
 from kchaos.commands.shared.options import BACKENDS, PATH, binary_option, image_option, together
+from kchaos.commands.snapshot.options import snapshot
 from kchaos.commands.up.options import inject, up
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
 from kchaos.harness.system.output import discard_stdout
@@ -35,6 +36,7 @@ def cli() -> None:
 
     \b
       kchaos run DIR            run an application through every single fault
+      kchaos run --live         will your cluster's node upgrade finish, and what goes down?
       kchaos graph DIR          show which workload needs which Service
       kchaos up                 serve a simulated cluster to kubectl, helm and any other client
       kchaos operator -- CMD    run your own controller through crashes and stale views
@@ -57,6 +59,7 @@ cli.add_command(operator)
 cli.add_command(rbac)
 cli.add_command(run)
 cli.add_command(security)
+cli.add_command(snapshot)
 cli.add_command(up)
 
 

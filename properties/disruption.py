@@ -12,6 +12,7 @@ from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import SCALED
 from kchaos.models.faults.catalog import faults_with
+from kchaos.models.snapshot.standing import STANDING
 from kchaos.nemesis.fault import Trait
 
 Handlers = Mapping[str, Callable[[Mark], Iterable[Violation]]]
@@ -114,6 +115,8 @@ class UnderFaults(BaseMonitor):
         if workload in self.context.facts.get("resized", ()):
             return False
         before: dict[str, int] | None = self.context.facts.get("ready_before")
+        if before is not None and workload in getattr(self.context.settings.get(STANDING), "workloads", ()):
+            return workload in before  # a real cluster is judged with the pods that it has
         wanted: int = self.context.facts.get("pods_before", {}).get(workload) or self.replicas(workload)  # load scales
         return before is None or before.get(workload, 0) >= wanted
 

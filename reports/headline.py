@@ -134,6 +134,8 @@ def application_name(result: Result) -> str:
     """
     if result.applications or (result.upgrade and result.upgrade.unchanged):
         return plural(len(result.applications), "changed application" if result.upgrade else "application")
+    if result.snapshot is not None and result.upgrade is None:
+        return result.snapshot.source
     flags = read(result.again)
     paths = result.clusters.paths if result.clusters else flags.get("--app") or flags.get(WITH) or ()
     names = [name for path in paths if (name := _name_in_path(path))]

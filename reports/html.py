@@ -6,13 +6,12 @@ import re
 from functools import partial
 from typing import Any, NamedTuple
 
-from kchaos.engine.lint.large_clusters import NO_REQUESTS
-from kchaos.engine.results.result import Result
+from kchaos.engine.results.result import NO_REQUESTS, Result
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story.timeline import Moment
 from kchaos.harness.replay_command import replay_command
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import alerts, change, darkness, entrances, load, node_upgrades, recovery, upgrade
+from kchaos.reports import alerts, change, darkness, entrances, load, recovery, snapshots, upgrade
 from kchaos.reports import headline as summary
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
 from kchaos.reports.html_page import MAX_PAGE_BYTES, render_page
@@ -136,7 +135,7 @@ _HELPERS: dict[str, Any] = {
     "alerts": alerts,
     "change": change,
     "entrances": entrances,
-    "node_upgrades": node_upgrades,
+    "snapshots": snapshots,
     "needs_picture": needs_picture,
     "load": load,
     "load_picture": picture,

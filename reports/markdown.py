@@ -16,7 +16,7 @@ from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import alerts, change, load, node_upgrades, upgrade
+from kchaos.reports import alerts, change, load, snapshots, upgrade
 from kchaos.reports.etcd import cluster_summary
 from kchaos.reports.headline import (
     entries,
@@ -58,7 +58,7 @@ def markdown(result: Result) -> str:
         *upgrade_lines(result.upgrade, result.findings),
         f"### {ICONS[tone(result)]} {_sentence(headline(result))}",
         "",
-        *(f"{_sentence(line.strip())}\n" for line in node_upgrades.lines(result)[: 2 * LISTED]),
+        *(f"{_sentence(line.strip())}\n" for line in snapshots.lines(result)[: 3 * LISTED]),
     ]
     if result.verdict != "pass" and result.reasons:
         parts += [*(f"- {_sentence(one)}" for one in result.reasons[:REASONS]), ""]

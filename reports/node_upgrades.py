@@ -17,13 +17,14 @@ def lines(result: Result) -> list[str]:
     said: tuple[str, ...] = ()
     for one in result.node_upgrades:
         where = f"{one.application}: " if one.application else ""
-        out.append(f"{where}node upgrade by {PROVIDERS[one.provider].title}: {'; '.join(_parts(one))}")
+        out.append(f"{where}node upgrade by {PROVIDERS[one.provider].title}: {'; '.join(parts(one))}")
         out += [f"  {text}" for text in one.blocked[:1] if (text,) != said]
         said = one.blocked[:1] or said
     return out
 
 
-def _parts(one: NodeUpgradeResult) -> Iterator[str]:
+def parts(one: NodeUpgradeResult) -> Iterator[str]:
+    """Yield how an upgrade ends, and who is down."""
     provider, nodes = PROVIDERS[one.provider], first_few([text.partition(":")[0] for text in one.blocked])
     if not one.blocked:
         yield f"finishes in {seconds(one.seconds)}"

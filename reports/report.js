@@ -175,3 +175,26 @@ for (const svg of document.querySelectorAll("svg.view")) {
   keepNames();
   box.addEventListener("scroll", keepNames);
 }
+
+// In a real cluster, the findings can be narrowed to one namespace and one release.
+const owned = [...document.querySelectorAll("[data-namespace]")];
+if (owned.length) {
+  const bar = document.createElement("p");
+  bar.className = "filters";
+  const chosen = {};
+  for (const [key, title] of [["namespace", "Namespace"], ["owner", "Release"]]) {
+    const names = [...new Set(owned.flatMap((one) => JSON.parse(one.dataset[key])))].filter(Boolean).sort();
+    const select = document.createElement("select");
+    select.append(new Option("all", ""), ...names.map((name) => new Option(name)));
+    select.addEventListener("change", () => {
+      chosen[key] = select.value;
+      for (const one of owned) {
+        one.hidden = Object.entries(chosen).some(([by, name]) => name && !JSON.parse(one.dataset[by]).includes(name));
+      }
+    });
+    const label = document.createElement("label");
+    label.append(`${title}: `, select);
+    if (names.length) bar.append(label);
+  }
+  document.querySelector("section.verdict").after(bar);
+}

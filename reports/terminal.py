@@ -14,21 +14,20 @@ from rich.text import Text
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.order import commonness
-from kchaos.engine.lint.large_clusters import NO_REQUESTS
 from kchaos.engine.results.repository import outages_only
-from kchaos.engine.results.result import Result
+from kchaos.engine.results.result import NO_REQUESTS, Result
 from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import alerts, change, darkness, entrances, load, node_upgrades, upgrade, versions
+from kchaos.reports import alerts, change, darkness, entrances, load, snapshots, upgrade, versions
 from kchaos.reports import headline as summary
 from kchaos.reports.terminal_table import ROWS, STYLE, show_table
 
 LISTED = 12
 REMARKS = 8
-IN_FAVOUR, FAVOURS = ("KC308", "KC312", "KC314", "KC328", "KC329"), 3
+IN_FAVOUR, FAVOURS = ("KC308", "KC312", "KC314", "KC328", "KC329", "KC355"), 3
 """The rules whose notes say what a pass rests on, and how many of them are printed without -v."""
 CLAIM = 120
 """Maximum characters of a property's description."""
@@ -45,7 +44,7 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     if quiet:
         return
     _say(console, versions.lines(result), most=ROWS)
-    _say(console, node_upgrades.lines(result), most=ROWS)
+    _say(console, snapshots.lines(result), most=2 * ROWS)
     if result.upgrade is not None:
         show_upgrade(result.upgrade, result.findings, console)
     if result.applications:
@@ -104,7 +103,8 @@ def _say(console: Console, lines: Sequence[str], style: str = "", most: int | No
 
 
 def _place(one: Finding) -> str:
-    return f"  [{one.file}{f':{one.line}' if one.line else ''}]" if one.file else ""
+    where = f"{one.file}{f':{one.line}' if one.line else ''}" if one.file else one.owner
+    return f"  [{where}]" if where else ""
 
 
 def _unknowns(result: Result) -> list[list[Finding]]:

@@ -64,6 +64,10 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
     """Line in that file."""
     set_by: str = ""
     """Which value of a chart, or which patch, sets the field to change, with file and line; empty if not known."""
+    owner: str = ""
+    """In a real cluster: the helm release or Argo CD application of ``object``; empty if it shows none."""
+    owners: tuple[str, ...] = ()
+    """Those of all affected objects."""
     fault: str = ""
     """The faults of the example that shows the finding best."""
     t: float = 0.0

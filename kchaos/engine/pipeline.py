@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
@@ -13,7 +13,7 @@ from kchaos.check.verdict import Verdict, known_from
 from kchaos.engine.campaign.examples import Example, Variants
 from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
 from kchaos.engine.campaign.search_space import SearchSpace
-from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
+from kchaos.engine.campaign.sweep import MOST_WORKLOADS, OF_NODES, Sweep, parse_faults, search_space, sweep
 from kchaos.engine.campaign.trigger_plan import plan_triggers
 from kchaos.engine.findings.confirmation import confirmed
 from kchaos.engine.findings.consequences import by_cause
@@ -32,7 +32,6 @@ from kchaos.engine.findings.replays import MAX_STORIES, SUFFIX, Stories, build_s
 from kchaos.engine.findings.resources import of_resources
 from kchaos.engine.findings.sensitivity import SHARE, Flips, flips, tries_of
 from kchaos.engine.findings.weights import weights
-from kchaos.engine.lint.large_clusters import left_out_by_size
 from kchaos.engine.lint.manifests import not_modelled
 from kchaos.engine.preparation import InputNotes, prepare
 from kchaos.engine.request import Listener, PartialResult, Prepared, RunOutput, RunRequest
@@ -57,10 +56,14 @@ from kchaos.harness.system.signals import Terminated
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.certificates import CERTIFICATES
 from kchaos.models.faults.load import DAY, SPIKE, load_targets
+from kchaos.models.faults.node_upgrade import NODE_UPGRADE
 from kchaos.models.manifests.notes import Note
 from kchaos.models.needs.plan import NEEDS
 from kchaos.nemesis.fault import Catalog
 from kchaos.scenario import Scenario
+
+if TYPE_CHECKING:
+    from kchaos.engine.campaign.way_through import Way
 
 CORRUPTION = "corruption"
 """These faults run only when named, because the application is not to blame for a corrupted store."""
@@ -80,6 +83,8 @@ class CampaignOutput(NamedTuple):
     weights: dict[str, int] | None = None
     """How much each workload matters."""
     rehearsed: Rehearsed = Rehearsed()
+    ways: Sequence[Way] = ()
+    """For a real cluster whose upgrade does not finish."""
 
 
 def execute(request: RunRequest, listener: Listener | None = None) -> RunOutput:
@@ -158,7 +163,15 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
         variants=variants,
         shared=request.shared_runs,
     )
-    return prepared, found(confirmed(done, variants, request.pool, weighed)), variants
+    output = found(confirmed(done, variants, request.pool, weighed))
+    if request.cluster is not None and done.complete and not (done.interrupted or done.stopped_early):
+        from kchaos.engine.campaign.way_through import ways_through
+
+        try:
+            output = output._replace(ways=ways_through(variants, system, booted, done.examples, request.pool))
+        except KeyboardInterrupt as stop:
+            output = output._replace(done=done._replace(interrupted=True, terminated=isinstance(stop, Terminated)))
+    return prepared, output, variants
 
 
 def baseline_failures(request: RunRequest, kinds: Catalog[Any]) -> list[CorpusEntry]:
@@ -185,6 +198,10 @@ def plan_campaign(request: RunRequest, system: System, booted: Boot) -> tuple[Sw
             f"{chosen[0]} has nothing to play: no workload has a {'spike' if chosen[0] == SPIKE else 'curve'}",
             hint="state one under `load` in kchaos.yaml, for a workload or host of these files",
         )
+    if request.cluster is not None and request.faults is None and request.upgrade.old is None:
+        if len(booted.workloads) > MOST_WORKLOADS:
+            return Sweep(sweep(system, booted, OF_NODES, request.seed).level1, ()), None
+        chosen.append(NODE_UPGRADE)
     if request.triggers:
         plan = plan_triggers(system, booted, request.faults)
     else:
@@ -281,7 +298,7 @@ def build_result(
     if undecided := undecided_in(findings):
         unknown, reasons = True, [*reasons, *undecided]
     verdict = decide_verdict(findings, request.fail_on, unknown or not done.complete)
-    return shown, Result(
+    result = Result(
         verdict=verdict.value,
         exit_code=int(verdict.exit_code),
         reasons=tuple(dict.fromkeys(reasons)),
@@ -300,10 +317,7 @@ def build_result(
         node_upgrades=node_upgrades(done.examples),
         load=load_results(done.examples),
         notes=note_results(notes),
-        not_modelled=(
-            *left_out_by_size(system, booted),
-            *not_modelled(loaded, request.settings.webhooks, system.load.targets),
-        ),
+        not_modelled=tuple(not_modelled(loaded, request.settings.webhooks, system.load.targets)),
         assumptions=assumptions(system, booted, request.settings),
         command=request.command,
         again=request.again,
@@ -315,6 +329,12 @@ def build_result(
         upgrade=found.rehearsed.result,
         properties=user_property_results(system.properties, done.examples),
     )
+    if request.cluster is None:
+        return shown, result
+    from kchaos.engine.results.real_clusters import of_a_real_cluster, placed  # most runs need not load it
+
+    result = of_a_real_cluster(result, request.cluster, system, booted, done.examples, found.ways)
+    return [one._replace(finding=placed(one.finding, request.cluster)) for one in shown], result
 
 
 def with_baseline(request: RunRequest, result: Result) -> Result:
@@ -386,10 +406,10 @@ def explain(
 def _flips(request: RunRequest, variants: Variants, stories: Stories, found: CampaignOutput, verdict: Verdict) -> Flips:
     """Change one assumption at a time. This may take an extra tenth of the budget, after shrinking.
 
-    With an old version it is left out, since the verdict is about the change.
+    With an old version it is left out, since the verdict is about the change. A real cluster has measured times.
     """
     budget, done = request.budget, found.done
-    if done.interrupted or done.stopped_early or found.rehearsed.result is not None:
+    if done.interrupted or done.stopped_early or found.rehearsed.result is not None or request.cluster:
         return Flips()
     until = found.began + budget.seconds * (1 + SHRINKING + SHARE) if budget.seconds is not None else None
     return flips(

@@ -28,6 +28,7 @@ from kchaos.engine.lint.webhooks import mismatched_webhooks
 from kchaos.engine.request import Listener, Prepared, RunRequest
 from kchaos.engine.results.user_properties import never_exercised
 from kchaos.engine.simulation.boot import boot
+from kchaos.engine.simulation.parts import is_large
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
@@ -79,7 +80,8 @@ def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Lis
     )
     topology: dict[str, Any] = msgspec.to_builtins(nodes.topology)
     needs = read_needs(loaded, context, request.settings, request.namespace)
-    system = build(topology, inputs | stored(needs.graph))
+    needs = needs if request.cluster is None else request.cluster.without_hidden_hosts(needs)
+    system = build(topology, request.in_its_cluster(inputs, manifests) | stored(needs.graph))
     listener.loaded(loaded, nodes)
     return Prepared(loaded, context, nodes, system, boot(system, request.seed), needs)
 
@@ -103,7 +105,7 @@ class InputNotes:
         self._later = [
             *program_notes(loaded, around, settings),
             *need_notes(loaded, needs),
-            *placement_notes(loaded, prepared.cluster_nodes, booted),
+            *(() if is_large(system) else placement_notes(loaded, prepared.cluster_nodes, booted)),
             *route_notes(loaded, system, booted),
             *(one for one in idle_notes(loaded, booted) if one.level != "info" or one.object not in woken),
             *mismatched_webhooks(settings, [*loaded.manifests, *context.manifests]),
@@ -111,6 +113,11 @@ class InputNotes:
             *load_notes(settings, system, booted),
             *unknown_namespaces(settings, [*system.objects, *system.context]),
         ]
+        if request.cluster is not None:
+            from kchaos.engine.lint import snapshots  # most runs need not load it
+
+            self._first, self._later = snapshots.fitting(self._first), snapshots.fitting(self._later)
+            self._later += snapshots.snapshot_notes(request.cluster, system, booted)
         self._own = partial(request.own_notes, booted=booted)
         self.at_once = self._own([*self._first, *self._later])
 

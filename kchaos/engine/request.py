@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
@@ -22,13 +22,14 @@ from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import IN_PROCESS, Pool
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT, Features, features
-from kchaos.models.manifests.load import Loaded, Text, load
+from kchaos.models.manifests.load import Loaded, Manifest, Text, load
 from kchaos.models.manifests.notes import Note
 from kchaos.models.recipes.apply import with_recipes
 from kchaos.properties.user.declared import Declared
 from kchaos.scenario import Scenario
 
 if TYPE_CHECKING:
+    from kchaos.engine.inputs.snapshot import RealCluster
     from kchaos.engine.modes.clusters.inputs.layout_file import Clusters
 
 _LACKING = ("which is not in the input", "which the input does not use")
@@ -114,6 +115,8 @@ class RunRequest(NamedTuple):
     """The size of the simulated etcd that is the store; 0 for memory."""
     part: Part | None = None
     upgrade: UpgradeOptions = UpgradeOptions()
+    cluster: RealCluster | None = None
+    """The real cluster from which the texts are, or on which they are installed."""
 
     @property
     def features(self) -> Features:
@@ -126,10 +129,17 @@ class RunRequest(NamedTuple):
         own, stated = self.settings.own_recipes(), self.settings.custom_resources
         return with_recipes(loaded, around, own, stated, self.features.minor)
 
+    def in_its_cluster(self, inputs: dict[str, Any], manifests: Iterable[Manifest]) -> dict[str, Any]:
+        """Return a scenario's inputs with the state of the real cluster, if there is one."""
+        return inputs if self.cluster is None else self.cluster.added_to(inputs, manifests)
+
     def load(self) -> tuple[Loaded, Loaded]:
         """Return the objects of the application, and those around it. Raises InvalidScenario."""
         loaded = load(self.texts, self.namespace, self.features, self.settings.custom_resources)
-        context = self.operated(load(self.context, self.namespace, self.features, stand_ins=loaded.stand_ins))
+        context = load(self.context, self.namespace, self.features, stand_ins=loaded.stand_ins)
+        if self.cluster is not None and self.upgrade.old is None:  # its operators have acted
+            return loaded, context
+        context = context if self.cluster is not None else self.operated(context)
         return self.operated(loaded, context), context
 
     def only_reads(self, booted: Boot) -> bool:

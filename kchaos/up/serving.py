@@ -150,7 +150,7 @@ class Run:
     def _restored(self) -> tuple[Application | None, Image | None]:
         given, saved, folder = self._options.application, self._saved, self._folder
         if saved is None or folder is None:
-            return given, None
+            return given, given.image if given is not None else None
         _check_fits(self._options, saved, Location(str(folder.path)))
         if given is not None and saved.topology is not None:
             if saved.inputs is not None and not self._options.has_inputs:

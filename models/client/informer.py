@@ -7,11 +7,12 @@ ended watch resumes from the last version seen. After a 410, the informer lists 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
+from typing import cast
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.request import Identity, Request, RequestOptions
+from kchaos.models.api.request import USER, Identity, Request, RequestOptions
 from kchaos.models.api.tree import Obj
-from kchaos.models.apiserver.store import Key, key_of
+from kchaos.models.apiserver.store import Key, Store, key_of
 from kchaos.models.apiserver.watchcache import Change
 from kchaos.models.client.client import Client
 from kchaos.runtime import Runtime
@@ -208,6 +209,14 @@ class Informers:
         self._client = client
         self._identity = identity
         self._by_resource: dict[str, Informer] = {}
+
+    @classmethod
+    def holding(cls, store: Store) -> Informers:
+        """Return informers that have the objects of a store, and are never started."""
+        found = cls(cast("Runtime", None), cast("Client", None), USER)
+        for resource in store.counts():
+            found.of(resource).items.update(store.table(resource))
+        return found
 
     def of(self, resource: str) -> Informer:
         """Return the informer of a kind, creating it on first use. Call this before :meth:`start`."""

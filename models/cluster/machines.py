@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from functools import partial
 
@@ -23,7 +24,9 @@ from kchaos.models.node.topology import NodeSpec, Topology, capacity
 
 KUBELET, PROXY, CALLS = "kubelet", "kube-proxy", "pods"
 MAX_WITH_PROXIES = 50
-"""A cluster that starts with more nodes runs no kube-proxy."""
+"""If a cluster starts with more nodes, only a few run kube-proxy, and all requests start there."""
+FEW_PROXIES = 3
+"""That many, and one in each zone."""
 
 
 class Machines:
@@ -46,7 +49,9 @@ class Machines:
         self._containers_changed = containers_changed
         self._rules_changed = rules_changed
         self._calling = bool(assumptions.calls)
-        self._with_proxies = len(topology.nodes) <= MAX_WITH_PROXIES
+        self._all_proxies = len(topology.nodes) <= MAX_WITH_PROXIES
+        self._proxy_zones: dict[str, str] = {}
+        self._proxies_in_a_zone = math.ceil(FEW_PROXIES / max(1, len(topology.zones)))
         self.kubelets: dict[str, Kubelet] = {}
         self.proxies: dict[str, Proxy] = {}
         self._common_rules: CommonRules = {}
@@ -104,6 +109,7 @@ class Machines:
         self._world.power_off(name)
         self.kubelets[name].pod_states.clear()
         self.proxies.pop(name, None)
+        self._proxy_zones.pop(name, None)
         self._set_nodes(*(spec for spec in self.topology.nodes if spec.name != name))
 
     def node_object(self, spec: NodeSpec) -> Obj:
@@ -158,7 +164,7 @@ class Machines:
         for callback in self._on_kubelet:
             callback(kubelet)
         self._world.loop.soon(kubelet.start, (adopted,), self._world.processes[rt.address].owner)
-        if self._with_proxies:
+        if self._runs_proxy(spec):
             proxy_rt = self._world.start(spec.name, PROXY)
             proxy = Proxy(
                 proxy_rt,
@@ -174,6 +180,14 @@ class Machines:
             for listener in self._on_proxy:
                 listener(spec.name, proxy)
             self._world.loop.soon(proxy.start, (), self._world.processes[proxy_rt.address].owner)
+
+    def _runs_proxy(self, spec: NodeSpec) -> bool:
+        """Return whether a node does. One that joins may be the last one's replacement, so there is one more."""
+        if not self._all_proxies and spec.name not in self._proxy_zones:
+            if [*self._proxy_zones.values()].count(spec.zone) >= self._proxies_in_a_zone + (spec.name in self.in_transit):
+                return False
+            self._proxy_zones[spec.name] = spec.zone
+        return True
 
     def assumed(self, pod: Obj) -> Assumptions:
         """Return the assumptions for a pod. Scheduled and manual Jobs of a CronJob use the CronJob's name."""

@@ -215,7 +215,7 @@ class DeploymentController(Controller):
                 notes[HISTORY] = ",".join([*past, old])
             notes[rolling.REVISION] = str(revision)
         if not exists:
-            notes.update(_size_annotations(deployment))
+            notes.update(size_annotations(deployment))
         return notes
 
     async def _ensure_new(self, deployment: Obj, new: Obj | None, sets: list[Obj]) -> tuple[Obj, Obj, list[Obj]]:
@@ -303,7 +303,7 @@ class DeploymentController(Controller):
         for planned, size in plan:
             rs = current[uid(planned)]
             before = rolling.replicas(rs)
-            notes = {**annotations_of(rs), **_size_annotations(deployment)}
+            notes = {**annotations_of(rs), **size_annotations(deployment)}
             if size == before and notes == annotations_of(rs):
                 continue
             changed = put(put(rs, size, "spec", "replicas"), notes, "metadata", "annotations")
@@ -364,7 +364,8 @@ class DeploymentController(Controller):
             self._queue.cancel_delayed(key_of(deployment))
 
 
-def _size_annotations(deployment: Obj) -> dict[str, str]:
+def size_annotations(deployment: Obj) -> dict[str, str]:
+    """Return the annotations that tell a ReplicaSet for which size it was scaled."""
     surge, _ = rolling.bounds(deployment)
     want = rolling.replicas(deployment)
     return {rolling.DESIRED: str(want), rolling.MAX: str(want + surge)}

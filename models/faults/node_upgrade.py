@@ -6,7 +6,7 @@ import math
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Annotated, Literal, NamedTuple
+from typing import Annotated, Literal, NamedTuple, get_args
 
 import msgspec
 from msgspec.structs import replace
@@ -32,7 +32,8 @@ HELD_UP = "node-upgrade-held-up"
 FOR_EVER_S = 3600.0
 """Where a provider would wait for ever, a drain counts as blocked after this long."""
 DETACH_S = 120.0
-_KEEPS_NODE = "karpenter.sh/do-not-disrupt"
+KEEPS_NODE = "karpenter.sh/do-not-disrupt"
+Order = Literal["listed", "emptiest-first", "fullest-first"]
 
 
 class Provider(NamedTuple):
@@ -74,26 +75,37 @@ class NodeUpgrade(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     at_once: Annotated[int, msgspec.Meta(ge=0, le=100)] = 0
     timeout_s: Annotated[float, msgspec.Meta(ge=0, le=86400)] = 0.0
     node_s: Annotated[float, msgspec.Meta(ge=0, le=3600)] = NODE_DELAY_S
+    order: Order = "listed"
 
 
-def providers_of(nodes: Sequence[NodeSpec], stated: Mapping[str, object]) -> list[str]:
-    """Return the stated provider, else those whose labels are on some nodes, else all."""
+def providers_of(nodes: Sequence[NodeSpec], stated: Mapping[str, object], real: bool = False) -> list[str]:
+    """Return the stated provider, else those whose labels are on some nodes, else all; for ``real`` nodes, kubeadm."""
     if "provider" in stated:
         return [str(stated["provider"])]
-    return [name for name, one in PROVIDERS.items() if any(one.label in node.labels for node in nodes)] or [*PROVIDERS]
+    found = [name for name, one in PROVIDERS.items() if any(one.label in node.labels for node in nodes)]
+    return found or (["kubeadm"] if real else [*PROVIDERS])
+
+
+def _is_upgraded(node: NodeSpec, provider: Provider) -> bool:
+    """Return false for a node of the control plane, unless it takes all pods and is upgraded in place."""
+    return node.labels.keys().isdisjoint(CONTROL_PLANE_ROLES) or not (provider.replaces or node.taints)
 
 
 class _Upgrade:
     """Each of ``at_once`` workers takes the next old node until none is left, or the upgrade is stopped."""
 
-    def __init__(self, cluster: Cluster, target: str, at_once: int, timeout_s: float, node_s: float) -> None:
+    def __init__(
+        self, cluster: Cluster, target: str, at_once: int, timeout_s: float, node_s: float, order: Order
+    ) -> None:
         if target not in PROVIDERS:
             raise InvalidScenario(f"no such provider: {target}", hint=did_you_mean(target, PROVIDERS))
         self._cluster, self._provider, self._node_s = cluster, PROVIDERS[target], node_s
         self._timeout_s = timeout_s or self._provider.timeout_s
         self._rt = cluster.user.client._rt
         self._pool = NodePool(cluster, self._rt, cluster.user, self._provider.title, NODE_UPGRADE)
-        self._old = [one for one in cluster.topology.nodes if one.labels.keys().isdisjoint(CONTROL_PLANE_ROLES)]
+        self._old = [one for one in cluster.topology.nodes if _is_upgraded(one, self._provider)]
+        if order != "listed":
+            self._old.sort(key=lambda one: len(self._pods_on(one.name)), reverse=order == "fullest-first")
         self._left = deque(self._old)
         self._names = next_names(cluster.machines.numbers)
         self._joined: dict[str, bool] = {}
@@ -132,7 +144,7 @@ class _Upgrade:
         node, provider = spec.name, self._provider
         if provider.then == "goes on" and (pod := self._keeping(node)):
             advice = "remove the annotation, or give the NodePool a terminationGracePeriod"
-            self._held_up(node, pod, f"has the annotation {_KEEPS_NODE}", advice)
+            self._held_up(node, pod, f"has the annotation {KEEPS_NODE}", advice)
             return
         if provider.replaces:
             self._order(spec)
@@ -189,7 +201,7 @@ class _Upgrade:
         )
 
     def _keeping(self, node: str) -> Obj | None:
-        kept = (pod for pod in self._pods_on(node) if active(pod) and annotations_of(pod).get(_KEEPS_NODE) == "true")
+        kept = (pod for pod in self._pods_on(node) if active(pod) and annotations_of(pod).get(KEEPS_NODE) == "true")
         return next(kept, None)
 
     def _order(self, old: NodeSpec) -> None:
@@ -200,7 +212,7 @@ class _Upgrade:
         if old.name not in self._joined:
             self._joined[old.name] = False
             new = next(one for one in self._names if one not in self._cluster.machines.numbers)
-            labels = {key: value for key, value in old.labels.items() if key != HOSTNAME}
+            labels = {key: value for key, value in old.labels.items() if key != HOSTNAME and value != old.name}
             self._rt.spawn(add(replace(old, name=new, labels=labels)), NODE_UPGRADE)
 
     async def _cordon(self, node: str) -> None:
@@ -249,12 +261,18 @@ KINDS: tuple[Kind[Cluster], ...] = (
             Argument("at_once", 0, high=100, whole=True),
             Argument("timeout_s", 0.0, high=86400.0),
             Argument("node_s", NODE_DELAY_S, high=3600.0),
+            Argument("order", "listed", choices=get_args(Order)),
         ),
         traits=Trait.TAKES_NODE | Trait.KEEPS_VIEWS_FRESH,
         column="node upgrade",
         weakness="drain",
         inject=lambda cluster, args: _Upgrade(
-            cluster, args["target"], int(args["at_once"]), float(args["timeout_s"]), float(args["node_s"])
+            cluster,
+            args["target"],
+            int(args["at_once"]),
+            float(args["timeout_s"]),
+            float(args["node_s"]),
+            args["order"],
         ),
     ),
 )

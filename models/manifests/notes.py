@@ -7,6 +7,7 @@ from typing import NamedTuple
 DOCS = "https://kubernetes.io/docs/"
 NEEDS = "docs/applications/needs.md"
 OPERATORS = "docs/applications/operators.md"
+SNAPSHOTS = "docs/applications/snapshots.md"
 KARMADA = "https://karmada.io/docs/userguide/scheduling/"
 
 
@@ -237,6 +238,10 @@ RULES: tuple[Rule, ...] = (
     ),
     Rule("KC350", "operator-accepts", "The operator of every custom resource accepts it.", OPERATORS),
     Rule("KC351", "recipes", "A recipe makes the pods of a custom resource as its operator would.", OPERATORS),
+    Rule("KC352", "still-spread", "The pods of a workload run as far apart as new ones would be placed.", SNAPSHOTS),
+    Rule("KC353", "all-ready", "Every pod of a real cluster is ready, so that its workload can spare one.", SNAPSHOTS),
+    Rule("KC354", "spare-nodes-work", "No node whose room is needed is cordoned or not Ready.", SNAPSHOTS),
+    Rule("KC355", "snapshot-whole", "A snapshot has all that decides a drain, and its copy behaves alike.", SNAPSHOTS),
     Rule(
         "KC313", "hooks", "Helm hooks are treated as `helm install` does.", "https://helm.sh/docs/topics/charts_hooks/"
     ),

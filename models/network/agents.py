@@ -65,8 +65,8 @@ class Agents(Mapping[str, Peers]):
             self._latest = _Seen(self._changes, tuple(self._leases.values()))
         self._written[node] = self._latest
 
-    def in_sync(self, node: str) -> bool:
-        """Return whether a node's entries match the leases. It has none for its own."""
+    def in_sync(self, node: str, about: str = "") -> bool:
+        """Return whether a node's entries, or those ``about`` one other, match the leases. It has none for its own."""
         found = self._written[node]
         if not isinstance(found, _Seen):
             return found == peers_of(self._leases.values(), node)
@@ -76,4 +76,4 @@ class Agents(Mapping[str, Peers]):
         if changed is None:
             changed = frozenset(one.node for one in {*found.leases} ^ {*self._leases.values()})
             self._changed_since[found.changes] = changed
-        return changed <= {node}
+        return about not in changed if about else changed <= {node}

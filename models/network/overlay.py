@@ -55,13 +55,13 @@ def new_lease(node: str, index: int) -> Lease:
 
 
 @cache
-def _usual_addresses() -> frozenset[tuple[str, ...]]:
-    return frozenset(new_lease("", index)[1:] for index in range(250))
+def _usual_addresses(count: int) -> frozenset[tuple[str, ...]]:
+    return frozenset(new_lease("", index)[1:] for index in range(count))
 
 
-def are_usual(leases: Collection[Lease]) -> bool:
-    """Return whether all leases are different ones of :func:`new_lease`, and lie in ``NETWORK``."""
-    return len({one[1:] for one in leases} & _usual_addresses()) == len(leases)
+def are_usual(leases: Collection[Lease], among: int = 250) -> bool:
+    """Return whether all leases are different ones among the first of :func:`new_lease`. 250 lie in ``NETWORK``."""
+    return len({one[1:] for one in leases} & _usual_addresses(among)) == len(leases)
 
 
 def leased(node: Obj, lease: Lease) -> Obj:

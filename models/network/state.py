@@ -32,6 +32,8 @@ AGENT_S = 0.2
 RETRY_S = 5.0
 MAX_RECORDED_NODES = 20
 """Broken paths between nodes are recorded only for clusters of up to this size."""
+MOST_LEASES = 10_000
+"""The largest cluster, and a new node for each."""
 CLIENT_HOST = 254
 """The last octet of the address of the pods that send requests."""
 ANY_TWO = (new_lease("one", 0), new_lease("other", 1))
@@ -96,6 +98,8 @@ class NodeNetwork:
         self._paths: dict[tuple[str, str], str] = {}
         self._usual: bool | None = None
         """Whether all nodes have leases as they were handed out; None until somebody asks."""
+        self._usual_homes: bool | None = None
+        """The same for their last leases."""
         self.changes = 0
         """How often the paths may have changed."""
         for node in store.table("nodes").values():
@@ -148,7 +152,10 @@ class NodeNetwork:
             return
         if not self.peers.in_sync(name):
             self.peers.sync(name)
-            self.invalidate()
+            if len(self.peers) <= MAX_RECORDED_NODES:
+                self.invalidate()
+            elif not self._record_pending:  # once for all agents of this instant
+                self._later(0.0, self.invalidate)
         if not self._record_pending:  # once for all agents of this instant
             self._record_pending = True
             self._later(0.0, self.record_changes)
@@ -179,7 +186,7 @@ class NodeNetwork:
         self._changed()
 
     def _clear_cache(self) -> None:
-        self._fabric = self._usual = None
+        self._fabric = self._usual = self._usual_homes = None
         self._paths.clear()
         self.changes += 1
 
@@ -249,9 +256,18 @@ class NodeNetwork:
             found = self._paths[key] = self._trace(node, target)
         return found
 
+    def _know_each_other(self, one: str, other: str) -> bool:
+        if self._usual_homes is None:
+            self._usual_homes = are_usual(homes := self.home.values()) or are_usual(homes, MOST_LEASES)
+        leased = one in self.leases and other in self.leases
+        return self._usual_homes and leased and self.peers.in_sync(one, other) and self.peers.in_sync(other, one)
+
     def _trace(self, node: str, target: str) -> str:
         if not all(one in self.peers and one in self.home for one in (node, target)):
             return ""  # outside this network (a manually created endpoint)
+        # Without a fault, an agent is behind only on nodes that come or go, and packets meet no third node.
+        if not (self.touched or self._cut) and node != target and self._know_each_other(node, target):
+            return ""
         if not (self.peers.in_sync(node) and self.peers.in_sync(target)):
             return reason_of(self.verdict(node, target))
         cut = self._cut & {(node, target), (target, node)}

@@ -59,6 +59,11 @@ def _with_conditions(stored: Iterable[Obj], ours: list[Obj], now: str) -> list[O
     return out
 
 
+def host_address(node: str) -> str:
+    """Return the address that the pods of a node report as their host's."""
+    return f"10.0.0.{len(node) % 250 + 1}"
+
+
 class Kubelet:
     """The kubelet of one node. ``pod_subnet`` is the first three octets of its pod addresses, such as ``10.244.7``."""
 
@@ -80,7 +85,7 @@ class Kubelet:
         self._constants = constants
         self._assume = assumptions_for
         self._subnet = pod_subnet
-        self._host_ip = f"10.0.0.{len(self.node) % 250 + 1}"
+        self._host_ip = host_address(self.node)
         self.identity = Identity(f"system:node:{self.node}", ("system:nodes", "system:authenticated"), "kubelet")
         self.client = Client(rt, servers, first_server)
         self.api = self.client.as_(self.identity)

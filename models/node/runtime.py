@@ -76,6 +76,8 @@ class ContainerRuntime(Prober):
         self.bad_images: list[Matches] = []
         self.waits: list[Callable[[Obj], str]] = []
         """Each returns the reason for which a pod's containers can't be created yet, or an empty string."""
+        self.never_ready: Matches | None = None
+        """Whether a pod's program never serves, whatever its probes are."""
         self.epoch_s = rt.wall() - rt.now()
         """The wall clock at time 0, from which the times in a pod's status are computed."""
         self.evidence: dict[str, int] = {}
@@ -135,7 +137,7 @@ class ContainerRuntime(Prober):
     def resume(self, state: PodState) -> None:
         """Probe the containers of an adopted pod that were not ready yet."""
         for c in state.containers:
-            if c.state == "running" and not c.ready and (c.sidecar or not c.init):
+            if c.state == "running" and not c.ready and (c.sidecar or not c.init) and c.serves_from_s != NEVER:
                 self._arm_probes(state, c)
 
     def replace_image(self, state: PodState, c: Container, image: str) -> None:
@@ -257,6 +259,9 @@ class ContainerRuntime(Prober):
             self._set_held(state, True)
         if c.init and not c.sidecar:
             c.started = True
+            self._changed(state)
+        elif not c.init and self.never_ready is not None and self.never_ready(state.pod):
+            c.started, c.serves_from_s, c.failing = True, NEVER, ("readiness",)
             self._changed(state)
         else:
             self._rt.call_later(c.serves_from_s - now, self._serves, state, c, c.epoch)

@@ -197,15 +197,10 @@ class Cache:
         if found is None:
             if len(self._services) > 5000:
                 self._services.clear()
-            found = []
-            for service in self.informers.of("services").items.values():
-                selector = service["spec"].get("selector")
-                if (
-                    service["metadata"].get("namespace", "") == info.namespace
-                    and selector
-                    and selector.items() <= info.labels.items()
-                ):
-                    found.append({"matchLabels": selector})
+            services = self.informers.of("services")
+            services.add_index("namespace", lambda one: (one["metadata"].get("namespace", ""),))
+            selectors = (one["spec"].get("selector") for one in services.by("namespace", info.namespace))
+            found = [{"matchLabels": one} for one in selectors if one and one.items() <= info.labels.items()]
             self._services[info.label_key] = found
         out: list[Obj | None] = list(found)
         ref = controller_of(info.pod)

@@ -212,8 +212,9 @@ class Matches:
     # -- counters ------------------------------------------------------------------------------------------------------
 
     def _counter(
-        self, key: bytes, make: Callable[[], Callable[[str, Mapping[str, str]], bool]], alive: bool
+        self, key: bytes, make: Callable[[], Callable[[str, Mapping[str, str]], bool]], alive: bool, only: str | None = None
     ) -> Counter:
+        """Return a counter, which is made if need be. It selects pods in ``only`` one namespace, if that is given."""
         found = self._counters.get(key)
         if found is None:
             if len(self._counters) >= LIMIT:
@@ -223,12 +224,16 @@ class Matches:
             found = self._counters[key] = Counter(self.places, make(), alive)
             results: dict[tuple[str, bytes], bool] = {}
             for label_key, alike in self._placed.items():
+                if only is not None and label_key[0] != only:
+                    continue
                 first = next(iter(alike.values()))[0]
                 results[label_key] = found.test(first.namespace, first.labels)
                 for info, node in alike.values() if results[label_key] else ():
                     if not (alive and info.terminating):
                         found.add(node, 1)
             for (space, encoded), counters in self._memo.items():
+                if only is not None and space != only:
+                    continue
                 hit = results.get((space, encoded))
                 if hit is None:
                     hit = found.test(space, msgspec.json.decode(encoded))
@@ -243,7 +248,7 @@ class Matches:
             tests = [compile_selector(one) for one in selectors]
             return lambda where, tags: where == space and all(test(tags) for test in tests)
 
-        return self._counter(encode(["live", space, selectors]), make, True)
+        return self._counter(encode(["live", space, selectors]), make, True, space)
 
     def matching_terms(self, keys: list[bytes]) -> Counter:
         """Return the counter of the pods that match all of these terms."""

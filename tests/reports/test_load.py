@@ -13,11 +13,10 @@ from rich.console import Console
 
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.inputs.settings.read import load_settings
-from kchaos.engine.lint.large_clusters import NO_REQUESTS
 from kchaos.engine.request import RunOutput
 from kchaos.engine.results.load import LoadCase, LoadResult, load_results, merge_load, reached
 from kchaos.engine.results.merge_shards import merge
-from kchaos.engine.results.result import Result
+from kchaos.engine.results.result import NO_REQUESTS, Result
 from kchaos.engine.results.timelines import LOST_LABEL
 from kchaos.engine.simulation.figures import measure
 from kchaos.engine.story.load.figures import measure_load

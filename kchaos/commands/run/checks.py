@@ -12,11 +12,18 @@ from kchaos.engine.simulation.scenario_checks import etcd_words, refuse_too_few_
 from kchaos.engine.simulation.system import RAFT, raft_members
 from kchaos.errors import InvalidScenario
 from kchaos.harness.budget import BudgetOption
-from kchaos.harness.replay_command import DEFAULTS
+from kchaos.harness.replay_command import DEFAULTS, FLAGS
 from kchaos.models.faults.catalog import catalog
 from kchaos.reports.formats import parse
 
-_FLAGS = {"repository": "--all", "as_json": "--json", "sets": "--set", "old": "--from", "old_values": "--from-values"}
+_FLAGS = {
+    **FLAGS,
+    "repository": "--all",
+    "as_json": "--json",
+    "old": "--from",
+    "old_values": "--from-values",
+    "only_namespaces": "--only-namespace",
+}
 """Options whose flag does not follow from their name."""
 _ONE_CHART = "it is for one chart"
 _OF_THE_UPGRADE = ("old", "old_values", "deployer", "prune", "wait")
@@ -60,12 +67,27 @@ _ONE_RUN = (
     "topology",
     "autoscale",
 )
+_NOT_REAL = (
+    "nodes",
+    "zones",
+    "node_size",
+    "topology",
+    "clusters",
+    "repository",
+    "watch",
+    "shard",
+    "fix",
+    "rules",
+    "old_values",
+)
+_OF_FILES = ("beside", "api_versions", "fetch", "app", "deployer", "wait")
 _NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository", "rules", *_OF_THE_UPGRADE)
 
 
 def check_options(options: RunOptions) -> None:
     """Raise InvalidScenario unless the options fit together."""
     parse(options.formats)
+    _check_real_cluster(options)
     _check_clusters_options(options)
     _check_store_options(options)
     _check_corpus_name(options.corpus)
@@ -126,6 +148,7 @@ def needs_one_run(options: RunOptions) -> bool:
     files = [Path(one) for one in (options.config, *options.beside) if one]
     return (
         any(_given(options, name) for name in _ONE_RUN)
+        or bool(options.real_cluster)
         or options.store == "etcd"
         or options.sweep != "faults"
         or not all(one.is_file() or one.is_dir() for one in files)
@@ -138,6 +161,34 @@ def _flag(name: str) -> str:
 
 def _given(options: RunOptions, name: str) -> bool:
     return getattr(options, name) not in (None, False, (), DEFAULTS.get(name))
+
+
+def _check_real_cluster(options: RunOptions) -> None:
+    """Reject what a real cluster settles itself, and without one the options about it."""
+    flag, upgrade = options.real_cluster, options.real_cluster.startswith("--from")
+    for name in ("kubeconfig", "kube_context") if not options.live else ():
+        if _given(options, name):
+            raise InvalidScenario(f"{_flag(name)} is for --live", hint="add --live, or leave it out")
+    for name in ("only_namespaces", "selector", "prometheus") if upgrade or not flag else ():
+        if _given(options, name):
+            raise InvalidScenario(f"{_flag(name)} is for --snapshot and --live", hint="leave it out")
+    if not flag:
+        return
+    if not upgrade and (options.paths or options.old is not None):
+        hint = "to rehearse files on it, write kchaos run PATH --from snapshot:FILE"
+        raise InvalidScenario(f"{flag} judges the cluster itself, and takes no files", hint=hint)
+    if not upgrade and _given(options, "namespace"):
+        raise InvalidScenario("-n is for the objects of files", hint=f"write --only-namespace {options.namespace}")
+    refused = [_flag(name) for name in (*_NOT_REAL, *(() if upgrade else _OF_FILES)) if _given(options, name)]
+    refused += ["--snapshot"] * (options.live and options.snapshot is not None)
+    refused += [
+        f"--{name} {value}"
+        for name, usual in (("store", "memory"), ("sweep", "faults"))
+        if (value := getattr(options, name)) != usual
+    ]
+    refused += ["--corpus"] * (options.corpus not in (None, "none")) + ["a second version"] * compares_versions(options)
+    if refused:
+        raise InvalidScenario(f"{refused[0]} can't be used with {flag}", hint="leave it out")
 
 
 def _check_corpus_name(corpus: str | None) -> None:

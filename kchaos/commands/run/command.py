@@ -19,6 +19,7 @@ from kchaos.commands.run.one import (
     save,
     search,
     show,
+    title_of,
     with_news,
 )
 from kchaos.commands.shared.application import reading_of
@@ -65,7 +66,7 @@ def _run(options: RunOptions) -> int:
             reading = reading._replace(texts=partial(found.texts, None))
     errors = Console(stderr=True)
     with pool_of(options, errors) as pool:
-        job, title = read_job(options, pool, reading), output_name(paths)
+        job, title = read_job(options, pool, reading), output_name(paths) if paths else title_of(options)
         if options.store == "etcd":
             from kchaos.commands.run.on_etcd import run_on_etcd
 

@@ -33,7 +33,7 @@ from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.local_pool import AUTO, LocalPool
 from kchaos.harness.pools.pool import Pool
-from kchaos.harness.system.output import FOLDER, output_name, terminal_safe
+from kchaos.harness.system.output import FOLDER, output_name, terminal_safe, write_atomically
 from kchaos.harness.system.signals import Terminated
 from kchaos.models.manifests.notes import FIXABLE, RULES
 from kchaos.properties.upgrades.declared import BY_ID as OF_THE_WAY
@@ -94,7 +94,12 @@ def named_after(paths: tuple[str, ...], app: str | None) -> tuple[str, ...]:
 
 def output_folder(options: RunOptions) -> Path:
     """Return the folder for reports and replays."""
-    return options.out or Path(FOLDER) / output_name(named_after(options.paths, options.app))
+    return options.out or Path(FOLDER) / title_of(options)
+
+
+def title_of(options: RunOptions) -> str:
+    """Return the name of a run."""
+    return output_name(named_after(options.paths or (options.snapshot or options.kube_context or "live",), options.app))
 
 
 def own_files(options: RunOptions) -> list[Path]:
@@ -115,6 +120,11 @@ def pool_of(options: RunOptions, errors: Console) -> AbstractContextManager[Pool
 def read_job(options: RunOptions, pool: Pool, reading: Reading | None = None, old: OldVersion | None = None) -> Job:
     """Read the application, its corpus, its baseline and, unless given, its old version. Raises InvalidScenario."""
     refuse_case(options.paths)
+    if options.real_cluster:
+        from kchaos.commands.snapshot.real_cluster import request_of
+
+        asked = request_of(options)
+        return _job(options, pool, asked, asked.upgrade.old, corpus=None)  # tomorrow its nodes have other names
     if old is None and (options.old is not None or options.old_values):
         from kchaos.commands.run.old_side import old_side
 
@@ -123,6 +133,10 @@ def read_job(options: RunOptions, pool: Pool, reading: Reading | None = None, ol
             old = side.read(reading.helm, own_files(options)) if side is not None else None
     asked = application(options, reading)
     corpus = corpus_folder(options.corpus, named_after(options.paths, options.app))
+    return _job(options, pool, asked, old, corpus)
+
+
+def _job(options: RunOptions, pool: Pool, asked: RunRequest, old: OldVersion | None, corpus: Path | None) -> Job:
     kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
     question = asked._replace(
         faults=options.faults,
@@ -262,6 +276,8 @@ def save(job: Job, searched: Searched) -> Saved:
     answer = searched.answer
     result, folder, unwritten = write_result(answer.scenarios, answer.replays, searched.result, job.formats, job.out)
     problems = [*job.problems, *unwritten]
+    if job.options.prometheus is not None:
+        problems += _write_metrics(result, job.options.prometheus)
     if job.corpus is not None:
         problems += add_to_corpus(answer.corpus, job.corpus)
     if not (job.question.part and job.question.part.name):  # else they may fit another application
@@ -269,6 +285,16 @@ def save(job: Job, searched: Searched) -> Saved:
     if job.news is not None:
         job.news.conclude(result, folder, job.formats, searched.stopped.early)
     return Saved(result, folder, str(job.corpus or "") if answer.corpus else "", problems)
+
+
+def _write_metrics(result: Result, file: Path) -> list[str]:
+    from kchaos.reports.prometheus import prometheus
+
+    try:
+        write_atomically(file, lambda part: part.write_text(prometheus(result), encoding="utf-8"))
+    except OSError as error:
+        return [f"can't write {file}: {error.strerror}"]
+    return []
 
 
 def not_replayed(result: Result) -> list[str]:
@@ -283,7 +309,11 @@ def show(job: Job, saved: Saved, errors: Console) -> None:
     print_result(result, where, options.as_json, options.quiet, saved.kept_in, options.verbose)
     if folder is not None and not options.as_json and not options.quiet:
         question = job.question
-        print_next_step(result, folder, can_fix=question.shard.whole and not (question.triggers or question.fail_fast))
+        print_next_step(
+            result,
+            folder,
+            can_fix=question.shard.whole and not (question.triggers or question.fail_fast or question.cluster),
+        )
     for problem in saved.problems:
         warn(errors, problem)
 

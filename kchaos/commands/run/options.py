@@ -8,6 +8,7 @@ import click
 
 from kchaos.commands.shared.application_options import application_options
 from kchaos.commands.shared.options import PATH, dashboard_option, fail_on_option, store_options
+from kchaos.commands.snapshot.options import CLUSTER
 from kchaos.reports.formats import FORMATS
 
 formats_option = click.option(
@@ -22,6 +23,7 @@ formats_option = click.option(
 
 HEADINGS = {
     "Everyday options": "--faults --budget --fix --watch --all --config --quiet --verbose --help",
+    "Your real cluster": "--live --snapshot --kubeconfig --kube-context --only-namespace --selector --prometheus",
     "The upgrade": "--from --from-values --deployer --prune --wait --fail-on-known",
     "Charts and other inputs": "--values --set --release-name --api-versions --fetch --app --namespace --context",
     "The cluster": "--kubernetes --feature-gates --nodes --zones --node-size --autoscale --node-delay --topology "
@@ -46,8 +48,18 @@ class _GroupedHelp(click.Command):
 
 
 @click.command(cls=_GroupedHelp)
-@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
+@click.argument("paths", nargs=-1, metavar="PATH...")
 @application_options
+@click.option("--snapshot", metavar="FILE", help="Instead of PATH: a real cluster, from `kchaos snapshot` or kubectl.")
+@click.option(
+    "--live", is_flag=True, help="Instead of PATH: take a snapshot of a real cluster first. Only GET is sent."
+)
+@CLUSTER
+@click.option(
+    "--only-namespace", "only_namespaces", multiple=True, metavar="NAME", help="Judge only this one. Repeatable."
+)
+@click.option("-l", "--selector", metavar="LABELS", help="Judge only the workloads with these labels.")
+@click.option("--prometheus", type=PATH, metavar="FILE", help="Also write the answers as Prometheus text.")
 @click.option(
     "--clusters",
     metavar="FILE|N",
@@ -82,7 +94,7 @@ class _GroupedHelp(click.Command):
 @click.option(
     "--from",
     "old",
-    metavar="PATH|git:REV",
+    metavar="PATH|git:REV|snapshot:FILE",
     help="Install this old version first, and rehearse the upgrade. git:origin/main... is the merge base.",
 )
 @click.option(
@@ -153,6 +165,11 @@ def run(**options: Any) -> int:
     Exit codes: 0 pass, 1 an error was found, 2 nothing to run or wrong usage, 3 unknown, 4 kchaos could not run.
     """
     from kchaos.harness.pools.workers import here_to_stay
+
+    if not (options["paths"] or options["live"] or options["snapshot"] is not None):
+        raise click.UsageError(
+            "Missing argument 'PATH...': give manifests, or a real cluster with --live or --snapshot."
+        )
 
     with here_to_stay():
         from kchaos.commands.run.command import run as do

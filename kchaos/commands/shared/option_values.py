@@ -85,8 +85,25 @@ class RunOptions(_WithEtcd):
     as_json: bool
     quiet: bool
     verbose: bool
+    snapshot: str | None = None
+    live: bool = False
+    kubeconfig: Path | None = None
+    kube_context: str | None = None
+    only_namespaces: tuple[str, ...] = ()
+    selector: str | None = None
+    prometheus: Path | None = None
     compared: tuple[str, Result] | None = None
     """With two versions in --kubernetes: the file and the result of the run on the first."""
+
+    @property
+    def real_cluster(self) -> str:
+        """Return the option that names a real cluster; empty if none does."""
+        given = {
+            "--live": self.live,
+            "--snapshot": self.snapshot is not None,
+            "--from snapshot:": str(self.old).startswith("snapshot:"),
+        }
+        return next((flag for flag, there in given.items() if there), "")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -124,6 +141,7 @@ class ServeOptions(_WithEtcd):
     no_webhook_calls: bool
     api_only: bool
     as_json: bool
+    snapshot: str | None = None
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -63,6 +63,11 @@ def up(options: ServeOptions) -> NoReturn:
     has_inputs = bool(options.paths or options.config or Path(SETTINGS).is_file())
     if options.api_only or options.replay or options.clusters is not None:
         application = None
+    elif options.snapshot is not None:
+        from kchaos.commands.up.inputs import read_copy
+
+        application = read_copy(options)
+        version, gates = "", {}
     elif has_inputs or options.given().keys() - {"nodes", *OF_VERSION}:
         from kchaos.commands.up.inputs import read_application
 
@@ -132,6 +137,20 @@ def _check(options: ServeOptions) -> None:
     if options.replay and (extra := [*of_application, *on_etcd, *["--state"] * bool(options.state)]):
         text = f"--replay runs on the objects and nodes of its scenario, in memory, so {extra[0]} does not fit"
         raise InvalidScenario(text, hint="leave one out")
+    if options.snapshot is not None:
+        named = (
+            f"--{name.replace('_', '-')}"
+            for name in ("state", "replay", "clusters", "api_only")
+            if getattr(options, name)
+        )
+        layout = (
+            flag
+            for name, flag in options.given().items()
+            if name not in (*OF_VERSION, "config", "autoscale", "node_delay")
+        )
+        for flag in (*options.paths, *on_etcd, *named, *layout):
+            text = f"--snapshot serves the objects and nodes of a real cluster, so {flag} does not fit"
+            raise InvalidScenario(text, hint="leave one out; kubectl can apply files afterwards")
     if options.replay and options.version:
         raise InvalidScenario(
             "--replay runs on the version of its scenario, so --kubernetes does not fit", hint="leave one out"
@@ -197,6 +216,7 @@ def _print(options: ServeOptions, ready: Ready) -> None:
     facts = [
         f"{len(ready.nodes)} node{'s' * (len(ready.nodes) != 1)}" if ready.nodes else "API server alone",
         *([f"{ready.applied} object{'s' * (ready.applied != 1)} applied"] if ready.applied else []),
+        *([f"a copy of {options.snapshot}"] if options.snapshot else []),
         *(["on etcd"] if options.store == "etcd" else []),
         *([f"{options.speed:g} times as fast as real time"] if options.speed != 1 else []),
         *([f"restored from {options.state}"] if ready.restored else []),
@@ -205,7 +225,11 @@ def _print(options: ServeOptions, ready: Ready) -> None:
     if ready.moment:
         commands = ["kubectl get nodes,pods -A -o wide", "kchaos inject --list", "kchaos inject --undo all"]
     elif ready.nodes:
-        start = [] if ready.applied or ready.restored else ["kubectl create deployment web --image nginx --replicas 3"]
+        start = (
+            []
+            if ready.applied or ready.restored or options.snapshot
+            else ["kubectl create deployment web --image nginx --replicas 3"]
+        )
         commands = [*start, "kubectl get pods -A -o wide", f"kchaos inject node-power-loss {ready.nodes[:2][-1]}"]
     lines = [
         f"Ready at {ready.url}: {', '.join(facts)}.",

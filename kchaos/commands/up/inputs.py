@@ -49,6 +49,15 @@ def read_application(options: ServeOptions, warn: Callable[[str], None]) -> tupl
     return read, question.settings.kubernetes and question.kubernetes, question.settings.feature_gates
 
 
+def read_copy(options: ServeOptions) -> Application:
+    """Read --snapshot. Raises InvalidScenario."""
+    from kchaos.commands.snapshot.real_cluster import in_cluster, read_snapshot
+    from kchaos.engine.preparation import prepare
+
+    prepared = prepare(in_cluster(options, *read_snapshot(str(options.snapshot))))
+    return Application.of(prepared.system)._replace(image=prepared.booted.image)
+
+
 def question_of(options: ServeOptions) -> RunRequest:
     """Read the files and settings. Raises InvalidScenario."""
     fixed = options.topology is None and options.autoscale is None

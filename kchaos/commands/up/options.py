@@ -23,6 +23,7 @@ from kchaos.commands.shared.options import PATH, store_options, together
 @click.option("--speed", type=float, default=1.0, metavar="1..60", help="Shorten all waits by this. Default: 1.")
 @click.option("--state", type=PATH, metavar="DIR", help="Keep the cluster in this folder, and go on from there.")
 @click.option("--replay", type=PATH, metavar="FILE", help="Start in the moment of a saved scenario or case.")
+@click.option("--snapshot", metavar="FILE", help="Serve a copy of a real cluster, from `kchaos snapshot` or kubectl.")
 @store_options("etcd: three API servers on a real etcd.")
 @click.option("--port", type=click.IntRange(0, 65535), help="Default: a free one, or the one that --state has kept.")
 @click.option("--address", default="127.0.0.1", show_default=True, metavar="IP", help="Where to listen.")

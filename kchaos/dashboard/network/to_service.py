@@ -224,8 +224,8 @@ class _Tracer:
             ", and keeps a client there (sessionAffinity)" * bool(port.affinity_s),
             ".",
             " None is ready, so those that are terminating are used." * (not any(one.ready for one in endpoints)),
-            " So large a cluster runs no kube-proxy: these are the rules that it would write."
-            * (not self._cluster.proxies),
+            " In so large a cluster this node runs no kube-proxy: these are the rules that it would write."
+            * (self._node not in self._cluster.proxies),
         )
         return ("On ", Ref("nodes", self._node), f", {to} leads to {chain}, which picks {among}{''.join(notes)}")
 

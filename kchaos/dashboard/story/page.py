@@ -15,7 +15,6 @@ from kchaos.dashboard.story.requests import MAX_ENDPOINTS, MAX_SERVICES, failure
 from kchaos.dashboard.story.waits import Wait, waits
 from kchaos.dashboard.story.wording import BREAK, Words, may_see, plain, sentence
 from kchaos.dashboard.viewer import Viewer
-from kchaos.models.cluster.machines import MAX_WITH_PROXIES
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.up.cluster.supervisor import LONGEST_STEP_S
 
@@ -144,8 +143,6 @@ def _waiting(viewer: Viewer, found: Iterable[Wait]) -> list[Row]:
 
 def _limit(viewer: Viewer, cluster: Cluster, narrator: Narrator) -> str:
     """Say which Services get no requests, so that nobody takes silence for success."""
-    if not cluster.proxies:
-        return f"A cluster of more than {MAX_WITH_PROXIES} nodes gets no simulated requests, so none is told to fail."
     services = cluster.traffic.services
     large = (key for key, count in narrator.endpoints.items() if count > MAX_ENDPOINTS and key not in services)
     if len(services) >= MAX_SERVICES or any(viewer.sees("services", key) for key in large):

@@ -97,8 +97,6 @@ class Requests:
     def follow(self, endpoints: Mapping[str, int]) -> None:
         """Send requests to the Services that get none yet. Call it before a disturbance has effects."""
         cluster, traffic = self._cluster, self._cluster.traffic
-        if not cluster.proxies:
-            return
         known = len(traffic.services)
         for key, service in cluster.control.store.table("services").items():
             if key in traffic.services or len(traffic.services) >= MAX_SERVICES:

@@ -19,6 +19,7 @@ from kchaos.engine.campaign.coverage import transitions
 from kchaos.engine.campaign.trigger_sweep import EventPattern, event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.figures import Figures, measure
+from kchaos.engine.simulation.parts import Parts, is_large
 from kchaos.engine.simulation.session import ClusterCheck, FinishedRun, run
 from kchaos.engine.simulation.system import build
 from kchaos.properties.model_checks import downgrade_model_bugs
@@ -132,6 +133,10 @@ class Variants:
         self._systems = {system.topology.masters: system}
         self._booted = {Variant(seed, system.topology.masters): booted} if booted is not None else {}
         self.best = BestRuns()
+        self._large = is_large(system)
+        self._parts: dict[Variant, Parts] = {}
+        self._part: tuple[object, System, Boot | None] = (None, system, None)
+        """The last one that was asked for."""
 
     def __reduce__(self) -> tuple[type[Variants], tuple[System, None, int]]:
         """Leave the images behind: a worker boots what it needs."""
@@ -146,7 +151,27 @@ class Variants:
         return found
 
     def of(self, case: Case) -> tuple[System, Boot]:
-        """Return the booted system for a case."""
+        """Return the booted system for a case. Of a large real cluster, that is the part which its steps touch."""
+        if not self._large:
+            return self._whole_of(case)
+        system = self._system_of(case)
+        if self._part[2] is None:
+            whole, booted = self._whole_of(case)
+            self._part = (self._part[0], system, booted if system is whole else boot(system, case.scenario.seed))
+        assert self._part[2] is not None
+        return system, self._part[2]
+
+    def _system_of(self, case: Case) -> System:
+        if not self._large:
+            return self.system(case.masters)
+        key = Variant(case.scenario.seed, case.masters)
+        if key not in self._parts:
+            self._parts[key] = Parts(*self._whole_of(case))
+        if self._part[0] != (key, case.scenario.steps):
+            self._part = ((key, case.scenario.steps), self._parts[key].of(case.scenario.steps), None)
+        return self._part[1]
+
+    def _whole_of(self, case: Case) -> tuple[System, Boot]:
         system = self.system(case.masters)
         key = Variant(case.scenario.seed, case.masters)
         if key not in self._booted:
@@ -159,7 +184,7 @@ class Variants:
 
     def whole(self, case: Case) -> Scenario:
         """Return a case's scenario with topology and inputs: it can be saved and replayed anywhere."""
-        system = self.system(case.masters)
+        system = self._system_of(case)
         return msgspec.structs.replace(
             case.scenario, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
         )

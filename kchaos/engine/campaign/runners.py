@@ -8,11 +8,13 @@ from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants
 from kchaos.engine.campaign.shared_runs import Job, examples
 from kchaos.engine.campaign.sharing import jobs
 from kchaos.harness.pools.pool import Pending, Pool
+from kchaos.models.faults.node_upgrade import NODE_UPGRADE
 
 
-def _random_steps(job: Job) -> int:
-    """Guess how long a random scenario takes. One that is long and starts last keeps all other workers waiting."""
-    return sum(len(case.scenario.steps) for _, case in job.work if case.sort is CaseKind.DRAWN)
+def _length(job: Job) -> int:
+    """Guess how long a job takes. One that is long and starts last keeps all other workers waiting."""
+    steps = ((step, case.sort) for _, case in job.work for step in case.scenario.steps)
+    return sum(step.do == NODE_UPGRADE or sort is CaseKind.DRAWN for step, sort in steps)
 
 
 class Runner:
@@ -29,7 +31,7 @@ class Runner:
         """Submit cases. ``first`` is the number that the first of them will probably have."""
         work = [one for one in enumerate(cases, first) if id(one[1]) not in self._begun]
         planned = jobs(self._variants, work) if self._shared else [Job((one,)) for one in work]
-        for job in sorted(planned, key=_random_steps, reverse=True):
+        for job in sorted(planned, key=_length, reverse=True):
             pending = self._pool.submit(examples, self._variants, job)
             self._begun.update((id(case), (case, pending, place)) for place, (_, case) in enumerate(job.work))
 

@@ -29,6 +29,9 @@ from kchaos.scenario import At, Step
 
 SECOND_S = 20.0
 """Delay of the second fault of a pair: the first has had an effect by then, but has not been handled yet."""
+OF_NODES = ("node-power-loss", "drain", "zone-power-loss", NODE_UPGRADE)
+MOST_WORKLOADS = 50
+"""In a real cluster with more workloads under test, only the faults ``OF_NODES`` are tried unless others are named."""
 ETCD_S = 60.0
 """How long a fault of etcd lasts: longer than a leader's Lease and a node's grace period. Without a quorum nothing
 ever comes to rest, so it cannot last until then."""
@@ -107,7 +110,8 @@ def sweep(system: System, booted: Boot, faults: Sequence[str] | None = None, see
         for target in targets_of(name, system, booted, kinds, asked=not set(usual) <= set(names))
     ]
     level1: list[tuple[Step, ...]] = [(), *((step,) for step in singles)]
-    return Sweep((*level1, *job_scenarios(system, booted, names)), Pairs(level1, seed))
+    jobs = job_scenarios(system, booted, names) if names != list(OF_NODES) else ()
+    return Sweep((*level1, *jobs), Pairs(level1, seed))
 
 
 MASTERS = (f"leader({MANAGER})", f"leader({SCHEDULER})", "server-of(user)", "minority()")

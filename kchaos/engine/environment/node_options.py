@@ -56,11 +56,7 @@ def choose_nodes(options: NodeOptions) -> Callable[[Sequence[Obj]], ClusterNodes
     """Check the options, and return a function from the objects to their nodes. Raises InvalidScenario."""
     size, limits = _size(options), _limits(options)
     if options.topology is not None:
-        found = nodes_from_file(options.topology, autoscaled=limits is not None)
-        if limits is not None:
-            workers = [node for node in found.topology.nodes if not has_master_taint(node.taints)]
-            _check_start(options, limits, len(workers))
-            found = _autoscaled(found, limits, workers, workers)
+        found = with_autoscaler(nodes_from_file(options.topology, autoscaled=limits is not None), options)
         return lambda objects: found
     if limits is None:
         return lambda objects: nodes_from_counts(options.nodes, options.zones, objects, size)
@@ -70,6 +66,15 @@ def choose_nodes(options: NodeOptions) -> Callable[[Sequence[Obj]], ClusterNodes
         hint = f"write {options.written('autoscale', f'{limits.minimum}..{zones}')}"
         raise options.invalid("autoscale", f"too few nodes for {zones} zones", hint)
     return lambda objects: _from_counts(count, zones, size or SIZES[0], limits, objects)
+
+
+def with_autoscaler(found: ClusterNodes, options: NodeOptions) -> ClusterNodes:
+    """Return given nodes with the autoscaler of the options, if there is one. Raises InvalidScenario."""
+    if (limits := _limits(options)) is None:
+        return found
+    workers = [node for node in found.topology.nodes if not has_master_taint(node.taints)]
+    _check_start(options, limits, len(workers))
+    return _autoscaled(found, limits, workers, workers)
 
 
 def _from_counts(

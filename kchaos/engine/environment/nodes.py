@@ -273,12 +273,12 @@ def nodes_from_file(path: Path, autoscaled: bool = False) -> ClusterNodes:
             raise InvalidScenario(
                 f"pods of a node must be a whole number, not {pods}", location=at, hint='write pods: "110"'
             )
-        specs.append(_node(node, autoscaled))
+        specs.append(node_spec(node, autoscaled))
         _check_node(specs[-1], partial(_field_at, where, manifest))
     topology = Topology(nodes=tuple(specs), masters=3 if len(masters) >= 3 else 1)
     also = f", {len(masters)} of them for the control plane" if masters and workers else ""
     versions = [minor_version(str(get(node, "status", "nodeInfo", "kubeletVersion"))) for node in nodes]
-    words = f"{len(nodes)} nodes {_in_zones(topology)}{also}, from {where}"
+    words = f"{len(nodes)} nodes {in_zones(topology)}{also}, from {where}"
     return ClusterNodes(topology, others, words, version=max(versions, key=lambda one: (len(one), one)))
 
 
@@ -336,10 +336,11 @@ def native_topology(document: Document, where: str) -> ClusterNodes:
             )
         _check_nodes(document, found.nodes, where)
         topology = Topology(nodes=found.nodes, masters=found.masters)
-    return ClusterNodes(topology, (), f"{len(topology.nodes)} nodes {_in_zones(topology)}, from {where}")
+    return ClusterNodes(topology, (), f"{len(topology.nodes)} nodes {in_zones(topology)}, from {where}")
 
 
-def _in_zones(topology: Topology) -> str:
+def in_zones(topology: Topology) -> str:
+    """Describe the zones of some nodes."""
     without = sum(1 for node in topology.nodes if not node.zone)
     if without == len(topology.nodes):
         return "without zones (no node has the label topology.kubernetes.io/zone)"
@@ -419,7 +420,8 @@ def has_master_taint(taints: Sequence[Obj]) -> bool:
     return any(t.get("key") in CONTROL_PLANE_ROLES and t.get("effect") == "NoSchedule" for t in taints)
 
 
-def _node(node: Obj, autoscaled: bool) -> NodeSpec:
+def node_spec(node: Obj, autoscaled: bool) -> NodeSpec:
+    """Return what the model knows of a real Node."""
     notes = {key: value for key, value in annotations_of(node).items() if autoscaled and key in KEEP_NODE}
     labels: dict[str, str] = get(node, "metadata", "labels", default={})
     capacity: dict[str, Any] = get(node, "status", "allocatable", default={}) or get(

@@ -12,7 +12,9 @@ from kchaos.engine.findings.grouping import FindingWithExample
 from kchaos.properties.load import FAILURE, GROWTH, OPERATION, PEAK
 from kchaos.properties.load_causes import Cause
 
+DRIFT = ("KC352", "KC353")
 CLEAREST = (
+    *DRIFT,
     *("KC250", "KC251", "KC253", "KC337", "KC255", "KC252"),
     *("KC327", "KC338", "KC339", "KC330", "KC241"),
     "KC208",
@@ -44,6 +46,8 @@ def by_cause(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:
     for group in groups.values():
         (first, example), *others = sorted(group, key=lambda one: _clarity(one.finding))
         apart = [one for one in others if one.finding.accepted and not first.accepted]
+        if first.id in DRIFT:  # what follows from it tells the story
+            example = next((one.example for one in others if one.example), None)
         below = tuple(one.finding for one in others if one not in apart)
         out += [FindingWithExample(replace(first, consequences=below), example), *apart]
     return out

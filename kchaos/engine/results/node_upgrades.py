@@ -31,6 +31,11 @@ class NodeUpgradeResult(msgspec.Struct, frozen=True, kw_only=True):
     """In a folder of several applications: the one that ran on these nodes."""
 
 
+def serves(workload: str) -> bool:
+    """Return false for a Job, which ends, and a DaemonSet, which is missed only with its node."""
+    return not workload.startswith(("DaemonSet/", "Job/"))
+
+
 def in_order(one: NodeUpgradeResult) -> int:
     """Return the place of a result among those of one application."""
     return list(PROVIDERS).index(one.provider)
@@ -38,16 +43,16 @@ def in_order(one: NodeUpgradeResult) -> int:
 
 def node_upgrades(examples: Iterable[Example]) -> tuple[NodeUpgradeResult, ...]:
     """Return the upgrades of level 1."""
-    found = []
-    for one in examples:
-        if one.case.sort is CaseKind.LEVEL1 and [step.do for step in one.steps] == [NODE_UPGRADE]:
-            evidence = dict(one.report[0]["evidence"])
-            blocked = tuple(evidence.pop("blocked").splitlines())
-            down = dict(sorted(((name, s) for name, s in one.figures.outage_s.items() if s), key=lambda pair: -pair[1]))
-            evidence["never_back"] = tuple(
-                dict.fromkeys(each.object for rule, each in one.violations if rule == "KC069")
-            )
-            found.append(
-                NodeUpgradeResult(provider=one.steps[0].args["target"], blocked=blocked, down_s=down, **evidence)
-            )
-    return tuple(found)
+    singles = (one for one in examples if one.case.sort is CaseKind.LEVEL1 and len(one.steps) == 1)
+    return tuple(upgrade_result(one) for one in singles if one.steps[0].do == NODE_UPGRADE)
+
+
+def upgrade_result(one: Example) -> NodeUpgradeResult:
+    """Return how the upgrade went that is the last step of an example."""
+    evidence = dict(one.report[-1]["evidence"])
+    blocked = tuple(evidence.pop("blocked").splitlines())
+    down = dict(
+        sorted(((name, s) for name, s in one.figures.outage_s.items() if s and serves(name)), key=lambda pair: -pair[1])
+    )
+    evidence["never_back"] = tuple(dict.fromkeys(each.object for rule, each in one.violations if rule == "KC069"))
+    return NodeUpgradeResult(provider=one.steps[-1].args["target"], blocked=blocked, down_s=down, **evidence)

@@ -21,6 +21,7 @@ from kchaos.engine.results.load import LoadResult
 from kchaos.engine.results.matrix import Matrix
 from kchaos.engine.results.node_upgrades import NodeUpgradeResult
 from kchaos.engine.results.recovery import Recovery
+from kchaos.engine.results.snapshots import SnapshotResult
 from kchaos.engine.results.store import StoreResult
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.engine.results.upgrade import UpgradeResult
@@ -29,6 +30,8 @@ from kchaos.engine.story.timeline import Timeline
 from kchaos.etcd_campaigns.simulated.raft_view import RaftView
 
 SCHEMA_VERSION = 1
+NO_REQUESTS = "requests to Services ("
+"""Begins an entry of ``not_modelled`` in stored results of more than 50 nodes, whose Services got no requests."""
 
 
 class Counts(msgspec.Struct, frozen=True, kw_only=True):
@@ -403,6 +406,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """With ``--from``: what changes, and what that costs."""
     node_upgrades: tuple[NodeUpgradeResult, ...] = ()
     """With ``--faults node-upgrade``: how it went, for each provider."""
+    snapshot: SnapshotResult | None = None
+    """With ``--snapshot`` or ``--live``: what each node and each zone takes with it."""
     comparison: Comparison | None = None
     """With ``kchaos report --before``: differences from the earlier result."""
     change: ChangeResult | None = None

@@ -43,6 +43,7 @@ def unknown_reasons(
         )
     if (
         not booted.workloads
+        and booted.room is None
         and not unknown
         and not any(figures.pod_hours for one in done.examples for figures in one.figures.load.values())
         and (why := why_nothing_runs(loaded, notes, jobs_hit_by_faults(done.examples)))

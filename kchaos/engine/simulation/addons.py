@@ -16,6 +16,7 @@ from kchaos.models.needs.plan import NEEDS
 from kchaos.models.nodescaling.start import start_nodescaling
 from kchaos.models.podscaling.start import start_podscaling
 from kchaos.models.recipes.operator import Operators
+from kchaos.models.snapshot.standing import STANDING
 
 OPERATORS = "operators"
 """Set in the inputs and settings of a system in which a recipe's operator acts."""
@@ -37,6 +38,10 @@ def start_needs(cluster: Cluster, settings: Mapping[str, Any]) -> None:
     """Let pods wait for what they need, and for their operators. Call it before any container starts."""
     if settings.get(OPERATORS):
         cluster.addons.append(Operators(cluster))
+    if STANDING in settings:
+        from kchaos.models.snapshot.restore import keep_broken  # only a real cluster needs it
+
+        keep_broken(cluster, settings[STANDING])
     if NEEDS in settings:
         cluster.addons.append(Waits(cluster, settings[NEEDS]))
 

@@ -13,6 +13,7 @@ from kchaos.engine.simulation.start_snapshots import StartSnapshots
 from kchaos.harness.pools.workers import collected_after
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.errors import ApiError
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import ended, labels, namespace, ready, terminating
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.resources import by_kind
@@ -30,6 +31,9 @@ from kchaos.models.manifests.hooks import install_order
 from kchaos.models.node.static_pods import is_static, mirror
 from kchaos.models.node.topology import Topology
 from kchaos.models.security.webhooks import WebhookTable, webhook_address
+from kchaos.models.snapshot.room import Room
+from kchaos.models.snapshot.standing import STANDING, Standing
+from kchaos.properties.snapshots import UNJUDGED
 
 QUIET_S = 30.0
 """A cluster has settled after this long with only routine activity (a silent node is noticed within 25 s)."""
@@ -103,6 +107,8 @@ class Boot(NamedTuple):
     """What runs from this image share; without it, each starts its components itself."""
     refused_pods: Mapping[str, str] = {}
     """Job -> why the API server last refused one of its pods."""
+    room: Room | None = None
+    """For a real cluster."""
 
 
 def install_stages(objects: Sequence[Obj]) -> tuple[list[Obj], list[Obj], list[Obj]]:
@@ -142,7 +148,12 @@ def boot(system: System, seed: int = 0) -> Boot:
 
 def _boot(system: System, seed: int) -> Boot:
     cluster = Cluster(
-        system.topology, seed=seed, constants=system.constants, assumptions=system.assumptions, webhooks=system.webhooks
+        system.topology,
+        seed=seed,
+        constants=system.constants,
+        assumptions=system.assumptions,
+        image=real_state(system, seed),
+        webhooks=system.webhooks,
     )
     try:
         return deploy(cluster, system)._replace(beginnings=StartSnapshots())
@@ -150,13 +161,29 @@ def _boot(system: System, seed: int) -> Boot:
         cluster.close()
 
 
+def real_state(system: System, seed: int) -> Image | None:
+    """Return the image that a real cluster starts from; None for files."""
+    if STANDING not in system.settings:
+        return None
+    from kchaos.models.snapshot.restore import Restored, empty_store  # most runs need not load it
+
+    at_s, store = empty_store(system.topology.masters, seed, system.constants)
+    restored = Restored(store, [*system.context, *system.objects], system.topology, system.settings[STANDING])
+    return restored.image(at_s, system.topology, system.assumptions, system.constants)
+
+
 def deploy(cluster: Cluster, system: System) -> Boot:
     """Apply the objects to a new, running cluster and let it settle."""
-    cluster.run_for(5.0)
+    standing: Standing | None = system.settings.get(STANDING)
+    objects, around = system.objects, system.context
+    if standing is None:
+        cluster.run_for(5.0)
+    else:
+        objects, around = ([one for one in some if object_id(one) in standing.fresh] for some in (objects, around))
     start_policies(cluster, system.inputs)
     start_needs(cluster, system.settings)
-    first, configurations, later = install_stages(install_order(system.objects))
-    existing, their_webhooks, their_rest = install_stages(bindings_last(system.context, system.inputs))
+    first, configurations, later = install_stages(install_order(objects))
+    existing, their_webhooks, their_rest = install_stages(bindings_last(around, system.inputs))
     refused: list[Refusal] = []
     reserved = stated_values([*system.context, *system.objects])
     if their_webhooks:  # what exists already is running when the application arrives
@@ -183,9 +210,10 @@ def deploy(cluster: Cluster, system: System) -> Boot:
     workloads: dict[str, Workload] = {}
     placed: dict[str, None] = {}
     controllers = controller_workloads(system.inputs)  # even from --context: the site depends on them
+    unjudged = system.settings.get(UNJUDGED, ())
     for _, pod in sorted(store.table("pods").items()):
         owner = workload_id(pod, store.get)
-        if (owner.rpartition("/")[0] not in under_test and owner not in controllers) or ended(pod):
+        if (owner.rpartition("/")[0] not in under_test and owner not in controllers) or ended(pod) or owner in unjudged:
             continue
         before = workloads.get(owner, Workload(0, False))
         workloads[owner] = Workload(before.replicas + 1, before.probed or has_probe(pod))
@@ -197,6 +225,12 @@ def deploy(cluster: Cluster, system: System) -> Boot:
     booted = Boot(
         cluster.image(), tuple(refused), at_rest, counts, services, backing, workloads, placed, pods_behind, calls
     )
+    if standing is not None:
+        hit = placed if standing.narrowed else cluster.node_names()
+        placed = {node: None for node in hit if node not in standing.dead}
+        booted = booted._replace(
+            placed=placed, room=Room(Store.from_image(booted.image.store), system.constants.features)
+        )
     return booted._replace(refused_pods={f"Job/{one['namespace']}/{one['name']}": one["message"] for one in of_jobs})
 
 

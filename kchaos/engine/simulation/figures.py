@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from itertools import pairwise
 from typing import NamedTuple
 
 from kchaos.engine.story.load.figures import LoadFigures, measure_load
-from kchaos.history.record import Mark, Run
+from kchaos.history.record import Mark, Run, Write
+from kchaos.models.api.pods import terminating
 
 DEFAULT_RATE = 10.0
 
@@ -22,6 +23,13 @@ class RecoveryTime(NamedTuple):
     when: str
 
 
+class Drained(NamedTuple):
+    """How long a drain took; None if it never ended. ``blocked`` then has the pods, their workloads and the reasons."""
+
+    s: float | None
+    blocked: tuple[tuple[str, str, str], ...] = ()
+
+
 class Figures(NamedTuple):
     """Outage and longest recovery time (``back``) by workload, and ``lost`` requests by Service (namespace/name)."""
 
@@ -30,6 +38,10 @@ class Figures(NamedTuple):
     back: dict[str, RecoveryTime]
     load: dict[str, LoadFigures]
     """By workload under load. For these, use ``failed``: ``lost`` knows neither overload nor changing rates."""
+    drains: Mapping[str, Drained] = {}
+    """By node."""
+    until_healed: Collection[str] = ()
+    """The workloads that were down when the faults were healed."""
 
 
 def measure(run: Run, rates: Mapping[str, float], charts: bool = False) -> Figures:
@@ -68,7 +80,28 @@ def measure(run: Run, rates: Mapping[str, float], charts: bool = False) -> Figur
         {k: round(v, 1) for k, v in lost.items() if v >= 0.05},
         dict(members.back),
         measure_load(run, charts) if members.wanted else {},
+        _drains(run),
+        members.until_healed,
     )
+
+
+def _drains(run: Run) -> dict[str, Drained]:
+    began: dict[str, float] = {}
+    refused: dict[str, dict[str, tuple[str, str, str]]] = {}
+    found: dict[str, Drained] = {}
+    for mark in (one for one in run.marks("operation") if one.data["what"] == "drain"):
+        node, state = mark.data["target"], mark.data["state"]
+        if state == "begun":
+            began[node], refused[node] = mark.t, {}
+        elif state == "blocked":
+            refused[node][mark.data["pod"]] = (mark.data["pod"], mark.data["owner"], mark.data["why"])
+        elif state == "done":
+            found[node] = Drained(round(mark.t - began[node], 1))
+        elif state == "given up":
+            writes = (one for one in run.entries if isinstance(one, Write) and began[node] <= one.t < mark.t)
+            gone = {one.key for one in writes if one.resource == "pods" and terminating(one.obj)}
+            found[node] = Drained(None, tuple(one for pod, one in refused[node].items() if pod not in gone))
+    return found
 
 
 class _ServingPods:
@@ -85,12 +118,15 @@ class _ServingPods:
         self._degraded_since: dict[str, float] = {}
         self.outage: dict[str, float] = {}
         self.back: dict[str, RecoveryTime] = {}
+        self.until_healed: tuple[str, ...] = ()
 
     def phase(self, name: str) -> None:
         """Begin a phase."""
         self._phase = name
         if name == "chaos":
             self._full = dict(self._serving)
+        elif name == "heal":
+            self.until_healed = tuple(self._down_since)
 
     def want(self, t: float, workload: str, wanted: int) -> None:
         """Record the replicas of a workload under load. Pods that are no longer wanted are not missing."""

@@ -31,6 +31,7 @@ from kchaos.models.faults.symbolic_targets import OWNERS, Scope, check
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.needs.plan import NEEDS, NO_NEEDS
 from kchaos.models.node.topology import NodeSpec
+from kchaos.models.snapshot.standing import STANDING
 from kchaos.nemesis.fault import Kind
 from kchaos.scenario import CLUSTERS, Nth, Scenario, Step, load, wrong
 from kchaos.sim.noise import Noise
@@ -162,6 +163,9 @@ def check_steps(
     kind_of = kind_of or partial(simulated_kind, members=system.members)
     for index, step in zip(indexes or range(len(steps)), steps, strict=True):
         _check_step(f"steps[{index}]", step, kind_of(step.do), scope)
+        if getattr(system.settings.get(STANDING), "nodes_stay_up", False) and not kind_of(step.do).planned:
+            text = f"steps[{index}]: this part of a real cluster was cut out for planned steps, and {step.do} is none"
+            raise InvalidScenario(text, hint=f"run the snapshot with --faults {step.do}")
         if step.do == UPGRADE:
             if members or indexes:
                 raise InvalidScenario(ONLY_SIMULATED, hint="leave the upgrade out, or run it on one cluster in memory")

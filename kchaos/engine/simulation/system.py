@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 import msgspec
@@ -27,9 +28,13 @@ from kchaos.models.node.assumptions import Assumptions, assume
 from kchaos.models.node.topology import Topology
 from kchaos.models.programs.catalogue import Program, own_programs
 from kchaos.models.programs.voters import ensembles
+from kchaos.models.snapshot.standing import STANDING, Standing
+from kchaos.properties.snapshots import UNJUDGED
 from kchaos.properties.user.declared import Declared, property_of
 from kchaos.scenario import Scenario, wrong
 
+_HEARTBEATS = ("node_lease_renew_s", "node_status_report_s", "node_monitor_period_s")
+_A_YEAR_S: Any = 365 * 86400.0
 PROPERTIES = "properties"
 GATES = "feature_gates"
 RAFT = "raft"
@@ -93,6 +98,9 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
         expectations = _expectations(settings, [*objects, *context], own_programs(plain.get("programs", ())))
         if NEEDS in plain:
             expectations[NEEDS] = Plan(msgspec.convert(plain[NEEDS], Stored), set(map(object_id, [*objects, *context])))
+        if STANDING in plain:
+            expectations[STANDING] = msgspec.convert(plain[STANDING], Standing)
+            expectations[UNJUDGED] = frozenset(map(object_id, context))
     except (KeyError, TypeError, AttributeError, re.error, msgspec.ValidationError) as error:
         why = (
             wrong(error)
@@ -109,6 +117,9 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
     expected["rates"] |= load.rates
     assumed = AssumptionTable(table, base)
     of_version = constants(version, gates)
+    if STANDING in expected and expected[STANDING].nodes_stay_up:
+        of_version = replace(of_version, cancel_met_deadlines=True, **dict.fromkeys(_HEARTBEATS, _A_YEAR_S))
+        of_version = replace(of_version, node_monitor_grace_s=4 * _A_YEAR_S)
     expected["features"] = of_version.features
     expected |= {OPERATORS: True} if plain.get(OPERATORS) else {}
     expected["calls"] = bool(assumed.calls)

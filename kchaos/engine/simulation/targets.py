@@ -20,6 +20,7 @@ from kchaos.models.faults.node_upgrade import NODE_UPGRADE, PROVIDERS, providers
 from kchaos.models.faults.objects import KLASS
 from kchaos.models.needs.plan import NEEDS, NO_NEEDS
 from kchaos.models.security.webhooks import webhook_address
+from kchaos.models.snapshot.standing import STANDING
 from kchaos.nemesis.fault import Catalog, Needs
 
 FIXED_TARGETS = {
@@ -55,7 +56,9 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster],
     elif kind.klass == OF_NEEDS:
         yield from need_targets(name, system.settings.get(NEEDS, NO_NEEDS), asked)
     elif name == NODE_UPGRADE:
-        yield from providers_of(system.topology.nodes, system.inputs.get(NODE_UPGRADE, {})) if asked else ()
+        real = STANDING in system.settings
+        providers = providers_of(system.topology.nodes, system.inputs.get(NODE_UPGRADE, {}), real)
+        yield from providers if asked or real else ()
     elif kind.klass == MEMORY and not asked:
         likely = set(likely_targets(name, booted.image))
         yield from (one for one in targets_of(name, system, booted, kinds, asked=True) if one in likely)

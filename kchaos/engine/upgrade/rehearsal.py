@@ -72,13 +72,15 @@ class Rehearsed(NamedTuple):
 
 def rehearse(request: RunRequest, new: Prepared, notes: Sequence[Note]) -> Rehearsed:
     """Return what the way to a prepared input shows. ``notes`` are those on the input. Raises InvalidScenario."""
+    if request.cluster is not None and request.upgrade.old is None:
+        return Rehearsed()
     whole = with_hooks(request, request.texts, new.loaded)
     provided = _provided(request, new, notes)
     if request.upgrade.old is not None:
         upgraded = _from_old(request, request.upgrade.old, new, whole, provided)
     else:
         upgraded = _to_itself(request, new, whole, provided)
-    return upgraded.plus(first_install(request, new, whole, provided))
+    return upgraded if request.cluster else upgraded.plus(first_install(request, new, whole, provided))
 
 
 def _provided(request: RunRequest, prepared: Prepared, notes: Sequence[Note]) -> set[str]:
@@ -214,7 +216,7 @@ def _system(request: RunRequest, old: Prepared, new: Loaded) -> System:
     inputs = inputs_of(
         objects, list(context.values()), request.settings, request.kubernetes, declared, custom, coming=coming
     )
-    return build(msgspec.to_builtins(nodes.topology), inputs)
+    return build(msgspec.to_builtins(nodes.topology), request.in_its_cluster(inputs, old.loaded.manifests))
 
 
 def _explained(request: RunRequest, trials: Trials, loaded: Loaded, ids: Collection[str]) -> Rehearsed:

@@ -12,6 +12,7 @@ from kchaos.models.security.webhooks import WebhookTable
 
 if TYPE_CHECKING:
     from kchaos.engine.simulation.boot import System
+    from kchaos.models.cluster.boot_image import Image
     from kchaos.models.manifests.load import Manifest
 
 NODES = 3
@@ -28,6 +29,8 @@ class Application(NamedTuple):
     manifests: Sequence[Manifest] = ()
     files: Sequence[str] = ()
     """The files that the user has named one by one, rather than by their folder."""
+    image: Image | None = None
+    """Of a real cluster. It has all objects already."""
 
     @classmethod
     def of(cls, system: System, manifests: Sequence[Manifest] = (), files: Sequence[str] = ()) -> Application:

@@ -21,6 +21,7 @@ from kchaos.models.served.api_controllers import keep_api_controllers
 from kchaos.models.served.clock import Clock
 from kchaos.models.served.cluster import ServedCluster
 from kchaos.models.served.system_objects import SystemObjects
+from kchaos.models.snapshot.standing import STANDING
 from kchaos.sim.loop import SimLoop
 from kchaos.sim.world import World
 from kchaos.up.cluster.application import Application
@@ -123,6 +124,10 @@ def new_cluster(
         world=world,
         control=control,
     )
+    if application.system is not None and STANDING in application.system.settings:
+        from kchaos.engine.simulation.addons import start_needs  # slow to import
+
+        start_needs(cluster, application.system.settings)
     adopting = [node for node, states in image.pod_states.items() if states] if image is not None else []
     for kubelet in map(cluster.kubelets.__getitem__, adopting):
         world.loop.soon(kubelet.resume, (), world.processes[kubelet.rt.address].owner)

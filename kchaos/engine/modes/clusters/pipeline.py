@@ -15,7 +15,6 @@ from kchaos.engine.findings.early import EarlyFindings
 from kchaos.engine.findings.grouping import FindingWithExample, findings_from_notes
 from kchaos.engine.findings.refused_budgets import naming_refused_budgets
 from kchaos.engine.findings.replays import MAX_CORPUS_ENTRIES, MAX_STORIES, SUFFIX, Stories, is_new, name_of, named
-from kchaos.engine.lint.large_clusters import left_out_by_size
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
 from kchaos.engine.modes.clusters.campaign.run import all_kinds
 from kchaos.engine.modes.clusters.campaign.search import Search
@@ -181,7 +180,6 @@ class _Run:
             for part, run in zip(search.parts, search.runs[1:], strict=True)
             for name in part.names
         }
-        by_size = [line for one in search.parts for line in left_out_by_size(one.prepared.system, one.prepared.booted)]
         assumed = assumptions(booted.layout, spread.policies, templates_of(booted.inputs))
         if spread.settings.load:
             assumed.append("The figures of a workload under load are those of the cluster with its largest share.")
@@ -195,7 +193,7 @@ class _Run:
                 objects=result.objects + len(spread.written),
                 findings=self._finished([one.finding for one in shown]),
                 workloads=workload_rows(rows, search.runs[0].examples),
-                not_modelled=tuple(dict.fromkeys([*by_size, *result.not_modelled, *spread.not_modelled])),
+                not_modelled=tuple(dict.fromkeys([*result.not_modelled, *spread.not_modelled])),
                 assumptions={**result.assumptions, "clusters": assumed},
                 load=busiest(search.runs[1:]),
                 inputs={**result.inputs, **({file.file: file.sha256} if file.sha256 else {})},

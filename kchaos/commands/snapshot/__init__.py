@@ -1,0 +1,1 @@
+"""`kchaos snapshot`, and the real cluster that `run` and `up` start from."""

@@ -1,0 +1,135 @@
+"""`kchaos snapshot`: reads a cluster, and writes what a simulation needs of it."""
+
+from __future__ import annotations
+
+import shlex
+import time
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+import yaml
+
+from kchaos.engine.inputs.files import check_namespace
+from kchaos.errors import HarnessError, InvalidScenario, Location
+from kchaos.harness.clients.kubeconfig import choose, is_kubeconfig
+from kchaos.harness.clients.kubeconfig_client import Client, Refused
+from kchaos.harness.system.output import terminal_safe, write_atomically
+from kchaos.harness.words import counted
+from kchaos.models.api.resources import by_kind
+from kchaos.models.api.times import stamp
+from kchaos.models.api.tree import Obj, drop
+from kchaos.models.snapshot.document import About, Snapshot
+from kchaos.models.snapshot.facts import facts
+from kchaos.models.snapshot.reduce import reduced
+
+ROLE = "kchaos-snapshot"
+_WITHOUT_NAMESPACE = ("GatewayClass",)
+
+
+def save(
+    kubeconfig: Path | None,
+    context: str | None,
+    namespace: str | None,
+    out: Path | None,
+    anonymize: bool,
+    print_role: bool,
+) -> None:
+    """Write a snapshot, or print its role. Raises KchaosError."""
+    if namespace is not None:
+        check_namespace(namespace)
+    if print_role:
+        if out or anonymize or kubeconfig or context:
+            raise InvalidScenario("--print-role reads and writes nothing", hint="give it alone, or with -n")
+        click.echo(role(namespace or ""), nl=False)
+        return
+    if out is None:
+        raise InvalidScenario("nothing says where to write it", hint="add --out cluster.json")
+    _check_target(out)
+    found = take(kubeconfig, context, namespace or "", anonymize)
+    try:
+        write_atomically(out, lambda part: part.write_bytes(found.to_json()))
+    except OSError as error:
+        raise HarnessError(f"can't write {out}: {error.strerror}") from error
+    kinds = Counter(one["kind"] for one in found.objects)
+    has = f"{counted(kinds['Node'], 'node')}, {counted(kinds['Pod'], 'pod')}, {counted(kinds.total(), 'object')} in all"
+    click.echo(terminal_safe(f"{out}: {has}.\nNext: kchaos run --snapshot {shlex.quote(str(out))}"))
+    if not found.about.unseen:
+        click.echo("The smallest role for this: kchaos snapshot --print-role" + f" -n {namespace}" * bool(namespace))
+
+
+def _check_target(out: Path) -> None:
+    where = Location(str(out))
+    if out.exists() and (not out.is_file() or is_kubeconfig(out)):
+        what = "a kubeconfig" if out.is_file() else "no plain file"
+        raise InvalidScenario(f"--out would replace this, which is {what}", location=where, hint="name a new file")
+    if not out.parent.is_dir():
+        raise InvalidScenario(f"the folder {out.parent} does not exist", location=where, hint="create it first")
+
+
+def _say(text: str) -> None:
+    click.echo(terminal_safe(text), err=True)
+
+
+def take(kubeconfig: Path | None, context: str | None, namespace: str = "", anonymize: bool = False) -> Snapshot:
+    """Read the cluster of a kubeconfig. What it refuses to show is left out, unless that is the pods."""
+    client = Client(access := choose(kubeconfig, context, "--kube-context"))
+    _say(f"Reading the context {access.context.name} ({client.url})")
+    version = str(client.get("/version").get("gitVersion", ""))
+    objects: list[Obj] = []
+    unseen: dict[str, Refused] = {}
+    for prefix, plural, kind in _resources():
+        below = f"/namespaces/{namespace}" if namespace and _is_namespaced(kind) else ""
+        try:
+            found = [drop(one, "metadata", "managedFields") for one in client.items(f"{prefix}{below}/{plural}")]
+        except Refused as error:
+            if error.status == 401 or kind == "Pod":
+                hint = "; try -n NAMESPACE, or the role of --print-role" * (error.status == 403)
+                raise HarnessError(f"{error}{hint}") from error
+            unseen |= {kind: error} if error.status != 404 else {}
+        else:
+            objects += (one for one in found if kind != "Namespace" or namespace in ("", one["metadata"]["name"]))
+    if not any(one["kind"] == "Pod" for one in objects):
+        raise InvalidScenario(f"{namespace or 'this cluster'} has no pods", hint="check the context and -n")
+    for kind, why in unseen.items():
+        _say(f"warning: no {kind}: {str(why).partition(': ')[2] or why}")
+    if any(why.status == 403 for why in unseen.values()):
+        _say(f"It goes on without them. This role would be enough:\n{role(namespace)}")
+    about = About(
+        context="" if anonymize else access.context.name,
+        taken=stamp(time.time()),
+        kubernetes=version.partition("-")[0].partition("+")[0],
+        namespace=namespace and ("one" if anonymize else namespace),
+        unseen=tuple(unseen),
+    )
+    return Snapshot(about, reduced(objects, anonymize))
+
+
+def _resources() -> Iterator[tuple[str, str, str]]:
+    for prefix, kinds in facts().read.items():
+        yield from ((prefix, plural, kind) for plural, kind in kinds.items())
+
+
+def _is_namespaced(kind: str) -> bool:
+    return known.namespaced if (known := by_kind(None, kind)) else kind not in _WITHOUT_NAMESPACE
+
+
+def role(namespace: str) -> str:
+    """Return the smallest ClusterRole, and for one namespace a Role beside it."""
+    rules: dict[str, dict[str, list[str]]] = {}
+    for prefix, plural, kind in _resources():
+        group = prefix.split("/")[2] if prefix.startswith("/apis/") else ""
+        rules.setdefault(namespace * _is_namespaced(kind), {}).setdefault(group, []).append(plural)
+    roles = (
+        {
+            "apiVersion": "rbac.authorization.k8s.io/v1",
+            "kind": "Role" if space else "ClusterRole",
+            "metadata": {"name": ROLE, **({"namespace": space} if space else {})},
+            "rules": [
+                {"apiGroups": [group], "resources": plurals, "verbs": ["list"]} for group, plurals in some.items()
+            ],
+        }
+        for space, some in rules.items()
+    )
+    return yaml.safe_dump_all(roles, sort_keys=False, default_flow_style=None, width=110)

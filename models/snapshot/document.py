@@ -1,0 +1,122 @@
+"""The file of `kchaos snapshot`: a List of reduced objects, one on each line. It also reads what kubectl prints."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+import msgspec
+import yaml
+
+from kchaos.errors import InvalidScenario, Location
+from kchaos.models.api.schema import schema_errors
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.manifests.text import decode
+from kchaos.models.snapshot.reduce import reduced
+
+FORMAT, VERSION = "kchaos.snapshot", 1
+_AGAIN = "take it again with `kchaos snapshot --out FILE`"
+_KUBECTL = (
+    "give the file of `kchaos snapshot`, or what `kubectl get nodes,pods,deploy,sts,ds,svc,pdb -A -o json` prints"
+)
+
+
+class About(msgspec.Struct, frozen=True, kw_only=True):
+    """What a snapshot says of itself."""
+
+    format: str = FORMAT
+    version: int = VERSION
+    context: str = ""
+    taken: str = ""
+    kubernetes: str = ""
+    namespace: str = ""
+    """The only one that was read, if so."""
+    unseen: tuple[str, ...] = ()
+    """The kinds that could not be read."""
+
+
+class Snapshot(NamedTuple):
+    """Reduced objects. ``by_kubectl`` if nothing says which kinds were asked for."""
+
+    about: About
+    objects: Sequence[Obj]
+    by_kubectl: bool = False
+
+    def to_json(self) -> bytes:
+        """Return the file."""
+        head = msgspec.json.encode({"kchaos": self.about, "apiVersion": "v1", "kind": "List"})
+        return head[:-1] + b',"items":[\n' + b",\n".join(map(msgspec.json.encode, self.objects)) + b"\n]}\n"
+
+
+def is_snapshot(data: bytes) -> bool:
+    """Return whether a file begins as those of `kchaos snapshot` do."""
+    return f'"{FORMAT}"'.encode() in data[:100]
+
+
+def parse(name: str, data: bytes) -> Snapshot:
+    """Read a snapshot, or the output of kubectl. Raises InvalidScenario."""
+    documents = _documents(name, decode(data)[0])
+    objects = [one for document in documents for one in _objects(document, "", "")]
+    if not any(one["kind"] == "Pod" for one in objects):
+        raise InvalidScenario(
+            "it has no pods, so it is no snapshot of a cluster", location=Location(name), hint=_KUBECTL
+        )
+    stated = get(documents[0], "kchaos")
+    try:
+        about = msgspec.convert(stated or {}, About)
+        if about.version > VERSION:
+            raise InvalidScenario("a newer kchaos has written it", location=Location(name), hint="upgrade kchaos")
+        found = Snapshot(about, objects) if stated else Snapshot(about, reduced(objects), by_kubectl=True)
+    except (AttributeError, KeyError, TypeError, msgspec.ValidationError) as error:
+        _refuse_malformed(name, objects)
+        raise InvalidScenario(f"it is damaged ({error!r})", location=Location(name), hint=_AGAIN) from error
+    _refuse_malformed(name, [one for one in found.objects if one["kind"] in ("Pod", "Node")])
+    return found
+
+
+def _refuse_malformed(name: str, objects: Sequence[Obj]) -> None:
+    for obj in objects:
+        for wrong in (one for one in schema_errors(obj) if not one.unknown):
+            text = f"{obj['kind']} {obj['metadata']['name']} is not as an API server prints it: see {wrong.path}"
+            raise InvalidScenario(text, location=Location(name), hint=_AGAIN)
+
+
+def _documents(name: str, text: str) -> list[Any]:
+    """Return the documents of a text. Errors quote nothing of it, since it may have passwords."""
+    try:
+        if not text.lstrip().startswith(("{", "[")):
+            return list(yaml.load_all(text, _PlainLoader))
+        found, at, decoder = [], 0, json.JSONDecoder(strict=False)
+        while text := text[at:].lstrip():  # the outputs of several commands
+            document, at = decoder.raw_decode(text)
+            found.append(document)
+    except json.JSONDecodeError as error:
+        cut = error.pos >= len(text.rstrip()) - 8 or error.msg.startswith("Unterminated")
+        why = "it is cut off" if cut else "it is not valid JSON"
+        raise InvalidScenario(why, location=Location(name, error.lineno), hint=_AGAIN) from None
+    except (yaml.YAMLError, RecursionError, ValueError) as error:
+        line = getattr(getattr(error, "problem_mark", None), "line", -1) + 1
+        raise InvalidScenario("it is cut off, or no valid YAML", location=Location(name, line), hint=_AGAIN) from None
+    return found
+
+
+class _PlainLoader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
+    """Leaves times as texts, and ``=`` too."""
+
+
+for _tag in ("timestamp", "value"):
+    _PlainLoader.add_constructor(f"tag:yaml.org,2002:{_tag}", lambda _, node: node.value)
+
+
+def _objects(tree: Any, api_version: str, kind: str) -> Iterator[Obj]:
+    """Yield the objects of a document. The items of a list such as PodList need not say what they are."""
+    if isinstance(tree, list):
+        for one in tree:
+            yield from _objects(one, api_version, kind)
+    elif isinstance(tree, dict) and "items" in tree:
+        if "kind" not in tree and "apiVersion" in tree:  # kubectl prints it after the items
+            raise InvalidScenario("the list is cut off: `kind: List` is missing at its end", hint=_AGAIN)
+        yield from _objects(tree["items"], str(tree.get("apiVersion")), str(tree.get("kind")).removesuffix("List"))
+    elif isinstance(get(tree, "metadata", "name"), str):
+        yield {**tree, "apiVersion": str(tree.get("apiVersion") or api_version), "kind": str(tree.get("kind") or kind)}

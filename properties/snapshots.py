@@ -1,0 +1,50 @@
+"""Judges the violations in a real cluster, which was not healthy to begin with and is not all the user's."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Mapping, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from kchaos.check.property import Property, Severity, Violation
+from kchaos.models.snapshot.standing import STANDING, Standing
+
+UNJUDGED = "unjudged"
+"""In the settings: the ids of the objects that only take room."""
+OF_HARM = ("KC202", "KC203", "KC205", "KC214", "KC215", "KC240")
+"""What faults do to a workload. If its pods were not ready before, the other rules would only say that again."""
+_IDLE_NODE = "KC217"
+_MAY_ACT = " (unless its operator acts on the drain, which kchaos does not know)"
+
+
+def not_ready(workload: str) -> str:
+    """Return the cause that a workload has pods which are not ready."""
+    return f"the pods of {workload} that are not ready"
+
+
+def as_it_stands(
+    violations: Sequence[tuple[Property, Violation]], settings: Mapping[str, Any]
+) -> list[tuple[Property, Violation]]:
+    """Return the violations that say something new about the objects under test."""
+    return list(_judged(violations, settings[STANDING], settings[UNJUDGED]))
+
+
+def _judged(
+    violations: Sequence[tuple[Property, Violation]], standing: Standing, unjudged: Container[str]
+) -> Iterator[tuple[Property, Violation]]:
+    for prop, one in violations:
+        running = standing.workloads.get(one.object)
+        if prop.id == _IDLE_NODE or (one.object in unjudged and prop.id != "KC203" and not prop.file):
+            continue
+        if running is not None and running.broken and not prop.file:
+            if prop.id not in OF_HARM:
+                continue
+            one = replace(one, cause=not_ready(one.object)) if prop.id != "KC205" else one
+        elif prop.id == "KC203" and one.severity is Severity.ERROR and _is_operated(one, standing):
+            one = replace(one, severity=Severity.WARNING, summary=one.summary + _MAY_ACT)
+        yield prop, one
+
+
+def _is_operated(violation: Violation, standing: Standing) -> bool:
+    return any(ident == violation.object or ident in violation.cause.split(" and ") for ident in standing.operated)
