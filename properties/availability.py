@@ -44,6 +44,7 @@ from kchaos.properties.single_pod import BARE, BY_HAND, is_arbiter, single_pod_c
 SINGLE_POD_KINDS = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController", "Pod")
 """Kinds that may run as a single pod."""
 ONLY_POD = "its only pod was down"
+UNTIL_HEALED = "until the fault is healed"
 GUESSED = "; that it needs this majority is a guess (quorum, quorum_with in kchaos.yaml)"
 
 
@@ -157,7 +158,7 @@ class Outages(UnderFaults):
             if workload in unrecovered or length <= self._allowed_outage_s(workload):
                 continue
             until_healed = self._lasted_until_healed(start, start + length)
-            duration = f"for {length:.0f} s, until the fault is healed," if until_healed else f"for {length:.0f} s"
+            duration = f"for {length:.0f} s, {UNTIL_HEALED}," if until_healed else f"for {length:.0f} s"
             few = f"fewer than {quorum} of {want} members" + (", at times none," if workload in self._outages else "")
             text = f"{few} served {duration} during {self._circumstances(workload)}"
             severity, root = Severity.ERROR, f"quorum {workload} {self._weaknesses()}"
@@ -254,7 +255,7 @@ class Outages(UnderFaults):
             return
         if workload.startswith("Pod/") and is_mirror(self.context.view.get("pods", workload.partition("/")[2])):
             return  # a static pod goes down with its node and restarts there
-        duration = "until the fault is healed" if until_healed else f"for {total:.0f} s"
+        duration = UNTIL_HEALED if until_healed else f"for {total:.0f} s"
         if want < 2 and workload.partition("/")[0] in SINGLE_POD_KINDS:
             if not is_arbiter(self.context, workload):
                 yield self._single_pod_outage(

@@ -21,13 +21,6 @@ CONTAINER = {
     "lifecycle": {"preStop": {"sleep": {"seconds": 5}}},
     "resources": {"requests": {"cpu": "100m", "memory": "128Mi"}},
 }
-APART = {
-    "podAntiAffinity": {
-        "requiredDuringSchedulingIgnoredDuringExecution": [
-            {"topologyKey": HOST, "labelSelector": {"matchLabels": {"app": "web"}}}
-        ]
-    }
-}
 
 
 class Dump:

@@ -95,7 +95,8 @@ def declared(obj: Obj) -> Obj:
     meta = {key: value for key, value in obj["metadata"].items() if key in _KEPT}
     out = {key: value for key, value in obj.items() if key != "status"} | {"metadata": meta}
     if obj["kind"] == "Job":  # its selector names its uid
-        own = {key: one for key, one in labels(pod_template(obj)).items() if not OWN_LABELS.fullmatch(key)}
+        marks = get(pod_template(obj), "metadata", "labels", default={})
+        own = {key: one for key, one in marks.items() if not OWN_LABELS.fullmatch(key)}
         spec = {key: one for key, one in out["spec"].items() if key not in ("selector", "manualSelector", "managedBy")}
         out["spec"] = put(spec, own, "template", "metadata", "labels")
     return drop(out, "spec", "claimRef", "uid") if obj["kind"] == "PersistentVolume" else out

@@ -78,7 +78,7 @@ class Restored:
         if kind == "Pod":
             body = mirror(obj, self.store.table("nodes")) if is_static(obj) else obj
             for record in running.pods:
-                self._pod(default_object(body), record)
+                self._pod(body, record)
         elif kind == "Service" and spec.get("type") != "ExternalName" and not spec.get("clusterIP"):
             address = "10.{}.{}.{}".format(*(0x6F0000 + len(self.store.table("services")) + 1).to_bytes(3))
             self._put({**obj, "spec": {**spec, "clusterIP": address, "clusterIPs": [address]}})
@@ -195,7 +195,7 @@ class Restored:
             spec["nodeName"] = record.node
         scheduled = [{"type": "PodScheduled", "status": "True", "lastProbeTime": None, "lastTransitionTime": _BEGAN}]
         status = {"conditions": scheduled} if record.node else None
-        self.records[key_of(self._put({**body, "metadata": meta, "spec": spec}, status, dict))] = record
+        self.records[key_of(self._put({**body, "metadata": meta, "spec": spec}, status))] = record
 
     def _admitted(self, spec: Obj) -> Obj:
         """Return a pod's spec with its priority and the default tolerations, and without its gates."""

@@ -15,6 +15,7 @@ from kchaos.models.apiserver.store import Store
 from kchaos.models.client.informer import Informers
 from kchaos.models.node.static_pods import stays
 from kchaos.models.scheduler.engine import Engine
+from kchaos.models.scheduler.nodefilters import CORDON
 
 
 class Move(NamedTuple):
@@ -96,4 +97,6 @@ class Room:
 
     def _cordon(self, nodes: dict[str, bool]) -> None:
         for node, on in nodes.items():
-            self._engine.changed("nodes", None, put(self._nodes[node], on, "spec", "unschedulable"))
+            spec = self._nodes[node].get("spec") or {}
+            taints = [one for one in spec.get("taints") or () if one["key"] != CORDON["key"]]
+            self._engine.changed("nodes", None, {**self._nodes[node], "spec": {"unschedulable": on, "taints": taints}})

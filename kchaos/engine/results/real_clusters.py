@@ -18,6 +18,7 @@ from kchaos.engine.simulation.boot import Boot, System
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE
 from kchaos.models.snapshot.room import Room
 from kchaos.models.snapshot.standing import STANDING, Standing
+from kchaos.properties.availability import UNTIL_HEALED
 from kchaos.properties.snapshots import UNJUDGED
 
 Singles = Mapping[tuple[str, str], Example]
@@ -112,13 +113,14 @@ def _down(one: Example, unjudged: Container[str]) -> dict[str, float]:
 def _lost(called: str, nodes: Sequence[str], loss: Example | None, room: Room, unjudged: Container[str]) -> PlaceResult:
     if loss is None:
         return PlaceResult(name=called, pods=sum(map(room.movable, nodes)))
+    lasting = {*loss.figures.until_healed, *(one.object for _, one in loss.violations if UNTIL_HEALED in one.summary)}
     moves, down = room.without(nodes), _down(loss, unjudged)
     return PlaceResult(
         name=called,
         pods=len(moves),
         tried=True,
         down_s=down,
-        until_back=tuple(key for key in down if key in loss.figures.until_healed),
+        until_back=tuple(key for key in down if key in lasting),
         no_room={key: one.why for one in moves if one.why and (key := room.workload(one.pod)) not in unjudged},
     )
 

@@ -1,4 +1,4 @@
-"""The work grows in proportion to pods and nodes, and a result says what a large cluster leaves out."""
+"""The work grows in proportion to pods and nodes, and requests are counted at any size."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from kchaos.engine.lint.large_clusters import left_out_by_size
 from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build, inputs_of
@@ -65,9 +64,7 @@ def test_four_times_the_cluster_takes_four_times_the_calls() -> None:
         assert large < 1.05 * small
 
 
-def test_services_without_requests_are_named() -> None:
-    small, large = _system(NODES - 1), _system(NODES)
-    booted = boot(large)
-    assert not left_out_by_size(small, booted)
-    assert not left_out_by_size(large, booted._replace(services=()))
-    assert left_out_by_size(large, booted)[0].startswith("requests to Services (1): more than 50 nodes")
+def test_requests_are_counted_on_many_nodes() -> None:
+    system = _system(NODES)
+    outcome = run(system, boot(system), Scenario(steps=(step("rollout", "Deployment/default/web"),)))
+    assert [one.object for prop, one in outcome.violations if prop.id == "KC205"] == ["Service/default/web"]
