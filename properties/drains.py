@@ -37,7 +37,7 @@ class Drains(UnderFaults):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._blocked: dict[str, Mark] = {}
+        self._blocked: dict[str, list[Mark]] = {}
         self._scale_ups = ScaleUps(context)
         self._refusals = CreateFailures(context)
 
@@ -64,42 +64,52 @@ class Drains(UnderFaults):
         if data["what"] != "drain":
             return
         if data["state"] == "blocked":
-            self._blocked[data["target"]] = mark
+            self._blocked.setdefault(data["target"], []).append(mark)
         elif data["state"] == "done":
             self._blocked.pop(data["target"], None)
         elif data["state"] == "given up" and data["target"] not in self._blocked:
             yield from self._overdue(mark)
         elif data["state"] == "given up":
-            blocked = self._blocked.pop(data["target"])
-            owner = blocked.data["owner"]
-            if self._scale_ups.on_its_way(owner):
-                return
-            restless = self.context.facts.get("etcd") or owner in self.context.facts.get("pods_before", {})
-            if restless and mark.t - blocked.t < BLOCKED_S and self._changing(owner, mark.t):
-                return
-            first = next((one["args"].get("target") for one in self.faults if one["name"] == "drain"), data["target"])
-            others = f" (after {first} had been drained)" if first != data["target"] else ""
-            pod = self._evicted(blocked.data["pod"], owner)
-            budgets = budgets_of(self.context, namespace(pod), labels(pod)) if pod is not None else []
-            unscaled = self._without_scale(budgets[0]) if len(budgets) == 1 else foreign_pods.Catch()
-            if unscaled.own and unscaled.foreign and not any(map(foreign_pods.keeps_pods, unscaled.foreign)):
-                return  # a real Job is deleted when it is done, and then the drain goes on
-            text = f"the drain of {data['target']}{others} never ends: {blocked.data['pod']} can't be evicted"
-            if unscaled.foreign:
-                why: Obstacle | None = _no_scale(budgets[0], unscaled)
-            else:
-                why, text = self._obstacle(budgets), f"{text}. {blocked.data['why']}"
-            two_drains = self.drains and not all_drained(self.context, owner)  # else no node is left
-            severity = Severity.WARNING if two_drains else Severity.INFO if self.multiple_faults else Severity.ERROR
-            violation = Violation(
-                t=blocked.t,
-                object=owner,
-                summary=text,
-                severity=severity,
-                root=f"drain {owner}" if self.drains or not self.multiple_faults else MULTIPLE_FAULTS,
-                advice=self._scale_ups.advice(owner) or drain_advice(self.context, pod),
-            )
-            yield because(why, violation)
+            marks = self._blocked.pop(data["target"])
+            still = {one.data["owner"]: one for one in marks if self._is_still_there(one)}
+            for blocked in still.values() or marks[-1:]:
+                yield from self._never_ends(mark, blocked)
+
+    def _never_ends(self, mark: Mark, blocked: Mark) -> Iterable[Violation]:
+        data = mark.data
+        owner = blocked.data["owner"]
+        if self._scale_ups.on_its_way(owner):
+            return
+        restless = self.context.facts.get("etcd") or owner in self.context.facts.get("pods_before", {})
+        if restless and mark.t - blocked.t < BLOCKED_S and self._changing(owner, mark.t):
+            return
+        first = next((one["args"].get("target") for one in self.faults if one["name"] == "drain"), data["target"])
+        others = f" (after {first} had been drained)" if first != data["target"] else ""
+        pod = self._evicted(blocked.data["pod"], owner)
+        budgets = budgets_of(self.context, namespace(pod), labels(pod)) if pod is not None else []
+        unscaled = self._without_scale(budgets[0]) if len(budgets) == 1 else foreign_pods.Catch()
+        if unscaled.own and unscaled.foreign and not any(map(foreign_pods.keeps_pods, unscaled.foreign)):
+            return  # a real Job is deleted when it is done, and then the drain goes on
+        text = f"the drain of {data['target']}{others} never ends: {blocked.data['pod']} can't be evicted"
+        if unscaled.foreign:
+            why: Obstacle | None = _no_scale(budgets[0], unscaled)
+        else:
+            why, text = self._obstacle(budgets), f"{text}. {blocked.data['why']}"
+        two_drains = self.drains and not all_drained(self.context, owner)  # else no node is left
+        severity = Severity.WARNING if two_drains else Severity.INFO if self.multiple_faults else Severity.ERROR
+        violation = Violation(
+            t=blocked.t,
+            object=owner,
+            summary=text,
+            severity=severity,
+            root=f"drain {owner}" if self.drains or not self.multiple_faults else MULTIPLE_FAULTS,
+            advice=self._scale_ups.advice(owner) or drain_advice(self.context, pod),
+        )
+        yield because(why, violation)
+
+    def _is_still_there(self, blocked: Mark) -> bool:
+        pod = self.context.view.get("pods", blocked.data["pod"])
+        return pod is not None and pod["spec"].get("nodeName") == blocked.data["target"] and not terminating(pod)
 
     def _under(self, budget: Obj) -> list[Obj]:
         return foreign_pods.selected(

@@ -58,7 +58,7 @@ def markdown(result: Result) -> str:
         *upgrade_lines(result.upgrade, result.findings),
         f"### {ICONS[tone(result)]} {_sentence(headline(result))}",
         "",
-        *(f"{_sentence(line.strip())}\n" for line in snapshots.lines(result)[: 3 * LISTED]),
+        *_nested(snapshots.lines(result)[: 3 * LISTED]),
     ]
     if result.verdict != "pass" and result.reasons:
         parts += [*(f"- {_sentence(one)}" for one in result.reasons[:REASONS]), ""]
@@ -88,6 +88,15 @@ def markdown(result: Result) -> str:
         # Reserve room for the story's title and its replay command.
         parts += _story(first, result, LIMIT - len("\n".join(parts + footer)) - 2 * SENTENCE)
     return "\n".join(parts + footer)
+
+
+def _nested(lines: Sequence[str]) -> list[str]:
+    """Return indented lines as a list. Those of the third level are commands."""
+    items = [
+        f"{line.removesuffix(text)}- {code(text) if line.startswith(' ' * 4) else _sentence(text)}"
+        for line, text in zip(lines, map(str.lstrip, lines), strict=True)
+    ]
+    return [*items, ""] if items else []
 
 
 def upgrade_lines(found: UpgradeResult | None, findings: Sequence[Finding]) -> list[str]:
@@ -210,7 +219,7 @@ def findings_table(findings: list[Finding]) -> list[str]:
     size = shown = 0
     for entry in entries(findings):
         one, others = entry
-        where = f"{one.file}:{one.line}" if one.line else one.file
+        where = f"{one.file}:{one.line}" if one.line else one.file or one.owner
         lines = [(f"{prose(object_label(one))}: " if one.object else "") + _sentence(entry.summary)]
         lines += [*map(_sentence, entry.below), *(f"→ {_sentence(advice)}" for advice in entry.advice)]
         row = f"| {one.severity.value} | {prose(one.id)} | {cell(where) if where else ''} | {'<br>'.join(lines)} |"

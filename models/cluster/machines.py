@@ -184,7 +184,9 @@ class Machines:
     def _runs_proxy(self, spec: NodeSpec) -> bool:
         """Return whether a node does. One that joins may be the last one's replacement, so there is one more."""
         if not self._all_proxies and spec.name not in self._proxy_zones:
-            if [*self._proxy_zones.values()].count(spec.zone) >= self._proxies_in_a_zone + (spec.name in self.in_transit):
+            if [*self._proxy_zones.values()].count(spec.zone) >= self._proxies_in_a_zone + (
+                spec.name in self.in_transit
+            ):
                 return False
             self._proxy_zones[spec.name] = spec.zone
         return True

@@ -76,11 +76,15 @@ class _Held(_Filtered):
         return []
 
     def _heal(self) -> None:
+        sent: set[Watcher] = set()
         for api in self._cluster.control.apis.values():
             still_open = set(api.cache.watchers())
             for watcher, batch in self._held.items():
                 if watcher in still_open:
                     api.send_changes(watcher, batch)
+                    sent.add(watcher)
+        if self._held.keys() - sent:  # a watch has ended, and a bookmark may have led the next one past its events
+            super()._heal()
 
 
 class _Missed(_Filtered):

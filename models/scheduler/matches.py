@@ -212,7 +212,11 @@ class Matches:
     # -- counters ------------------------------------------------------------------------------------------------------
 
     def _counter(
-        self, key: bytes, make: Callable[[], Callable[[str, Mapping[str, str]], bool]], alive: bool, only: str | None = None
+        self,
+        key: bytes,
+        make: Callable[[], Callable[[str, Mapping[str, str]], bool]],
+        alive: bool,
+        only: str | None = None,
     ) -> Counter:
         """Return a counter, which is made if need be. It selects pods in ``only`` one namespace, if that is given."""
         found = self._counters.get(key)

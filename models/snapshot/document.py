@@ -14,8 +14,9 @@ from kchaos.models.api.schema import schema_errors
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.text import decode
 from kchaos.models.snapshot.reduce import reduced
+from kchaos.models.snapshot.standing import FORMAT
 
-FORMAT, VERSION = "kchaos.snapshot", 1
+VERSION = 1
 _AGAIN = "take it again with `kchaos snapshot --out FILE`"
 _KUBECTL = (
     "give the file of `kchaos snapshot`, or what `kubectl get nodes,pods,deploy,sts,ds,svc,pdb -A -o json` prints"
@@ -49,13 +50,12 @@ class Snapshot(NamedTuple):
         return head[:-1] + b',"items":[\n' + b",\n".join(map(msgspec.json.encode, self.objects)) + b"\n]}\n"
 
 
-def is_snapshot(data: bytes) -> bool:
-    """Return whether a file begins as those of `kchaos snapshot` do."""
-    return f'"{FORMAT}"'.encode() in data[:100]
-
-
 def parse(name: str, data: bytes) -> Snapshot:
     """Read a snapshot, or the output of kubectl. Raises InvalidScenario."""
+    if data.startswith(b"\x1f\x8b"):
+        raise InvalidScenario(
+            "it is packed with gzip", location=Location(name), hint="zcat FILE | kchaos run --snapshot -"
+        )
     documents = _documents(name, decode(data)[0])
     objects = [one for document in documents for one in _objects(document, "", "")]
     if not any(one["kind"] == "Pod" for one in objects):

@@ -9,7 +9,6 @@ from typing import Any
 
 from kchaos.models.api.pods import (
     annotations_of,
-    condition,
     is_true,
     labels,
     name,

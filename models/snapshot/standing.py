@@ -6,6 +6,8 @@ import msgspec
 
 from kchaos.models.api.tree import Obj
 
+FORMAT = "kchaos.snapshot"
+"""At the beginning of a snapshot's file."""
 STANDING = "standing"
 """Its key in a scenario's inputs and in the settings of properties."""
 STARTING, NOT_READY, CRASHING, UNSCHEDULED, STUCK = "Starting", "NotReady", "CrashLoopBackOff", "Pending", "Terminating"

@@ -172,7 +172,9 @@ def test_an_autoscaler_makes_room():
 def test_pods_that_have_come_together():
     dump = Dump()
     rule = {"maxSkew": 1, "topologyKey": HOST, "whenUnsatisfiable": "ScheduleAnyway"}
-    web = dump.deployment("web", ["n1"] * 3, topologySpreadConstraints=[rule | {"labelSelector": {"matchLabels": {"app": "web"}}}])
+    web = dump.deployment(
+        "web", ["n1"] * 3, topologySpreadConstraints=[rule | {"labelSelector": {"matchLabels": {"app": "web"}}}]
+    )
     web["metadata"]["annotations"] = {"meta.helm.sh/release-name": "store"}
     answer = execute(request(dump, "node-power-loss"))
     (found,) = [one for one in answer.result.findings if one.severity.value == "error"]
@@ -196,7 +198,9 @@ def test_what_the_files_allow_is_no_drift(on, pod):
 def test_pods_in_one_zone_against_their_rule():
     dump = Dump(6)
     rule = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule"}
-    dump.deployment("web", ["n1", "n4"], topologySpreadConstraints=[rule | {"labelSelector": {"matchLabels": {"app": "web"}}}])
+    dump.deployment(
+        "web", ["n1", "n4"], topologySpreadConstraints=[rule | {"labelSelector": {"matchLabels": {"app": "web"}}}]
+    )
     assert "in the zone a" in findings(result_of(dump, "none"), "KC352")[0].summary
 
 
@@ -240,6 +244,15 @@ def test_a_pod_that_is_stuck_holds_its_node():
     assert "example.org/hold" in nodes_of(result)["n1"].blocked[0]
     assert "stuck in Terminating" in " ".join(one.message for one in result.notes)
     assert serious(result) == [("KC203", WEB)]
+
+
+def test_a_pod_that_only_had_to_wait_its_turn_is_not_blamed():
+    dump = Dump(4)
+    dump.deployment("api", ["n1"])
+    dump.deployment("web", ["n1", "n1", "n2"])
+    dump.budget("api", minAvailable=1)
+    dump.budget("web", maxUnavailable=1)
+    assert [one.object for one in findings(result_of(dump, "drain"), "KC203")] == ["Deployment/shop/api"]
 
 
 def test_each_obstacle_gets_its_own_change():
@@ -290,7 +303,9 @@ def test_a_recipe_switches_the_primary_over():
     ours = {"cnpg.io/cluster": "db", "cnpg.io/podRole": "instance"}
     roles = ("primary", "replica", "replica")
     names = ["db-1", "db-2", "db-3"]
-    of_an_operator(dump, "Cluster", "postgresql.cnpg.io/v1", names, lambda at: ours | {"cnpg.io/instanceRole": roles[at]})
+    of_an_operator(
+        dump, "Cluster", "postgresql.cnpg.io/v1", names, lambda at: ours | {"cnpg.io/instanceRole": roles[at]}
+    )
     dump.budget("db-primary", minAvailable=1, selector={"matchLabels": {"cnpg.io/instanceRole": "primary"}})
     assert nodes_of(result_of(dump, "drain"))["n1"].drain_s is not None
 
@@ -307,7 +322,9 @@ def test_a_leader_that_a_service_selects_gets_a_successor():
 
 def test_what_a_provider_runs_is_in_the_answers_but_no_finding():
     dump = Dump()
-    dump.deployment("dns", ["n1"], "kube-system")["metadata"]["labels"] = {"addonmanager.kubernetes.io/mode": "Reconcile"}
+    dump.deployment("dns", ["n1"], "kube-system")["metadata"]["labels"] = {
+        "addonmanager.kubernetes.io/mode": "Reconcile"
+    }
     result = result_of(dump, "node-power-loss")
     assert not serious(result) and list(nodes_of(result)["n1"].down_s) == ["Deployment/kube-system/dns"]
 
@@ -327,8 +344,12 @@ def test_an_anonymous_snapshot_gives_the_same_answers():
     dump.statefulset("ledger", ["n1", "n1:CrashLoopBackOff", "n2"], "payments", {"image": "acme.example/postgres:16"})
     dump.budget("ledger", "payments", maxUnavailable=1)
     plain = parse("dump", dump.text().encode())
-    results = [result_of(one, "drain,zone-power-loss") for one in (plain, plain._replace(objects=reduced(dump.items, True)))]
-    facts = [(sorted(f.id for f in r.findings), [(n.drain_s, len(n.blocked)) for n in r.snapshot.nodes]) for r in results]
+    results = [
+        result_of(one, "drain,zone-power-loss") for one in (plain, plain._replace(objects=reduced(dump.items, True)))
+    ]
+    facts = [
+        (sorted(f.id for f in r.findings), [(n.drain_s, len(n.blocked)) for n in r.snapshot.nodes]) for r in results
+    ]
     assert facts[0] == facts[1] and b"ledger" not in results[1].to_json()
 
 

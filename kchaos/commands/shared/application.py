@@ -22,12 +22,13 @@ from kchaos.engine.inputs.files import (
 )
 from kchaos.engine.inputs.settings.read import Settings, settings_for
 from kchaos.engine.request import RunRequest, UpgradeOptions
-from kchaos.errors import InvalidScenario
+from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.replay_command import replay_options
 from kchaos.harness.system.output import command_line
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import minor_version
 from kchaos.models.manifests.source import Text
+from kchaos.models.snapshot.standing import FORMAT
 from kchaos.scenario import Scenario
 
 
@@ -80,6 +81,9 @@ def application(options: ApplicationOptions, reading: Reading | None = None) -> 
         return found(upgrading) if found else read_paths(options.paths, helm._replace(upgrading=upgrading))
 
     texts = render(None)
+    for text in (one for one in texts if f'"{FORMAT}"'.encode() in one.data[:100]):
+        hint = "give it with --snapshot, and keep it apart from manifests"
+        raise InvalidScenario("it is a snapshot of a cluster", location=Location(text.name), hint=hint)
     read_again = all(Path(path).is_dir() or Path(path).is_file() for path in (*options.paths, *options.values))
     context = read_paths(options.beside, helm._replace(app=""))
     sets = hidden_sets(helm.sets, [*texts, *context])

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 from kchaos.engine.inputs.needs import ReadNeeds
 from kchaos.errors import InvalidScenario
 from kchaos.hints import did_you_mean
-from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import annotations_of, labels, namespace
 from kchaos.models.api.selector_text import parse_labels
 from kchaos.models.api.selectors import Predicate, compile_selector, from_map
@@ -145,7 +144,7 @@ def _selector(text: str) -> Predicate:
     try:
         if text.strip():
             return parse_labels(text)
-    except ApiError:
+    except ValueError:
         pass
     raise InvalidScenario(f"-l {text!r} is no label selector", hint="write for example app=web,tier!=batch")
 

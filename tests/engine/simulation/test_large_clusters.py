@@ -52,6 +52,7 @@ def _calls_per_node(nodes: int) -> tuple[float, float]:
     system = _system(nodes)
     booted, to_boot = _counted(lambda: boot(system))
     assert sum(booted.ready_before.values()) == 2 * nodes
+    booted = booted._replace(services=())  # a change of a Service costs by the number of its pods
     outcome, to_run = _counted(
         lambda: run(system, booted, Scenario(steps=(step("rollout", "Deployment/default/web"),)))
     )

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.session import Session
+from kchaos.engine.simulation.session import Session, run
 from kchaos.history.record import Write
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
@@ -167,6 +167,12 @@ def test_events_that_one_fault_held_are_held_by_the_next(shop: tuple[System, Boo
     session.undo(first)
     assert session.evidence(second)["events_held"] > 0
     session.close()
+
+
+def test_held_events_are_not_lost_with_their_watch(shop: tuple[System, Boot]) -> None:
+    closed = Step(do="watch-closed", args={"target": "cluster"}, when=At(110.0))
+    steps = (step("events-held", "pods"), step("scale-up", STATEFULSET), closed)
+    assert not run(*shop, Scenario(steps=steps)).violations
 
 
 def test_a_second_corruption_does_not_restore_a_field(shop: tuple[System, Boot]) -> None:

@@ -71,7 +71,9 @@ def _everywhere(word):
         container={
             "env": [{"name": "A", "value": word}],
             "args": ["--token", word, f"-p{word}"],
-            "livenessProbe": {"httpGet": {"port": 80, "path": f"/x?k={word}", "httpHeaders": [{"name": "K", "value": word}]}},
+            "livenessProbe": {
+                "httpGet": {"port": 80, "path": f"/x?k={word}", "httpHeaders": [{"name": "K", "value": word}]}
+            },
             "lifecycle": {"postStart": {"exec": {"command": ["login", word]}}},
             "envFrom": [{"configMapRef": {"name": "used"}}],
         },
@@ -85,7 +87,9 @@ def _everywhere(word):
     dump.add("v1", "Secret", "db", data={"password": word})
     dump.add("example.org/v1", "Database", "db", spec={"password": word})
     dump.add("postgresql.cnpg.io/v1", "Cluster", "db", spec={"postgresql": {"pg_hba": [word]}}, status={"a": word})
-    dump.add("storage.k8s.io/v1", "StorageClass", "smb", "", parameters={"restuserkey": word}, mountOptions=[f"pw={word}"])
+    dump.add(
+        "storage.k8s.io/v1", "StorageClass", "smb", "", parameters={"restuserkey": word}, mountOptions=[f"pw={word}"]
+    )
     dump.add("v1", "PersistentVolume", "smb", "", spec={"csi": {"driver": "d", "volumeAttributes": {"sas": word}}})
     hook = {"name": "a", "clientConfig": {"url": f"https://h/{word}", "caBundle": word}}
     dump.add("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "a", "", webhooks=[hook])
@@ -99,9 +103,16 @@ def test_no_field_keeps_a_password():
 def test_no_name_is_left_of_an_anonymous_cluster():
     dump = Dump(labels={"acme.example/pool": "Payments"})
     for node in dump.items:
-        node["metadata"]["name"] = node["metadata"]["labels"]["kubernetes.io/hostname"] = f"ip-10-20-30-{node['metadata']['name'][1]}"
-    container = {"image": "123456789012.dkr.ecr.io/acme/ledger:1", "env": [{"name": "ACME_URL", "value": "http://ledger"}]}
-    owner = dump.statefulset("ledger", ["n1", "n2"], "payments", container, nodeSelector={"acme.example/pool": "Payments"})
+        node["metadata"]["name"] = node["metadata"]["labels"]["kubernetes.io/hostname"] = (
+            f"ip-10-20-30-{node['metadata']['name'][1]}"
+        )
+    container = {
+        "image": "123456789012.dkr.ecr.io/acme/ledger:1",
+        "env": [{"name": "ACME_URL", "value": "http://ledger"}],
+    }
+    owner = dump.statefulset(
+        "ledger", ["n1", "n2"], "payments", container, nodeSelector={"acme.example/pool": "Payments"}
+    )
     owner["metadata"]["annotations"] = {"meta.helm.sh/release-name": "acme"}
     dump.add("v1", "ConfigMap", "acme", "payments", data={"acme.conf": "ledger"})
     text = json.dumps(found := reduced(dump.items, anonymous=True))
