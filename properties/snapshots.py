@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Container, Iterator, Sequence
 
 from msgspec.structs import replace
 
 from kchaos.check.property import Property, Severity, Violation
-from kchaos.models.snapshot.standing import STANDING, Standing
+from kchaos.models.snapshot.standing import Standing
 
 UNJUDGED = "unjudged"
 """In the settings: the ids of the objects that only take room."""
 OF_HARM = ("KC202", "KC203", "KC205", "KC214", "KC215", "KC240")
 """What faults do to a workload. If its pods were not ready before, the other rules would only say that again."""
-_IDLE_NODE = "KC217"
+_NO_NODE, _IDLE_NODE = "KC201", "KC217"
 _MAY_ACT = " (unless its operator acts on the drain, which kchaos does not know)"
 
 
@@ -24,24 +23,25 @@ def not_ready(workload: str) -> str:
 
 
 def as_it_stands(
-    violations: Sequence[tuple[Property, Violation]], settings: Mapping[str, Any]
-) -> list[tuple[Property, Violation]]:
-    """Return the violations that say something new about the objects under test."""
-    return list(_judged(violations, settings[STANDING], settings[UNJUDGED]))
-
-
-def _judged(
-    violations: Sequence[tuple[Property, Violation]], standing: Standing, unjudged: Container[str]
+    violations: Sequence[tuple[Property, Violation]], standing: Standing, unjudged: Container[str], of_nodes: bool
 ) -> Iterator[tuple[Property, Violation]]:
+    """Yield the violations that say something new about the objects under test, or hold up any drain.
+
+    ``of_nodes`` says whether a node has had a fault. If it is the only one, a note says that all goes down with it.
+    """
     for prop, one in violations:
         running = standing.workloads.get(one.object)
-        if prop.id == _IDLE_NODE or (one.object in unjudged and prop.id != "KC203" and not prop.file):
+        holds_up = prop.id == "KC203" and one.severity is Severity.ERROR
+        left_out = one.object in unjudged or one.object in standing.invalid
+        if prop.id == _IDLE_NODE or (left_out and not holds_up and not prop.file):
+            continue
+        if standing.only_node and of_nodes and prop.id in (*OF_HARM, _NO_NODE) and not holds_up:
             continue
         if running is not None and running.broken and not prop.file:
             if prop.id not in OF_HARM:
                 continue
             one = replace(one, cause=not_ready(one.object)) if prop.id != "KC205" else one
-        elif prop.id == "KC203" and one.severity is Severity.ERROR and _is_operated(one, standing):
+        elif holds_up and _is_operated(one, standing):
             one = replace(one, severity=Severity.WARNING, summary=one.summary + _MAY_ACT)
         yield prop, one
 

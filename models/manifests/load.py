@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
-from kchaos.models.api.decode import without_null_items
+from kchaos.models.api.decode import DecodeError, without_null_items
 from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.resources import RESOURCES, by_kind
 from kchaos.models.api.schema import QUOTE_IT, schema_errors
@@ -367,7 +367,12 @@ class _Loader:
             return
         for one in reversed(found):  # all of them unknown fields
             obj = without_field(obj, one.path)
-        obj = self._of_version(without_values_in_keys(without_null_items(obj)), label, file, node)
+        try:
+            obj = self._of_version(without_values_in_keys(without_null_items(obj)), label, file, node)
+        except DecodeError as error:  # of a time; the schema has judged all else
+            hint = "write a time such as 2026-01-31T12:00:00Z, or remove the field"
+            self._note("KC305", "error", file, line, f"{label}: {error}", hint, self._ident(obj))
+            return
         hook, by = hook_of(obj), self._source.deployed
         if not self.all_hooks and (why := why_left_out(obj, by.tool if by else "")):
             if kind == "Job" and "upgrade" in hook and isinstance(meta, dict):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
@@ -10,6 +11,7 @@ import msgspec
 import yaml
 
 from kchaos.errors import InvalidScenario, Location
+from kchaos.models.api.decode import decode_error
 from kchaos.models.api.schema import schema_errors
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.text import decode
@@ -70,9 +72,15 @@ def parse(name: str, data: bytes) -> Snapshot:
         found = Snapshot(about, objects) if stated else Snapshot(about, reduced(objects), by_kubectl=True)
     except (AttributeError, KeyError, TypeError, msgspec.ValidationError) as error:
         _refuse_malformed(name, objects)
-        raise InvalidScenario(f"it is damaged ({error!r})", location=Location(name), hint=_AGAIN) from error
+        raise damaged(name, error) from error
     _refuse_malformed(name, [one for one in found.objects if one["kind"] in ("Pod", "Node")])
     return found
+
+
+def damaged(name: str, error: Exception) -> InvalidScenario:
+    """Return the error for objects that lack what an API server always gives them."""
+    hint = f"{_AGAIN}; if nobody has edited it, please report this"
+    return InvalidScenario(f"it is damaged ({error!r})", location=Location(name), hint=hint)
 
 
 def _refuse_malformed(name: str, objects: Sequence[Obj]) -> None:
@@ -80,6 +88,8 @@ def _refuse_malformed(name: str, objects: Sequence[Obj]) -> None:
         for wrong in (one for one in schema_errors(obj) if not one.unknown):
             text = f"{obj['kind']} {obj['metadata']['name']} is not as an API server prints it: see {wrong.path}"
             raise InvalidScenario(text, location=Location(name), hint=_AGAIN)
+        if obj["kind"] == "Node" and (why := decode_error(obj)):
+            raise InvalidScenario(f"Node {obj['metadata']['name']}: {why}", location=Location(name), hint=_AGAIN)
 
 
 def _documents(name: str, text: str) -> list[Any]:
@@ -87,7 +97,7 @@ def _documents(name: str, text: str) -> list[Any]:
     try:
         if not text.lstrip().startswith(("{", "[")):
             return list(yaml.load_all(text, _PlainLoader))
-        found, at, decoder = [], 0, json.JSONDecoder(strict=False)
+        found, at, decoder = [], 0, json.JSONDecoder(strict=False, parse_float=_number)
         while text := text[at:].lstrip():  # the outputs of several commands
             document, at = decoder.raw_decode(text)
             found.append(document)
@@ -101,12 +111,20 @@ def _documents(name: str, text: str) -> list[Any]:
     return found
 
 
+def _number(text: str) -> float:
+    """Read ``2e+09`` as a whole number: programs in Go print those so, unless they know the field."""
+    return int(value) if (value := float(text)).is_integer() else value
+
+
 class _PlainLoader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
     """Leaves times as texts, and ``=`` too."""
 
 
 for _tag in ("timestamp", "value"):
     _PlainLoader.add_constructor(f"tag:yaml.org,2002:{_tag}", lambda _, node: node.value)
+_PlainLoader.add_implicit_resolver("!number", re.compile(r"-?\d(\.\d+)?e\+\d\d$"), "-123456789")
+for _tag in ("!number", "tag:yaml.org,2002:float"):
+    _PlainLoader.add_constructor(_tag, lambda loader, node: _number(str(loader.construct_yaml_float(node))))
 
 
 def _objects(tree: Any, api_version: str, kind: str) -> Iterator[Obj]:

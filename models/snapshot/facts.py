@@ -31,7 +31,7 @@ class Facts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     read: dict[str, dict[str, str]]
     owners: dict[str, Obj]
-    plain_annotations: frozenset[str]
+    plain_annotations: tuple[str, ...]
     annotations: tuple[str, ...]
     fields: Fields
     of_the_provider: frozenset[str]

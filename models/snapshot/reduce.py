@@ -71,8 +71,8 @@ def _only(tree: Any, *keys: str) -> Obj:
 def _slim(obj: Obj) -> Obj:
     kind, status = obj["kind"], obj.get("status")
     meta = _only(obj["metadata"], *_METADATA, *["finalizers"] * (kind == "Pod"))
-    kept = facts().plain_annotations
-    notes = {key: one for key, one in annotations_of(obj).items() if key in kept or key.startswith(facts().annotations)}
+    kept = (*facts().plain_annotations, *facts().annotations)
+    notes = {key: one for key, one in annotations_of(obj).items() if key.startswith(kept)}
     meta = {key: value for key, value in (meta | {"annotations": notes}).items() if value}
     if owners := obj["metadata"].get("ownerReferences"):
         meta["ownerReferences"] = [_only(one, "apiVersion", "kind", "name", "controller") for one in owners]
@@ -145,6 +145,8 @@ def _texts(tree: Any, words: Words, parent: str = "") -> Any:
             out[key] = value
         elif key == "annotations":
             out[key] = {note: _annotation(note, str(text), words) for note, text in as_mapping(value).items()}
+        elif key == "metadata" and parent:  # of a template
+            out[key] = _texts(_only(value, "name", "labels", "annotations"), words, key)
         elif key in facts().fields.texts or (parent, key) == ("httpGet", "path"):
             out[key] = _all_texts(value, key, words)
         elif (parent, key) == ("env", "value"):
@@ -155,7 +157,7 @@ def _texts(tree: Any, words: Words, parent: str = "") -> Any:
 
 
 def _annotation(key: str, text: str, words: Words) -> str:
-    if key in facts().plain_annotations:
+    if key.startswith(facts().plain_annotations):
         return text
     return words.value(key, text) if key.startswith(facts().annotations) else words.hidden(text)
 

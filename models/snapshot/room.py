@@ -7,8 +7,12 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from kchaos.models.api.pods import active, uid
+from msgspec.structs import replace
+
+from kchaos.models.api.pods import active, ready, uid
 from kchaos.models.api.tree import Obj, drop, put
+from kchaos.models.api.validation import validate_create
+from kchaos.models.api.validation.field import joined
 from kchaos.models.api.versions import Features
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Store
@@ -16,6 +20,7 @@ from kchaos.models.client.informer import Informers
 from kchaos.models.node.static_pods import stays
 from kchaos.models.scheduler.engine import Engine
 from kchaos.models.scheduler.nodefilters import CORDON
+from kchaos.models.snapshot.standing import NOT_READY, STARTING, UNSCHEDULED, PodRecord, Standing
 
 
 class Move(NamedTuple):
@@ -44,6 +49,23 @@ class Room:
     def workload(self, pod: Obj) -> str:
         """Return the id of a pod's workload."""
         return workload_id(pod, self._store.get)
+
+    def settled(self, standing: Standing) -> Standing:
+        """Return the state after the boot. A pod that was starting, and has not got ready here either, is broken."""
+
+        def record(workload: str, one: PodRecord) -> PodRecord:
+            pod = self._store.get("pods", f"{workload.split('/')[1]}/{one.name}") if one.state == STARTING else None
+            if pod is None or ready(pod) or not active(pod):
+                return one
+            return replace(one, state=NOT_READY if pod["spec"].get("nodeName") else UNSCHEDULED)
+
+        workloads = {
+            key: replace(running, pods=tuple(record(key, one) for one in running.pods))
+            for key, running in standing.workloads.items()
+        }
+        firsts = ((key, pods[0]) for key, pods in self.pods.items() if not key.startswith("Pod/"))
+        errors = ((key, validate_create(drop(pod, "status"), None, self._features)) for key, pod in firsts)
+        return replace(standing, workloads=workloads, invalid={key: joined(found) for key, found in errors if found})
 
     def movable(self, node: str) -> int:
         """Return how many pods a drain of a node would evict."""

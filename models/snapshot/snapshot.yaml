@@ -34,16 +34,17 @@ owners:
 # Kinds that have not changed since their beta, so that an old cluster's can be taken for today's.
 unchanged: PodDisruptionBudget PriorityClass CronJob StorageClass IngressClass
 
-# Annotations that are kept as they are, and the beginnings of those whose values are reduced. The others are dropped.
+# The beginnings of annotations that are kept as they are, and of those whose values are reduced. Others are dropped.
 plain_annotations: >-
   meta.helm.sh/release-name meta.helm.sh/release-namespace argocd.argoproj.io/tracking-id
-  deployment.kubernetes.io/revision kubernetes.io/ingress.class
+  deployment.kubernetes.io/revision kubernetes.io/ingress.class container.apparmor.security.beta.kubernetes.io/
+  seccomp.security.alpha.kubernetes.io/ container.seccomp.security.alpha.kubernetes.io/
+  controller.kubernetes.io/pod-deletion-cost
 annotations: >-
   kubernetes.io/config.source kubernetes.io/config.mirror cluster-autoscaler.kubernetes.io/ karpenter.sh/do-not-
   storageclass. ingressclass.kubernetes.io/ volume.beta.kubernetes.io/storage-class pv.kubernetes.io/provisioned-by
   service.kubernetes.io/topology- service.beta.kubernetes.io/aws-load-balancer- cloud.google.com/neg
   nginx.ingress.kubernetes.io/ alb.ingress.kubernetes.io/ konghq.com/ helm.sh/resource-policy cnpg.io/hibernation
-  container.apparmor.security.beta.kubernetes.io/
 
 fields:
   # Dropped wherever they are.
@@ -76,6 +77,7 @@ providers_namespaces: openshift- gke- gmp-
 
 # Words that give nothing away, and by which kchaos recognises something. Those of models/programs/ count too.
 words: >-
+  runtime unconfined docker container apparmor seccomp security controller deletion cost
   sh bash ash dash exec env then else elif fi do done if until while for in case esac break continue exit return true
   false set export echo printf date sleep test cat cp mv rm mkdir chown chmod touch tail trap wait kill pkill killall
   pgrep pidof grep sed awk seq eq ne lt le gt ge ec ce ex eu eux euo xe pipefail tini dumb init numactl nohup

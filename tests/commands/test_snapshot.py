@@ -188,7 +188,7 @@ def test_version_1_opens(cli):
 @pytest.mark.parametrize(
     "saved",
     [
-        lambda dump: yaml.safe_dump(json.loads(dump.text())).encode(),
+        lambda dump: yaml.safe_dump(json.loads(dump.text())).replace("1000000000.0", "1e+09").encode(),
         lambda dump: codecs.BOM_UTF8 + json.dumps(json.loads(dump.text()), indent=4).replace("\n", "\r\n").encode(),
         lambda dump: dump.text().encode("utf-16"),
         lambda dump: "\n".join(json.dumps({"kind": "List", "items": [one]}) for one in dump.items).encode(),
@@ -197,7 +197,7 @@ def test_version_1_opens(cli):
 )
 def test_what_kubectl_prints(cli, saved):
     dump = Dump(2)
-    dump.deployment("web", ["n1", "n2"])
+    dump.deployment("web", ["n1", "n2"], priority=1e9)
     Path("dump").write_bytes(saved(dump))
     assert "drain of one node: all 2 end" in cli("run", "--snapshot", "dump", *DRAINS)[1]
 
@@ -211,9 +211,11 @@ def test_what_kubectl_prints(cli, saved):
         (gzip.compress(STORED.read_bytes()), "gzip"),
         (b"NAME READY STATUS\nweb-1 1/1 Running\n", "-o"),
         (SHOP.encode(), "no pods"),
+        (healthy().text().replace('"spec": {"containers"', '"spek": {"containers"').encode(), "damaged"),
+        (healthy().text().replace('"16Gi"', '"much"').encode(), "Node n1"),
         (STORED.read_bytes().replace(b'"version":1', b'"version":2', 1), "newer"),
     ],
-    ids=["cut off", "kubectl's, cut off", "empty", "packed", "a table", "manifests", "newer"],
+    ids=["cut off", "kubectl's, cut off", "empty", "packed", "a table", "manifests", "edited", "no quantity", "newer"],
 )
 def test_a_file_that_is_no_snapshot(cli, content, said):
     Path("file").write_bytes(content)
@@ -257,6 +259,11 @@ def test_a_baseline_holds_when_pods_and_nodes_are_new(cli):
     Path("tuesday").write_text(dump.text().replace('"n1"', '"z9"').replace('"n2"', '"z8"').replace("abc", "xyz"))
     code, out, _ = cli("run", "--snapshot", "tuesday", *options, "--baseline", "out/result.json")
     assert code == 0 and "0 fixed" in out
+
+
+def test_a_time_that_is_none(cli):
+    Path("shop.yaml").write_text(SHOP.replace("metadata: {labels:", "metadata: {creationTimestamp: 'null', labels:"))
+    assert "write a time such as" in "".join(cli("run", "shop.yaml")[1:])
 
 
 def test_the_copy_is_served(tmp_path):

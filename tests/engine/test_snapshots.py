@@ -115,6 +115,14 @@ def test_a_rollout_whose_pod_is_still_starting_goes_on():
     assert not serious(result) and any("were on their way" in one.message for one in result.notes)
 
 
+def test_a_new_pod_that_finds_no_node_here_either():
+    dump = Dump(2)
+    dump.deployment("web", ["n1", "n2", ":Pending"], container={"resources": {"requests": {"cpu": "3"}}})
+    dump.get("Pod", "web-abc-2")["metadata"]["creationTimestamp"] = NOW
+    result = result_of(dump, "rollout")
+    assert serious(result) == [("KC353", WEB)] and "Insufficient cpu" in result.findings[0].summary
+
+
 def test_times_and_memory_are_measured():
     dump = Dump()
     dump.deployment("web", ["n1", "n1", "n2"])
@@ -153,6 +161,25 @@ def test_a_node_that_is_not_ready_is_not_tried():
     result = result_of(dump, "drain,node-power-loss")
     assert sorted(serious(result)) == [("KC353", WEB), ("KC354", "Node//n3")]
     assert (nodes_of(result)["n3"].state, nodes_of(result)["n3"].tried) == ("not ready", False)
+
+
+def test_a_pod_that_the_real_server_has_taken_is_no_error():
+    dump = Dump()
+    notes = {"container.apparmor.security.beta.kubernetes.io/app": "unconfined"}
+    dump.deployment("web", ["n1", "n2"])["spec"]["template"]["metadata"]["annotations"] = notes
+    assert result_of(dump, "drain").verdict == "pass"
+    of_an_operator(dump, "Disk", "example.org/v1", ["db-0"])
+    dump.get("Pod", "db-0")["spec"]["volumes"].append({"name": "host", "hostPath": {"path": "/", "type": "Unheard"}})
+    result = result_of(dump, "drain")
+    assert result.verdict == "unknown" and "KC069" not in dict(serious(result))
+
+
+def test_one_node_is_one_finding():
+    dump = Dump(1)
+    for name in ("web", "api"):
+        dump.deployment(name, ["n1", "n1"])
+    result = result_of(dump)
+    assert serious(result) == [("KC354", "Node//n1")] and len(nodes_of(result)["n1"].until_back) == 2
 
 
 def test_an_autoscaler_makes_room():

@@ -22,7 +22,7 @@ from kchaos.models.api.versions import minor_version, nearest
 from kchaos.models.manifests.limits import MAX_INPUT, check_size
 from kchaos.models.manifests.load import load
 from kchaos.models.snapshot.copies import copy_of, unseen
-from kchaos.models.snapshot.document import Snapshot, parse
+from kchaos.models.snapshot.document import Snapshot, damaged, parse
 
 
 def read_snapshot(file: str) -> tuple[str, Snapshot]:
@@ -63,7 +63,10 @@ def in_cluster(
     kubelets = (get(one, "status", "nodeInfo", "kubeletVersion") for one in snapshot.objects if one["kind"] == "Node")
     version = minor_version(snapshot.about.kubernetes) or max((minor_version(str(one)) for one in kubelets), default="")
     asked = application(options, reading_of(options, version and nearest(version)))
-    copy = copy_of(snapshot, asked.features.minor)
+    try:
+        copy = copy_of(snapshot, asked.features.minor)
+    except (AttributeError, LookupError, TypeError, ValueError) as error:
+        raise damaged(label, error) from error
     cluster = RealCluster(label, snapshot.about, copy, unseen(snapshot), hashlib.sha256(snapshot.to_json()).hexdigest())
     cluster = cluster.narrowed() if namespaces or selector is not None else cluster
     nodes = real_nodes(cluster, node_options(options))._replace(version=version)

@@ -124,7 +124,7 @@ def search_space(system: System, booted: Boot, faults: Sequence[str], seed: int,
     masters = system.topology.masters
     several = system._replace(topology=msgspec.structs.replace(system.topology, masters=max(3, masters)))
     targets: dict[str, tuple[str, ...]] = {}
-    for kind in (kinds.get(name) for name in faults if name != DAY):
+    for kind in (kinds.get(name) for name in faults if name not in (DAY, NODE_UPGRADE)):
         if found := tuple(targets_of(kind.name, several, booted, kinds)):
             targets[kind.name] = MASTERS if kind.target == "master" else found
         if kind.target == "node" and found:

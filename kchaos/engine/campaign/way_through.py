@@ -18,7 +18,7 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import name, namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE, PROVIDERS
-from kchaos.models.snapshot.standing import STANDING, Running, Standing
+from kchaos.models.snapshot.standing import Running
 from kchaos.scenario import At, Step
 
 MOST_OBSTACLES = 20
@@ -101,8 +101,8 @@ def _obstacles(drains: Sequence[Example], upgrade: Example | None = None) -> dic
 
 class _Candidates:
     def __init__(self, system: System, booted: Boot) -> None:
-        assert booted.room is not None
-        self._standing: Standing = system.settings[STANDING]
+        assert booted.room is not None and booted.standing is not None
+        self._standing = booted.standing
         self._tables, self._room = booted.image.store.tables, booted.room
         self._budgets = Ties(self._tables, self._room.pods, system.settings).budgets
 

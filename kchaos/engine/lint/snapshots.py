@@ -17,7 +17,7 @@ from kchaos.models.controllers.volumes_decide import HOSTNAME, ZONE
 from kchaos.models.manifests.notes import Note
 from kchaos.models.snapshot import standing as states
 from kchaos.models.snapshot.room import Room
-from kchaos.models.snapshot.standing import STANDING, PodRecord, Running, Standing
+from kchaos.models.snapshot.standing import PodRecord, Running, Standing
 from kchaos.properties.snapshots import not_ready
 
 SPREAD, READY, SPARE, WHOLE = "KC352", "KC353", "KC354", "KC355"
@@ -52,8 +52,8 @@ def fitting(notes: Sequence[Note]) -> list[Note]:
 
 def snapshot_notes(cluster: RealCluster, system: System, booted: Boot) -> list[Note]:
     """Return all notes."""
-    assert booted.room is not None
-    standing: Standing = system.settings[STANDING]
+    standing = booted.standing
+    assert booted.room is not None and standing is not None
     ties = Ties(booted.image.store.tables, booted.room.pods, system.settings)
     nodes, judged = booted.image.store.tables["nodes"], set(map(object_id, system.objects))
     notes: list[Note] = []
@@ -152,6 +152,9 @@ def _spare_nodes(standing: Standing, booted: Boot) -> Iterator[Note]:
     for node in standing.dead:
         text = f"{node} is not Ready. It counts as cordoned here, and its own drain is not tried"
         yield _note(SPARE, "warning", text, f"kubectl describe node {node} tells why", f"Node//{node}")
+    if node := standing.only_node:
+        text = f"{node} is the only node: all pods are down while it is, and a drain finds no place for them"
+        yield _note(SPARE, "warning", text, "upgrade it without a drain, or add a node first", f"Node//{node}")
     cordoned = [one for one in standing.cordoned if one not in standing.dead]
     others = (one for one in booted.placed if one not in cordoned and any(move.why for move in room.without([one])))
     helped: dict[str, list[str]] = {}
@@ -206,7 +209,11 @@ def _differences(cluster: RealCluster, standing: Standing, booted: Boot) -> Iter
     ]
     if moved:
         names = listed([one.partition("/")[2] for one in moved], NAMED)
-        yield _note(WHOLE, "info", f"pods were on their way, and are taken to have arrived before any fault: {names}")
+        text = f"pods were on their way, and are taken to have arrived before any fault: {names}"
+        yield _note(WHOLE, "info", text, "if one never gets ready, a snapshot in three minutes shows it")
+    for workload, why in standing.invalid.items():
+        text = f"{workload.partition('/')[2]} is not judged, since kchaos would refuse a new pod of it: {why}"
+        yield _note(WHOLE, "unknown", text, "if nobody has edited the snapshot, please report that", workload)
     unsettled = {one.split("/")[1] for one in moved}
     for budget in booted.image.store.tables.get("poddisruptionbudgets", {}).values():
         real = cluster.copy.real.get(ident := object_id(budget), {})

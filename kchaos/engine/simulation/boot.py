@@ -108,7 +108,8 @@ class Boot(NamedTuple):
     refused_pods: Mapping[str, str] = {}
     """Job -> why the API server last refused one of its pods."""
     room: Room | None = None
-    """For a real cluster."""
+    standing: Standing | None = None
+    """Both for a real cluster."""
 
 
 def install_stages(objects: Sequence[Obj]) -> tuple[list[Obj], list[Obj], list[Obj]]:
@@ -228,9 +229,8 @@ def deploy(cluster: Cluster, system: System) -> Boot:
     if standing is not None:
         hit = placed if standing.narrowed else cluster.node_names()
         placed = {node: None for node in hit if node not in standing.dead}
-        booted = booted._replace(
-            placed=placed, room=Room(Store.from_image(booted.image.store), system.constants.features)
-        )
+        room = Room(Store.from_image(booted.image.store), system.constants.features)
+        booted = booted._replace(placed=placed, room=room, standing=room.settled(standing))
     return booted._replace(refused_pods={f"Job/{one['namespace']}/{one['name']}": one["message"] for one in of_jobs})
 
 

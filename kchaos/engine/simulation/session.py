@@ -34,10 +34,9 @@ from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.faults.objects import ObjectOperation
 from kchaos.models.faults.upgrade import UPGRADE, Upgrade
 from kchaos.models.load.addon import UnderLoad
-from kchaos.models.snapshot.standing import STANDING
 from kchaos.nemesis.fault import Catalog, Evidence, Trait
 from kchaos.nemesis.schedule import Nemesis, timetable
-from kchaos.properties.snapshots import as_it_stands
+from kchaos.properties.snapshots import UNJUDGED, as_it_stands
 from kchaos.scenario import At, Nth, Scenario, Step
 from kchaos.sim.noise import Deviations, Noise
 from kchaos.sim.world import EPOCH_S
@@ -382,7 +381,9 @@ class Session:
         finished = cluster.recorder.finish()
         violations = before_fork(violations, finished) if self._system.members else violations
         found = blamed(violations, finished, bool(cluster.topology.scaling))
-        found = as_it_stands(found, self._system.settings) if STANDING in self._system.settings else found
+        if (standing := self._booted.standing) is not None:
+            of_nodes = any(self._catalog().get(one.do).target in ("node", "zone", "provider") for one in scenario.steps)
+            found = list(as_it_stands(found, standing, self._system.settings[UNJUDGED], of_nodes))
         virtual_s = self._loop.time() - self._began_s
         return FinishedRun(
             scenario, finished, found, steps, virtual_s, self._monitors.exercised(), deviations, self._facts

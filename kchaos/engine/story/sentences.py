@@ -167,7 +167,7 @@ class _StoryBuilder:
         for _, pod in sorted(self._view.table("pods").items()):
             if self._is_relevant(pod):
                 node = pod["spec"].get("nodeName")
-                at = f"on {node} ({zones.get(node, '')})" if node else "on no node"
+                at = f"on {node} ({zones.get(node, '')})".removesuffix(" ()") if node else "on no node"
                 places.append(f"{pod['metadata']['name']} {at}" + ("" if ready(pod) else ", not ready"))
         if places:
             more = f" and {len(places) - 8} more" if len(places) > 8 else ""
