@@ -31,6 +31,7 @@ nav:
       - applications/needs.md
       - applications/operators.md
       - applications/node-upgrades.md
+      - applications/snapshots.md
       - applications/properties.md
       - applications/campaigns.md
       - applications/upgrades.md
@@ -125,3 +126,4 @@ nav:
           - adr/0024-upgrade-as-a-step.md
           - adr/0025-needs.md
           - adr/0026-recipes.md
+          - adr/0027-snapshots.md

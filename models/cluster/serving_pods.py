@@ -73,9 +73,9 @@ class ServingPods:
         if key in self._placement:
             self._dirty[key] = None
 
-    def all_changed(self) -> None:
-        """Mark all pods for rechecking."""
-        self._dirty.update(dict.fromkeys(self._placement))
+    def all_changed(self, only_on: str = "") -> None:
+        """Mark all pods for rechecking, or those of one node."""
+        self._dirty.update({key: None for key, (_, node) in self._placement.items() if only_on in ("", node)})
 
     def serving(self) -> dict[str, int]:
         """Return how many pods of each workload serve clients, as last reported by :meth:`changes`.

@@ -240,9 +240,9 @@ class Cluster:
 
     # -- traffic -------------------------------------------------------------------------------------------------------
 
-    def traffic_changed(self) -> None:
-        """Recompute all traffic once, after the other events of this instant."""
-        self.members.all_changed()
+    def traffic_changed(self, only_on: str = "") -> None:
+        """Recompute all traffic once, after the other events of this instant. ``only_on``: a node comes or goes."""
+        self.members.all_changed(only_on)
         self.network.links_changed()
         self.traffic.rules_changed = True
         self._invalidate_traffic()

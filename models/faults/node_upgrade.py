@@ -189,7 +189,7 @@ class _Upgrade:
 
     def _pods_on(self, node: str) -> list[Obj]:
         pods = self._cluster.control.store.table("pods")
-        return [pods[key] for key in sorted(pods) if get(pods[key], "spec", "nodeName") == node]
+        return sorted((pod for pod in pods.values() if pod["spec"].get("nodeName") == node), key=key_of)
 
     def _held_up(self, node: str, pod: Obj, why: str, advice: str) -> None:
         """Record a pod that keeps its node although no budget protects it."""

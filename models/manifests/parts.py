@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 from itertools import chain, pairwise
 from typing import Any, NamedTuple
 
@@ -71,6 +72,7 @@ class _Unparsed(yaml.MappingNode):
         return yaml.Mark("", mark.index + self._part.characters, mark.line + self._part.lines, mark.column, None, 0)
 
     @property
+    @lru_cache(maxsize=4)  # noqa: B019 - the fields of one document are mostly asked for in a row
     def value(self) -> Any:
         document: Any = list(parse(masked(unwrap(decode(self._part.data)[0])[0])))[self._number]
         waiting, seen = [document.node], set()

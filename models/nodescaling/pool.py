@@ -44,16 +44,16 @@ class NodePool:
         await self.insist(partial(self._api.patch, "nodes", "", node, body, patch_type="merge"))
         self._mark(node, "joined", f"{node}{where} is ready for pods")
         del self._machines.in_transit[node]
-        self._cluster.traffic_changed()
+        self._cluster.traffic_changed(node)
 
     async def delete(self, node: str) -> None:
         """Delete a Node, and power its machine off for good."""
         self._machines.in_transit[node] = None
-        self._cluster.traffic_changed()
+        self._cluster.traffic_changed(node)
         await self.insist(partial(self._api.delete, "nodes", "", node))
         self._machines.remove(node)
         self._cluster.network.forget(node)
-        self._cluster.traffic_changed()
+        self._cluster.traffic_changed(node)
         self._mark(node, "removed", f"{self._who} removes {node}")
         await self.insist(partial(self._api.delete, "leases", "kube-node-lease", node))
 

@@ -59,6 +59,8 @@ class Engine:
         self.pending: dict[str, str] = {}
         """Keys of the pods that were tried and are not placed, by uid; kept by the caller."""
         self.position = 0
+        self.enough = 0
+        """How many feasible nodes end a search; 0 for as many as the real scheduler wants."""
         """The index of the node at which the next search starts."""
         self._nominated: dict[str, tuple[str, PodInfo]] = {}
         self._volumes: Assumed = {}
@@ -192,7 +194,7 @@ class Engine:
                     refusals[node.name] = refusal
             return chosen
         total = len(self.cache.order)
-        wanted = nodes_to_find(total)
+        wanted = self.enough or nodes_to_find(total)
         if cycle.volumes is None and not nominated:
             chosen = cycle.fitting()
         chosen = chosen or self._one_by_one(cycle, start, wanted, nominated, refusals)

@@ -155,10 +155,11 @@ class Matches:
     def __init__(self, namespace_labels: NamespaceLabels) -> None:
         self._namespace_labels = namespace_labels
         self.places = Places()
-        self._placed: dict[tuple[str, bytes], dict[str, tuple[PodInfo, str]]] = {}
-        """The placed pods with their nodes, by namespace and labels, then by uid."""
+        self._placed: dict[str, dict[bytes, dict[str, tuple[PodInfo, str]]]] = {}
+        """The placed pods with their nodes, by namespace, labels and uid."""
         self._counters: dict[bytes, Counter] = {}
-        self._memo: dict[tuple[str, bytes], list[Counter]] = {}
+        self._memo: dict[str, dict[bytes, list[Counter]]] = {}
+        """The counters that match, by namespace and labels."""
         self.groups: dict[tuple[int, bytes, int], Group] = {}
         self.version = 0
         """Changes when groups come or go, or namespaces change their labels."""
@@ -173,15 +174,15 @@ class Matches:
 
     def add(self, info: PodInfo, node: str) -> None:
         """Add a placed pod to the counts."""
-        self._placed.setdefault(info.label_key, {})[info.uid] = (info, node)
+        self._placed.setdefault(info.namespace, {}).setdefault(info.label_key[1], {})[info.uid] = (info, node)
         self._count(info, node, 1)
 
     def remove(self, info: PodInfo, node: str) -> None:
         """Remove a placed pod from the counts."""
-        alike = self._placed[info.label_key]
+        alike = self._placed[info.namespace][info.label_key[1]]
         del alike[info.uid]
         if not alike:
-            del self._placed[info.label_key]
+            del self._placed[info.namespace][info.label_key[1]]
         self._count(info, node, -1)
 
     def _count(self, info: PodInfo, node: str, sign: int) -> None:
@@ -201,12 +202,12 @@ class Matches:
                 self.version += 1
 
     def _matching(self, info: PodInfo) -> list[Counter]:
-        found = self._memo.get(info.label_key)
-        if found is None:
-            if len(self._memo) > 20_000:
-                self._memo.clear()
+        memo = self._memo.setdefault(info.namespace, {})
+        if (found := memo.get(info.label_key[1])) is None:
+            if len(memo) > 20_000:
+                memo.clear()
             found = [c for c in self._counters.values() if c.test(info.namespace, info.labels)]
-            self._memo[info.label_key] = found
+            memo[info.label_key[1]] = found
         return found
 
     # -- counters ------------------------------------------------------------------------------------------------------
@@ -226,24 +227,21 @@ class Matches:
                     del self._counters[old]
                 self._memo.clear()
             found = self._counters[key] = Counter(self.places, make(), alive)
-            results: dict[tuple[str, bytes], bool] = {}
-            for label_key, alike in self._placed.items():
-                if only is not None and label_key[0] != only:
-                    continue
-                first = next(iter(alike.values()))[0]
-                results[label_key] = found.test(first.namespace, first.labels)
-                for info, node in alike.values() if results[label_key] else ():
-                    if not (alive and info.terminating):
-                        found.add(node, 1)
-            for (space, encoded), counters in self._memo.items():
-                if only is not None and space != only:
-                    continue
-                hit = results.get((space, encoded))
-                if hit is None:
-                    hit = found.test(space, msgspec.json.decode(encoded))
-                if hit:
-                    counters.append(found)
+            for space in self._placed if only is None else (only,):
+                self._fill(found, space)
         return found
+
+    def _fill(self, counter: Counter, space: str) -> None:
+        """Add the pods of a namespace to a new counter."""
+        results: dict[bytes, bool] = {}
+        for encoded, alike in self._placed.get(space, {}).items():
+            results[encoded] = counter.test(space, next(iter(alike.values()))[0].labels)
+            for info, node in alike.values() if results[encoded] else ():
+                if not (counter.alive and info.terminating):
+                    counter.add(node, 1)
+        for encoded, counters in self._memo.get(space, {}).items():
+            if results[encoded] if encoded in results else counter.test(space, msgspec.json.decode(encoded)):
+                counters.append(counter)
 
     def selected(self, space: str, selectors: list[Obj | None]) -> Counter:
         """Count the live pods of a namespace that match all ``selectors`` (countPodsMatchSelector)."""

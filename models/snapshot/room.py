@@ -18,6 +18,7 @@ from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Store
 from kchaos.models.client.informer import Informers
 from kchaos.models.node.static_pods import stays
+from kchaos.models.scheduler.cycle import MIN_FEASIBLE_NODES
 from kchaos.models.scheduler.engine import Engine
 from kchaos.models.scheduler.nodefilters import CORDON
 from kchaos.models.snapshot.standing import NOT_READY, STARTING, UNSCHEDULED, PodRecord, Standing
@@ -74,6 +75,7 @@ class Room:
     @cached_property
     def _engine(self) -> Engine:
         engine = Engine(Informers.holding(self._store), self._rng, self._features)
+        engine.enough = MIN_FEASIBLE_NODES
         for node in self._nodes.values():
             engine.changed("nodes", None, node)
         for pod in (pod for pods in self.on.values() for pod in pods):

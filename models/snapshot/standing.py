@@ -68,6 +68,8 @@ class Standing(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     """Whether the user has chosen what is judged. Else only what nobody can change is not."""
     nodes_stay_up: bool = False
     """Whether only planned steps are run. Then nobody needs the nodes' heartbeats, which would take half the time."""
+    no_requests: bool = False
+    """For the upgrade of a large cluster, where each node that comes or goes would check all Services again."""
     invalid: dict[str, str] = {}
     """By workload: why the simulated API server would refuse a pod that the real one has taken."""
     only_node: str = ""

@@ -15,7 +15,7 @@ from tests.bench.command import APPLICATIONS
 from tests.bench.compare import FROM_OUTSIDE, compare
 from tests.bench.etcd import etcd_checkers, etcd_load, etcd_reporting, etcd_starts, on_etcd
 from tests.bench.figure import Figure
-from tests.bench.large import cost_per_pod, largest, many_nodes
+from tests.bench.large import cost_per_pod, largest, many_nodes, real_cluster, ten_real_clusters
 from tests.bench.members import members
 from tests.bench.repository import many_applications
 from tests.bench.searches import fix, shrink, sweeps
@@ -60,6 +60,8 @@ MEASURES = {
         many_nodes,
         cost_per_pod,
         largest,
+        real_cluster,
+        ten_real_clusters,
         many_workloads,
         many_applications,
         upgrades,
@@ -82,7 +84,7 @@ MEASURES = {
     )
 }
 """Other commits call these by name from this module, so the names must stay."""
-ONLY_WHEN_NAMED = tuple(one.__name__ for one in (largest, sweeps, fix, shrink))
+ONLY_WHEN_NAMED = tuple(one.__name__ for one in (largest, real_cluster, ten_real_clusters, sweeps, fix, shrink))
 """They take minutes, and the first also gigabytes."""
 
 

@@ -8,6 +8,7 @@ import json
 import socket
 import subprocess
 import sysconfig
+import time
 from pathlib import Path
 
 import pytest
@@ -20,6 +21,7 @@ from tests.commands import test_cli
 from tests.conftest import tool
 from tests.engine.test_snapshots import healthy
 from tests.real_objects import Dump
+from tests.support import GUESTBOOK
 from tests.up.running import running
 
 pytestmark = pytest.mark.xdist_group("snapshot")
@@ -175,6 +177,21 @@ def test_a_change_is_rehearsed_on_the_copy(cli, served):
     Path("new.yaml").write_text(SHOP.replace("args:", "resources: {requests: {cpu: 900}}\n          args:"))
     code, out, _ = cli("run", *options)
     assert code == 1 and "Insufficient cpu" in out
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("application", [GUESTBOOK, GUESTBOOK.with_name("online-boutique")], ids=lambda one: one.name)
+def test_the_snapshot_of_an_application_gives_the_findings_of_its_files(cli, application):
+    with running(application, "--nodes", "6", "--speed", "60") as up:
+        time.sleep(5)
+        cli("snapshot", "--kubeconfig", up.kubeconfig, "--out", "cluster.json")
+    found = []
+    for options in ((application, "--nodes", "6"), ("--snapshot", "cluster.json")):
+        cli("run", *options, "--out", "out", "-o", "json")
+        causes = [one for one in result()["findings"] if one["severity"] != "info"]
+        rules = [one for cause in causes for one in (cause, *cause["consequences"])]
+        found.append({(one["id"], name) for one in rules for name in one["affected"]})
+    assert found[0] == found[1] != set()
 
 
 # -- files -------------------------------------------------------------------------------------------------------------

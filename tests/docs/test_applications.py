@@ -75,6 +75,12 @@ def test_the_example_of_a_node_upgrade(project):
     assert "node upgrade by EKS: fails after" in shell(command, project, (1,))
 
 
+@pytest.mark.slow
+def test_the_example_of_a_snapshot(project):
+    page = "docs/applications/snapshots.md"
+    assert_printed(*blocks(page, "text"), shell(*commands(page), project, (1,)))
+
+
 def test_the_example_files_load(tmp_path):
     file = tmp_path / "example"
     file.write_text(*blocks("docs/applications/files.md", "yaml"), encoding="utf-8")

@@ -15,6 +15,7 @@ RUNNING = (
     "docs/applications/memory.md",
     "docs/applications/needs.md",
     "docs/applications/node-upgrades.md",
+    "docs/applications/snapshots.md",
     "docs/etcd/README.md",
     "docs/etcd/control-plane.md",
     "docs/etcd/upgrades.md",

@@ -12,9 +12,12 @@ from typing import Any
 import msgspec
 import pytest
 
+from kchaos.commands.snapshot.real_cluster import read_snapshot
+from kchaos.engine.pipeline import execute
 from kchaos.reports.html import html
 from kchaos.reports.session import render
 from tests.conftest import AXE, tool
+from tests.engine.test_snapshots import request
 from tests.reports.browser import Browser
 from tests.reports.hostile import NASTY, whole
 from tests.support import GUESTBOOK, SITUATIONS, ask
@@ -124,6 +127,21 @@ def test_it_is_accessible_with_hostile_names(tmp_path: Path) -> None:
     page = tmp_path / "report.html"
     page.write_text(html(whole(NASTY)), encoding="utf-8")
     assert violations(page, tmp_path, "window.alert = () => { throw new Error('a name has run'); };", dark=True) == []
+
+
+@pytest.mark.needs("browser", "axe-core")
+def test_a_real_cluster_is_filtered_by_release(tmp_path: Path) -> None:
+    sample = read_snapshot(str(GUESTBOOK.parents[1] / "snapshots" / "drifted-cluster.json"))[1]
+    (page := tmp_path / "report.html").write_text(html(execute(request(sample, "drain")).result), encoding="utf-8")
+    script = """
+    const select = [...document.querySelectorAll('.filters select')].pop();
+    select.value = 'helm release store';
+    select.dispatchEvent(new Event('change'));
+    const shown = [...document.querySelectorAll('[data-owner]')].filter((one) => one.offsetParent);
+    told.textContent = JSON.stringify(shown.map((one) => one.textContent.match(/KC\\d+/)[0]));
+    """
+    assert set(script_output(Browser(tmp_path).document(page, f"{OUTPUT_ELEMENT}{script}"))) == {"KC352"}
+    assert not violations(page, tmp_path)
 
 
 @pytest.mark.needs("browser")

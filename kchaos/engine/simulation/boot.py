@@ -231,6 +231,7 @@ def deploy(cluster: Cluster, system: System) -> Boot:
         placed = {node: None for node in hit if node not in standing.dead}
         room = Room(Store.from_image(booted.image.store), system.constants.features)
         booted = booted._replace(placed=placed, room=room, standing=room.settled(standing))
+        booted = booted._replace(services=()) if standing.no_requests else booted
     return booted._replace(refused_pods={f"Job/{one['namespace']}/{one['name']}": one["message"] for one in of_jobs})
 
 

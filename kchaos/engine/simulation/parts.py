@@ -93,8 +93,7 @@ class Parts:
             elif not target.startswith("Pod/"):
                 return self._system
         workloads |= {self._room.workload(victim) for one in moves for victim in one.victims}
-        planned = all(catalog().get(step.do).planned for step in steps)
-        return self._part(self._ties.around({*workloads, *self._standing.fresh}), nodes, moves, planned)
+        return self._part(self._ties.around({*workloads, *self._standing.fresh}), nodes, moves, steps)
 
     @cached_property
     def _zones(self) -> dict[str, list[str]]:
@@ -173,7 +172,9 @@ class Parts:
 
     # -- the system ----------------------------------------------------------------------------------------------------
 
-    def _part(self, tied: Collection[str], named: Collection[str], moves: Sequence[Move], planned: bool) -> System:
+    def _part(
+        self, tied: Collection[str], named: Collection[str], moves: Sequence[Move], steps: Sequence[Step]
+    ) -> System:
         system, standing = self._system, self._standing
         idents = sorted(self._with_objects(tied), key=self._places.__getitem__)
         running = {ident: standing.workloads[ident] for ident in idents if ident in standing.workloads}
@@ -199,7 +200,8 @@ class Parts:
         state = replace(
             standing,
             workloads=running,
-            nodes_stay_up=planned,
+            nodes_stay_up=all(catalog().get(step.do).planned for step in steps),
+            no_requests=any(step.do == NODE_UPGRADE for step in steps),
             cordoned=tuple(one for one in standing.cordoned if one in used),
             dead=tuple(one for one in standing.dead if one in used),
             operated=tuple(one for one in standing.operated if one in kept),

@@ -21,6 +21,7 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
         "at_once": "How many nodes are drained at once (maxSurge, maxUnavailable, a budget); 0: as the provider does.",
         "timeout_s": "How long a drain may take; 0: as long as the provider waits.",
         "node_s": "How long a new node takes to join, or an upgrade in place takes.",
+        "order": "Which node is next: as they are listed, or by their number of pods.",
     },
     "Recipe": {
         "name": "The operator. A recipe replaces all built-in ones of the same name.",
