@@ -25,15 +25,16 @@ def not_ready(workload: str) -> str:
 def as_it_stands(
     violations: Sequence[tuple[Property, Violation]], standing: Standing, unjudged: Container[str], of_nodes: bool
 ) -> Iterator[tuple[Property, Violation]]:
-    """Yield the violations that say something new about the objects under test, or hold up any drain.
+    """Yield the violations that say something new about the objects under test.
 
-    ``of_nodes`` says whether a node has had a fault. If it is the only one, a note says that all goes down with it.
+    Unless the user has chosen these, whatever holds up a drain counts too. ``of_nodes`` says whether a node has had a
+    fault. If it is the only one, a note says that all goes down with it.
     """
     for prop, one in violations:
         running = standing.workloads.get(one.object)
         holds_up = prop.id == "KC203" and one.severity is Severity.ERROR
         left_out = one.object in unjudged or one.object in standing.invalid
-        if prop.id == _IDLE_NODE or (left_out and not holds_up and not prop.file):
+        if prop.id == _IDLE_NODE or (left_out and (standing.narrowed or not holds_up) and not prop.file):
             continue
         if standing.only_node and of_nodes and prop.id in (*OF_HARM, _NO_NODE) and not holds_up:
             continue

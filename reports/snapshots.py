@@ -44,6 +44,9 @@ def lines(result: Result) -> list[str]:
         out.append(
             f"not tried: rollouts and faults of single pods, since over {MOST_WORKLOADS} workloads are judged; {choose}"
         )
+    if real.narrowed:
+        out = [line.replace("nothing is down", "nothing that is judged is down") for line in out]
+        out.append("not told: outages of what is not judged, and the nodes that only it runs on")
     return out
 
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from kchaos.errors import InvalidScenario
 from kchaos.hints import did_you_mean
 from kchaos.models.api.pods import active, annotations_of, name, namespace
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.volumes_decide import HOSTNAME

@@ -24,6 +24,8 @@ _STATUS = {
 _CONDITIONS = ("Ready", "ContainersReady", "PodScheduled", "Initialized", "DisruptionAllowed")
 _TIMES = ("lastTransitionTime", "lastHeartbeatTime")
 _TOKEN = re.compile(r"kube-api-access-|.*-token-\w{5}$")
+_PLAIN = re.compile(r"(/[a-z_.-]{0,16}\d?){1,4}")
+"""The path of a probe that is too plain to be a token."""
 _NO_NAME = re.compile(r"[A-Z][A-Za-z_]*|\d{4}-\d\d-\d\dT[\d:.]+Z")
 """A constant of the API, or a time."""
 _ADDRESS = re.compile(r"(?<![\d.])(?!0\.|127\.)\d{1,3}([.-])\d{1,3}\1\d{1,3}\1\d{1,3}(?![\d/])")
@@ -147,7 +149,7 @@ def _texts(tree: Any, words: Words, parent: str = "") -> Any:
             out[key] = {note: _annotation(note, str(text), words) for note, text in as_mapping(value).items()}
         elif key == "metadata" and parent:  # of a template
             out[key] = _texts(_only(value, "name", "labels", "annotations"), words, key)
-        elif key in facts().fields.texts or (parent, key) == ("httpGet", "path"):
+        elif key in facts().fields.texts or ((parent, key) == ("httpGet", "path") and not _PLAIN.fullmatch(value)):
             out[key] = _all_texts(value, key, words)
         elif (parent, key) == ("env", "value"):
             out[key] = words.value(str(tree.get("name")), str(value))

@@ -172,7 +172,7 @@ def test_a_cluster_that_cannot_be_read(cli, served, monkeypatch):
 def test_a_change_is_rehearsed_on_the_copy(cli, served):
     cli("snapshot", *served.login("reader"), "--out", "cluster.json")
     options = ("new.yaml", "--from", "snapshot:cluster.json", "--faults", "none", "--budget", "8")
-    Path("new.yaml").write_text(SHOP.replace("web:1", "web:2"))
+    Path("new.yaml").write_text(SHOP.replace("web:1", "web:2").replace("replicas: 2", "replicas: 3"))
     assert cli("run", *options)[0] == 0
     Path("new.yaml").write_text(SHOP.replace("args:", "resources: {requests: {cpu: 900}}\n          args:"))
     code, out, _ = cli("run", *options)

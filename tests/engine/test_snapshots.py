@@ -16,6 +16,7 @@ from kchaos.history.record import Write
 from kchaos.models.api.pods import ready
 from kchaos.models.snapshot.document import Snapshot, parse
 from kchaos.models.snapshot.reduce import reduced
+from kchaos.reports.snapshots import lines
 from kchaos.scenario import Scenario
 from tests.real_objects import CONTAINER, GKE, HOST, NOW, OLD, ZONE, Dump, large
 
@@ -364,6 +365,16 @@ def test_what_is_not_judged_still_takes_room(chosen):
     result = result_of(dump, "node-power-loss", **chosen)
     assert {name for one in result.findings for name in one.affected} == {WEB}
     assert [list(one.no_room) for one in result.snapshot.nodes] == [[WEB], []]
+
+
+def test_what_is_not_judged_holds_up_the_upgrade_but_is_no_finding():
+    dump = Dump()
+    dump.deployment("web", ["n1", "n2"])
+    dump.deployment("other", ["n1"], "else")
+    dump.budget("other", "else", minAvailable=1)
+    result = result_of(dump, "drain,node-upgrade", namespaces=["shop"])
+    assert result.node_upgrades[0].blocked and not serious(result)
+    assert any("nothing that is judged is down" in line for line in lines(result))
 
 
 def test_an_anonymous_snapshot_gives_the_same_answers():

@@ -214,7 +214,7 @@ def _differences(cluster: RealCluster, standing: Standing, booted: Boot) -> Iter
     for workload, why in standing.invalid.items():
         text = f"{workload.partition('/')[2]} is not judged, since kchaos would refuse a new pod of it: {why}"
         yield _note(WHOLE, "unknown", text, "if nobody has edited the snapshot, please report that", workload)
-    unsettled = {one.split("/")[1] for one in moved}
+    unsettled = {one.split("/")[1] for one in (*moved, *standing.fresh)}
     for budget in booted.image.store.tables.get("poddisruptionbudgets", {}).values():
         real = cluster.copy.real.get(ident := object_id(budget), {})
         none_allowed = get(real, "status", "expectedPods") and not real["status"].get("disruptionsAllowed")

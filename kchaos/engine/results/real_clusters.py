@@ -69,6 +69,7 @@ def of_a_real_cluster(
         taken=cluster.about.taken,
         pods=sum(map(len, room.pods.values())),
         autoscaled=system.topology.scaling is not None,
+        narrowed=standing.narrowed,
         only_nodes=len(booted.workloads) > MOST_WORKLOADS and {fault for fault, _ in singles} <= set(OF_NODES),
         nodes=tuple(
             replace(one, zone=spec.zone, state=_state(one.name, standing))

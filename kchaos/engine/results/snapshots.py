@@ -58,6 +58,8 @@ class SnapshotResult(msgspec.Struct, frozen=True, kw_only=True):
     """Number of pods that run or wait."""
     autoscaled: bool = False
     """Whether an autoscaler adds nodes for pods without room."""
+    narrowed: bool = False
+    """Whether options or `--from` chose what is judged. Then only its nodes are tried, and only its outages told."""
     only_nodes: bool = False
     """Whether it has so many workloads that only faults of nodes were tried."""
     nodes: tuple[PlaceResult, ...] = ()

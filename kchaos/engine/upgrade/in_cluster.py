@@ -78,7 +78,7 @@ def _within(real: Any, new: Any, key: str = "") -> Any:
         return [_within(one, other) for one, other in zip(real, new, strict=True)]
     if not (isinstance(real, dict) and isinstance(new, dict)) or key in ("data", "selector"):
         return real
-    either = {"minAvailable", "maxUnavailable"} & real.keys()
+    either = {"minAvailable", "maxUnavailable"} & real.keys() if key == "spec" else ()
     return _without_gaps(
         {key: _within(one, new.get(key), key) for key, one in real.items() if key in new or key in either}, new
     )
