@@ -59,9 +59,9 @@ class Engine:
         self.pending: dict[str, str] = {}
         """Keys of the pods that were tried and are not placed, by uid; kept by the caller."""
         self.position = 0
+        """The index of the node at which the next search starts."""
         self.enough = 0
         """How many feasible nodes end a search; 0 for as many as the real scheduler wants."""
-        """The index of the node at which the next search starts."""
         self._nominated: dict[str, tuple[str, PodInfo]] = {}
         self._volumes: Assumed = {}
         self._claims: Assumed = {}

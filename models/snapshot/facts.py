@@ -45,7 +45,7 @@ def facts() -> Facts:
     """Return the content of snapshot.yaml."""
     raw: dict[str, Any] = yaml.safe_load(files(__package__).joinpath("snapshot.yaml").read_bytes())
     catalogue = (one for one in files("kchaos.models.programs").iterdir() if one.name.endswith(".yaml"))
-    text = " ".join(re.sub(r"https://\S+|\\[a-zA-Z]", " ", one.read_text("utf-8")) for one in catalogue)
+    text = " ".join(re.sub(r"https://\S+|\\[a-zA-Z]", " ", one.read_text(encoding="utf-8")) for one in catalogue)
     raw["words"] = " ".join(re.findall(r"[a-z][a-z0-9]*", f"{raw['words']} {text}".lower()))
     raw["fields"] = {key: one.split() for key, one in raw["fields"].items()}
     return msgspec.convert({key: one.split() if isinstance(one, str) else one for key, one in raw.items()}, Facts)

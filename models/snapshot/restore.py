@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 
@@ -66,7 +65,7 @@ class Restored:
     def _put(self, obj: Obj, status: Obj | None = None, complete: Callable[[Obj], Obj] = default_object) -> Obj:
         resource = by_kind(obj["apiVersion"], obj["kind"])
         assert resource is not None
-        own = str(uuid.UUID(int=self.store.revision, version=4))
+        own = f"00000000-0000-4000-8000-{self.store.revision:012x}"
         obj = {**obj, "metadata": {**obj["metadata"], "uid": own, "creationTimestamp": _BEGAN}}
         obj = prepare_create(resource, complete(obj))
         if status:

@@ -23,6 +23,7 @@ NO_PROPERTIES = {
     "on_raft",
     "rbac_oracle",
     "recipes",
+    "snapshots",
     "stale_views",
 }
 """Modules of properties/ that declare none."""

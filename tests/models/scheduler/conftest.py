@@ -29,6 +29,12 @@ class FakeInformer:
     def add_handler(self, handler: Any) -> None:
         self.handler = handler
 
+    def add_index(self, name: str, values: Any) -> None:
+        self._index = values
+
+    def by(self, name: str, value: str) -> list[Obj]:
+        return [one for one in self.items.values() if value in self._index(one)]
+
 
 class FakeInformers:
     def __init__(self) -> None:
