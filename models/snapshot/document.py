@@ -20,6 +20,7 @@ from kchaos.models.snapshot.standing import FORMAT
 
 VERSION = 1
 _AGAIN = "take it again with `kchaos snapshot --out FILE`"
+_NAME = re.compile(r"[\w.:-]+")
 _KUBECTL = (
     "give the file of `kchaos snapshot`, or what `kubectl get nodes,pods,deploy,sts,ds,svc,pdb -A -o json` prints"
 )
@@ -74,6 +75,11 @@ def parse(name: str, data: bytes) -> Snapshot:
         _refuse_malformed(name, objects)
         raise damaged(name, error) from error
     _refuse_malformed(name, [one for one in found.objects if one["kind"] in ("Pod", "Node")])
+    for one in found.objects:  # names end up in commands that users copy
+        said = (get(one, "metadata", "name"), get(one, "metadata", "namespace") or "-")
+        if not all(isinstance(text, str) and _NAME.fullmatch(text) for text in said):
+            text = f"a {one['kind']} has a name or namespace that no API server would take"
+            raise InvalidScenario(text, location=Location(name), hint=_AGAIN)
     return found
 
 

@@ -228,11 +228,23 @@ def test_what_kubectl_prints(cli, saved):
         (gzip.compress(STORED.read_bytes()), "gzip"),
         (b"NAME READY STATUS\nweb-1 1/1 Running\n", "-o"),
         (SHOP.encode(), "no pods"),
+        (healthy().text().replace("web-abc-0", "a; reboot").encode(), "no API server would take"),
         (healthy().text().replace('"spec": {"containers"', '"spek": {"containers"').encode(), "damaged"),
         (healthy().text().replace('"16Gi"', '"much"').encode(), "Node n1"),
         (STORED.read_bytes().replace(b'"version":1', b'"version":2', 1), "newer"),
     ],
-    ids=["cut off", "kubectl's, cut off", "empty", "packed", "a table", "manifests", "edited", "no quantity", "newer"],
+    ids=[
+        "cut off",
+        "kubectl's, cut off",
+        "empty",
+        "packed",
+        "a table",
+        "manifests",
+        "a command",
+        "edited",
+        "no quantity",
+        "newer",
+    ],
 )
 def test_a_file_that_is_no_snapshot(cli, content, said):
     Path("file").write_bytes(content)
