@@ -15,9 +15,10 @@ from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.ties import Ties
 from kchaos.harness.pools.pool import Pool, in_order
 from kchaos.models.api.ids import object_id
-from kchaos.models.api.pods import name, namespace
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.pods import annotations_of, name, namespace
+from kchaos.models.api.tree import Obj
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE, PROVIDERS
+from kchaos.models.manifests.operated import ANNOTATION
 from kchaos.models.snapshot.standing import Running
 from kchaos.scenario import At, Step
 
@@ -47,6 +48,7 @@ class Way(NamedTuple):
 def ways_through(variants: Variants, system: System, booted: Boot, ran: Sequence[Example], pool: Pool) -> list[Way]:
     """Return a way for each upgrade that was held up. It does not finish either if none was found."""
     singles = [one for one in ran if one.case.sort is CaseKind.LEVEL1 and len(one.steps) == 1]
+    drains = [one for one in singles if one.steps[0].do == "drain"]
 
     def tried(like: Example, scenarios: Sequence[Sequence[Step]]) -> list[Example]:
         cases = (
@@ -60,8 +62,8 @@ def ways_through(variants: Variants, system: System, booted: Boot, ran: Sequence
         step = upgrade.steps[0]
         provider = step.args["target"]
         orders = () if PROVIDERS[provider].replaces else ("emptiest-first", "fullest-first")  # elsewhere nobody chooses
-        obstacles = _obstacles([one for one in singles if one.steps[0].do == "drain"], upgrade)
-        if not any(_obstacles([one]) for one in singles if one.steps[0].do == "drain"):
+        obstacles = _obstacles(drains, upgrade)
+        if not _obstacles(drains):
             reordered = tried(upgrade, [[replace(step, args=step.args | {"order": one})] for one in orders])
             if way := next((one for one in reordered if finishes(one)), None):
                 found.append(Way(provider, way, order=way.steps[0].args["order"]))
@@ -125,7 +127,7 @@ class _Candidates:
                 yield Change(step, f"kubectl -n {space} delete pdb {name(one)}")
         if len(budgets) != 1 or {workload, object_id(budgets[0])} & {*self._standing.operated}:
             return  # an operator would undo the rest
-        if "kchaos.io/recipe" in get(budgets[0], "metadata", "annotations", default={}):
+        if ANNOTATION in annotations_of(budgets[0]):
             return
         if any(f"{space}/{one.name}" == pod for one in running.broken):
             yield _patch(budgets[0], {"unhealthyPodEvictionPolicy": "AlwaysAllow"})

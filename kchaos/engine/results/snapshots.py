@@ -42,7 +42,7 @@ class WayThrough(msgspec.Struct, frozen=True, kw_only=True):
     order: str = ""
     """Or the order of the nodes: ``emptiest-first`` or ``fullest-first``."""
     unsolved: tuple[str, ...] = ()
-    """The workloads that block a drain whatever was tried."""
+    """The workloads that block a drain, and for which kchaos finds no change."""
     upgrade: NodeUpgradeResult
     """How it goes then."""
 
@@ -61,7 +61,7 @@ class SnapshotResult(msgspec.Struct, frozen=True, kw_only=True):
     narrowed: bool = False
     """Whether options or `--from` chose what is judged. Then only its nodes are tried, and only its outages told."""
     only_nodes: bool = False
-    """Whether it has so many workloads that only faults of nodes were tried."""
+    """Whether it has so many workloads that only faults of nodes are tried."""
     nodes: tuple[PlaceResult, ...] = ()
     """Each node."""
     zones: tuple[PlaceResult, ...] = ()
