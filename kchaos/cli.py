@@ -24,6 +24,7 @@ from kchaos.commands.shared.log_options import LOGS
 from kchaos.commands.shared.options import BACKENDS, PATH, binary_option, image_option, together
 from kchaos.commands.snapshot.options import snapshot
 from kchaos.commands.up.options import inject, up
+from kchaos.commands.verify.options import verify
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
 from kchaos.harness.system.output import discard_stdout
 from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
@@ -44,6 +45,7 @@ def cli() -> None:
       kchaos rbac               who may do what, how rights are gained, the smallest role
       kchaos certs check DIR    say which certificates end when, and how to renew them
       kchaos replay FILE        reproduce a failure
+      kchaos verify FILE        play it on a real cluster, beside its prediction
       kchaos shrink FILE        reduce it to the smallest scenario
       kchaos explain FILE       show what happened (`kchaos explain KC202` describes a rule)
     """
@@ -61,6 +63,7 @@ cli.add_command(run)
 cli.add_command(security)
 cli.add_command(snapshot)
 cli.add_command(up)
+cli.add_command(verify)
 
 
 class _CommandLast(click.Command):

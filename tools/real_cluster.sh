@@ -24,17 +24,19 @@ case "$1" in
   node) # Debian's packages are unpacked, because installing containerd would start a service
     command -v go >/dev/null || lacks "the stand-in program of the real cluster (needs Go)"
     CGO_ENABLED=0 go build -C tests/real_cluster/standin -trimpath -ldflags="-s -w" -o "$to/standin" .
-    [ ! -d "$to/node" ] || exit 0
+    [ ! -x "$to/node/busybox" ] || exit 0
     command -v apt-get >/dev/null && [ "$(id -u)" = 0 ] || lacks "containerd, runc and CNI plugins (need apt-get and root)"
     cd "$work"
     apt-get update -q >/dev/null
     if ! command -v ip >/dev/null || ! command -v iptables >/dev/null; then # they have libraries, but no service
       DEBIAN_FRONTEND=noninteractive apt-get install -yq --no-install-recommends iproute2 iptables >/dev/null
     fi
-    apt-get download -q -o APT::Sandbox::User=root containerd runc containernetworking-plugins >/dev/null
+    apt-get download -q -o APT::Sandbox::User=root containerd runc containernetworking-plugins busybox-static >/dev/null
     for package in *.deb; do dpkg-deb -x "$package" files; done
     mkdir out
     cp files/usr/bin/{containerd,containerd-shim-runc-v2,ctr} files/usr/sbin/runc files/usr/lib/cni/{bridge,host-local,loopback} out
+    cp files/bin/busybox out
+    rm -rf "$to/node"
     mv out "$to/node"
     ;;
   containerd-2) # for kubelets after 1.35

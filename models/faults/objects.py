@@ -1,4 +1,4 @@
-"""User operations on single objects: apply, patch, scale, delete and taint. Healing does not undo them.
+"""User operations on single objects: apply, patch, scale, delete, evict and taint. Healing does not undo them.
 
 They need more than a target (an object, a patch, a number), so sweeps skip them. Scenarios and state machines use them
 by name.
@@ -13,9 +13,11 @@ from typing import Any
 
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.errors import ApiError
+from kchaos.models.api.pods import active, name, namespace
 from kchaos.models.api.resources import Resource, by_kind
 from kchaos.models.api.tree import Obj
 from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.faults.targets import pods_of
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Evidence, Kind, Trait
 
@@ -173,6 +175,20 @@ class _Delete(ObjectOperation):
         return True
 
 
+class _Evict(ObjectOperation):
+    """One request to the Eviction API, as a descheduler sends it."""
+
+    def __init__(self, cluster: Cluster, target: str) -> None:
+        super().__init__(cluster, "evict", target)
+        self.begin(self._run)
+
+    async def _run(self) -> bool:
+        pod = next(filter(active, pods_of(self.cluster, self.target)), None)
+        if pod is not None:
+            await self.cluster.user.evict(namespace(pod), name(pod))
+        return pod is not None
+
+
 class _Taint(ObjectOperation):
     """`kubectl taint nodes`: add a taint, replacing any that has the same key and effect."""
 
@@ -236,5 +252,13 @@ KINDS: tuple[Kind[Cluster], ...] = (
         traits=Trait.AT_ONCE | Trait.RESIZES | Trait.KEEPS_VIEWS_FRESH,
         weakness="scaling",
         inject=lambda cluster, args: _ScaleTo(cluster, args["target"], args["replicas"]),
+    ),
+    _kind(
+        name="evict",
+        summary="one pod is evicted, unless its PodDisruptionBudget refuses",
+        target="workload",
+        one_pod=True,
+        traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH,
+        inject=lambda cluster, args: _Evict(cluster, args["target"]),
     ),
 )

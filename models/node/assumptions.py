@@ -10,6 +10,7 @@ import msgspec
 
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj
+from kchaos.models.controllers.attachdetach import ATTACH_S
 from kchaos.models.node.apicall import ApiCall
 
 
@@ -20,6 +21,8 @@ class Assumptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     """From container start until it serves. Probes fail, and requests are lost, until then."""
     image_pull_s: float = 1.0
     """The first pull of an image on a node."""
+    attach_s: float = ATTACH_S
+    """Until a disk is attached to the node of its new pod. It takes no less than the default."""
     accepts_after_sigterm_s: float = 0.0
     """How long new requests are still served after SIGTERM: most servers close their listener at once."""
     exit_after_s: float = 1.0

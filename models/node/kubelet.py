@@ -19,6 +19,7 @@ from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.client.client import Client
 from kchaos.models.client.informer import Handler, Informer
+from kchaos.models.controllers.attachdetach import ATTACH_S
 from kchaos.models.controllers.volumes_decide import attachment_name, claims_of, needs_attachment
 from kchaos.models.node.admission import NO_FREE_PORTS, disabled_volume, ports_taken
 from kchaos.models.node.api_callers import PodCalls
@@ -283,7 +284,10 @@ class Kubelet:
         while not state.stopping and uid(state.pod) in self.pod_states:
             why = await self._missing_volume(state.pod, bound)
             if why is None:
-                if not state.stopping:
+                longer_s = state.assumptions.attach_s - ATTACH_S
+                if longer_s > 0 and state.waiting and any(map(needs_attachment, bound.values())):
+                    await self.rt.sleep(longer_s)
+                if not state.stopping and uid(state.pod) in self.pod_states:
                     self._admit(state)
                 return
             if state.waiting != why:

@@ -26,9 +26,9 @@ def measured(pods: Sequence[Obj], usage: Mapping[str, Obj]) -> dict[str, Any]:
     if pods and pods[0]["spec"].get("restartPolicy", "Always") != "Always":
         return {"run_s": LONG_JOB_S}
     steady = [pod for pod in pods if ready(pod) and not restarts(pod)]
-    if starts := [one for pod in steady for one in _start_s(pod)]:
+    if starts := [one for pod in steady for one in start_of(pod)]:
         found["start_s"] = median_low(starts)
-    if waits := [one for pod in steady for one in _before_start_s(pod)]:
+    if waits := [one for pod in steady for one in before_start_of(pod)]:
         found["image_pull_s"] = max(DEFAULTS.image_pull_s, median_low(pull_s for pull_s, _ in waits))
         if init_s := median_low(init_s for _, init_s in waits):
             found["run_s"] = 5 * init_s  # an init container takes a fifth of it
@@ -46,7 +46,7 @@ def _since(pod: Obj, kind: str) -> float:
     return parse(at) if (at := get(condition(pod, kind), "lastTransitionTime")) else 0.0
 
 
-def _start_s(pod: Obj) -> Iterator[float]:
+def start_of(pod: Obj) -> Iterator[float]:
     """Yield how long a pod needed before it served. That was between the last probe that failed and the next."""
     took_s, containers = _since(pod, "ContainersReady") - _started_s(pod), pod["spec"]["containers"]
     probes = [Ticks.of(probe) for one in containers if (probe := one.get("startupProbe") or one.get("readinessProbe"))]
@@ -58,7 +58,7 @@ def _start_s(pod: Obj) -> Iterator[float]:
         yield round(min((start_s, *limits)), 1)
 
 
-def _before_start_s(pod: Obj) -> Iterator[tuple[float, float]]:
+def before_start_of(pod: Obj) -> Iterator[tuple[float, float]]:
     """Yield how long a pod waited for its images and volumes, and how long each init container ran."""
     runs = [get(one, "state", "terminated") for one in get(pod, "status", "initContainerStatuses", default=())]
     inits = [

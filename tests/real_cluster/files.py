@@ -1,4 +1,4 @@
-"""The files of a real cluster: credentials, the settings and programs of each machine, and the only image."""
+"""The files of a real cluster: credentials, the settings and programs of each machine, and the images."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pathlib import Path
 from kchaos.pki.authority import Authority, key_pem, new_key
 
 TOOLS = Path(__file__).parents[2] / ".tools" / "real-cluster"
-IMAGE, PAUSE = "localhost/standin:1", "localhost/pause:1"
+IMAGE, PAUSE, BUSYBOX = "localhost/standin:1", "localhost/pause:1", "localhost/busybox:1"
 NODES = {"node-1": "zone-a", "node-2": "zone-b", "node-3": "zone-c"}
 MASTER, SERVICES = "10.77.0.1", "10.96.0.0/16"
 
@@ -141,20 +141,28 @@ def _node(authority: Authority, folder: Path, node: str, version: str) -> dict[s
 
 
 def _images() -> bytes:
-    """Return the stand-in program as an application and as the sandbox, in the format of `docker save`."""
+    """Return the stand-in program as an application and as the sandbox, and a busybox, as `docker save` would."""
     links = dict.fromkeys(("bin/false", "bin/nc", "bin/wait-for"), "standin")
-    layer = _archive({"bin/standin": (TOOLS / "standin").read_bytes(), **links})
-    files: dict[str, bytes | str] = {"layer.tar": layer}
+    standin = _archive({"bin/standin": (TOOLS / "standin").read_bytes(), **links})
+    links = {f"bin/{name}": "busybox" for name in ("sh", "sleep", "true", "nc", "httpd")}
+    busybox = _archive({"bin/busybox": (TOOLS / "node" / "busybox").read_bytes(), **links})
+    images = {
+        IMAGE: (standin, ["/bin/standin"]),
+        PAUSE: (standin, ["/bin/standin", "pause"]),
+        BUSYBOX: (busybox, ["sh"]),
+    }
+    files: dict[str, bytes | str] = {}
     manifest = []
-    for number, (name, arguments) in enumerate({IMAGE: [], PAUSE: ["pause"]}.items()):
+    for number, (name, (layer, entrypoint)) in enumerate(images.items()):
+        files[f"{number}.tar"] = layer
         config = {
             "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()],
             "os": "linux",
-            "config": {"Entrypoint": ["/bin/standin", *arguments], "Env": ["PATH=/bin"]},
+            "config": {"Entrypoint": entrypoint, "Env": ["PATH=/bin"]},
             "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]},
         }
         files[f"{number}.json"] = json.dumps(config).encode()
-        manifest.append({"Config": f"{number}.json", "RepoTags": [name], "Layers": ["layer.tar"]})
+        manifest.append({"Config": f"{number}.json", "RepoTags": [name], "Layers": [f"{number}.tar"]})
     return _archive({**files, "manifest.json": json.dumps(manifest).encode()})
 
 

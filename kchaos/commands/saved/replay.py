@@ -139,7 +139,7 @@ def _prepare(options: ReplayOptions, scenario: Scenario) -> tuple[Prepared, Sequ
     return prepared, question.settings.accept
 
 
-def _replay_on_files(file: Path, options: ReplayOptions, run: Runner) -> Replayed:
+def replay_on_files(file: Path, options: ReplayOptions, run: Runner) -> Replayed:
     """Run a scenario's steps on the current files, with the nodes that `kchaos run` would choose for them."""
     scenario = load_scenario(file)
     accepts: Sequence[Accept]
@@ -235,7 +235,7 @@ def replay(
     if several:
         replayed = _replay_clusters(file, scenario, options)
     else:
-        replayed = _replay_on_files(file, options, run) if paths else _replay_saved(file, run)
+        replayed = replay_on_files(file, options, run) if paths else _replay_saved(file, run)
     _save(replayed.run if paths or save is None else _without_secrets(file, replayed.run), save)
     violations = replayed.violations
     faults = [one for one in replayed.steps if one["name"] != UPGRADE]  # a fix may be to change nothing

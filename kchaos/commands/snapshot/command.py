@@ -3,29 +3,22 @@
 from __future__ import annotations
 
 import shlex
-import time
 from collections import Counter
-from collections.abc import Iterator
 from pathlib import Path
 
 import click
 import yaml
 
 from kchaos.engine.inputs.files import check_namespace
+from kchaos.engine.inputs.live_cluster import is_namespaced, read_cluster, resources
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.harness.clients.kubeconfig import choose, is_kubeconfig
 from kchaos.harness.clients.kubeconfig_client import Client, Refused
 from kchaos.harness.system.output import terminal_safe, write_atomically
 from kchaos.harness.words import counted
-from kchaos.models.api.resources import by_kind
-from kchaos.models.api.times import stamp
-from kchaos.models.api.tree import Obj, drop
-from kchaos.models.snapshot.document import About, Snapshot
-from kchaos.models.snapshot.facts import facts
-from kchaos.models.snapshot.reduce import reduced
+from kchaos.models.snapshot.document import Snapshot
 
 ROLE = "kchaos-snapshot"
-_WITHOUT_NAMESPACE = ("GatewayClass",)
 
 
 def save(
@@ -76,51 +69,25 @@ def take(kubeconfig: Path | None, context: str | None, namespace: str = "", anon
     """Read the cluster of a kubeconfig. What it refuses to show is left out, unless that is the pods."""
     client = Client(access := choose(kubeconfig, context, "--kube-context"))
     _say(f"Reading the context {access.context.name} ({client.url})")
-    version = str(client.get("/version").get("gitVersion", ""))
-    objects: list[Obj] = []
-    unseen: dict[str, Refused] = {}
-    for prefix, plural, kind in _resources():
-        below = f"/namespaces/{namespace}" if namespace and _is_namespaced(kind) else ""
-        try:
-            found = [drop(one, "metadata", "managedFields") for one in client.items(f"{prefix}{below}/{plural}")]
-        except Refused as error:
-            if error.status == 401 or kind == "Pod":
-                hint = "; try -n NAMESPACE, or the role of --print-role" * (error.status == 403)
-                raise HarnessError(f"{error}{hint}") from error
-            unseen |= {kind: error} if error.status != 404 else {}
-        else:
-            objects += (one for one in found if kind != "Namespace" or namespace in ("", one["metadata"]["name"]))
-    if not any(one["kind"] == "Pod" for one in objects):
+    try:
+        snapshot, unseen = read_cluster(client, namespace, anonymize)
+    except Refused as error:
+        hint = "; try -n NAMESPACE, or the role of --print-role" * (error.status == 403)
+        raise HarnessError(f"{error}{hint}") from error
+    if not any(one["kind"] == "Pod" for one in snapshot.objects):
         raise InvalidScenario(f"{namespace or 'this cluster'} has no pods", hint="check the context and -n")
     for kind, why in unseen.items():
         _say(f"warning: no {kind}: {str(why).partition(': ')[2] or why}")
     if any(why.status == 403 for why in unseen.values()):
         _say(f"It goes on without them. This role would be enough:\n{role(namespace)}")
-    about = About(
-        context="" if anonymize else access.context.name,
-        taken=stamp(time.time()),
-        kubernetes=version.partition("-")[0].partition("+")[0],
-        namespace=namespace and ("one" if anonymize else namespace),
-        unseen=tuple(unseen),
-    )
-    return Snapshot(about, reduced(objects, anonymize))
-
-
-def _resources() -> Iterator[tuple[str, str, str]]:
-    for prefix, kinds in facts().read.items():
-        yield from ((prefix, plural, kind) for plural, kind in kinds.items())
-
-
-def _is_namespaced(kind: str) -> bool:
-    return known.namespaced if (known := by_kind(None, kind)) else kind not in _WITHOUT_NAMESPACE
+    return snapshot
 
 
 def role(namespace: str) -> str:
     """Return the smallest ClusterRole, and for one namespace a Role beside it."""
     rules: dict[str, dict[str, list[str]]] = {}
-    for prefix, plural, kind in _resources():
-        group = prefix.split("/")[2] if prefix.startswith("/apis/") else ""
-        rules.setdefault(namespace * _is_namespaced(kind), {}).setdefault(group, []).append(plural)
+    for _, group, plural, kind in resources():
+        rules.setdefault(namespace * is_namespaced(kind), {}).setdefault(group, []).append(plural)
     roles = (
         {
             "apiVersion": "rbac.authorization.k8s.io/v1",

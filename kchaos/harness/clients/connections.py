@@ -73,14 +73,18 @@ def connected(server: Peer, proxy: Peer | None, timeout_s: float) -> Iterator[so
 
 
 @contextmanager
-def asked(sock: socket.socket, method: str, target: str, headers: Iterable[tuple[str, str]]) -> Iterator[HTTPResponse]:
-    """Send a request without a body, and leave the connection open. Raises OSError or HTTPException."""
+def asked(
+    sock: socket.socket, method: str, target: str, headers: Iterable[tuple[str, str]], body: bytes | None = None
+) -> Iterator[HTTPResponse]:
+    """Send a request, and leave the connection open. Raises OSError or HTTPException."""
     request = HTTPConnection("")
     request.sock = sock
     request.putrequest(method, target, skip_host=True)
     for header in headers:
         request.putheader(*header)
-    request.endheaders()
+    if body is not None:
+        request.putheader("Content-Length", str(len(body)))
+    request.endheaders(body)
     with HTTPResponse(sock) as response:
         response.begin()
         yield response

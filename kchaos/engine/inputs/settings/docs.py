@@ -145,6 +145,7 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
             "A pod without a readinessProbe counts as ready at once, as in Kubernetes, and loses earlier requests."
         ),
         "image_pull_s": "Duration of the first pull of an image on a node.",
+        "attach_s": "Time to attach a disk to the node of a new pod. Less than the default counts as the default.",
         "accepts_after_sigterm_s": "How long new requests are still served after SIGTERM.",
         "exit_after_s": "Time from SIGTERM until the process exits. If the grace period is shorter, it is killed.",
         "prestop_s": "Duration of a preStop hook, unless the hook shows it, as `sleep 5` does.",

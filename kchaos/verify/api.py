@@ -1,0 +1,124 @@
+"""Sends the requests of the models' faults to a real API server, and watches it."""
+
+from __future__ import annotations
+
+import json
+import socket
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from http.client import HTTPResponse
+from typing import Any
+from urllib.parse import quote, urlencode
+
+from kchaos.errors import HarnessError
+from kchaos.harness.clients.connections import asked
+from kchaos.harness.clients.kubeconfig_client import JSON, Client
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.request import Request
+from kchaos.models.api.resources import BY_PLURAL
+from kchaos.models.api.tree import Obj
+
+MANAGER = "kchaos"
+WATCH_S = 20
+"""The server ends each watch after this, so that one which hangs is noticed by the client's timeout."""
+_METHODS = {"get": "GET", "list": "GET", "create": "POST", "update": "PUT", "patch": "PATCH", "delete": "DELETE"}
+_PATCHES = {"merge": "merge-patch", "json": "json-patch", "strategic": "strategic-merge-patch"}
+
+
+def path_of(plural: str, space: str = "", name: str = "", subresource: str = "") -> str:
+    """Return the path of a collection, an object or a part of it."""
+    resource = BY_PLURAL[plural]
+    below = ("namespaces", space) if space else ()
+    parts = (quote(part, safe="") for part in (*below, plural, name, subresource) if part)
+    return "/".join(("/apis" if resource.group else "/api", resource.api_version, *parts))
+
+
+class Api(Client):
+    """A client that also writes. Each call raises ApiError if the server refuses, and HarnessError without answer."""
+
+    def send(self, request: Request) -> Obj:
+        """Send a request once, and return the answer."""
+        options, body, media = request.options, request.body, JSON
+        query = {"fieldSelector": options.get("field_selector"), "dryRun": options.get("dry_run") and "All"}
+        if request.verb == "delete":
+            body = {
+                "propagationPolicy": options.get("propagation_policy"),
+                "gracePeriodSeconds": options.get("grace_period_seconds"),
+                "preconditions": options.get("preconditions") or None,
+            }
+        elif body is not None:
+            query["fieldManager"] = MANAGER
+        if request.verb == "patch":
+            media = f"application/{_PATCHES[options.get('patch_type', 'merge')]}+json"
+        path = path_of(request.resource, request.namespace, request.name, request.subresource)
+        return self.call(
+            _METHODS[request.verb], f"{path}?{urlencode({k: v for k, v in query.items() if v})}", body, media
+        )
+
+    def call(self, method: str, path: str, body: Any = None, media: str = JSON) -> Obj:
+        """Return the JSON object with which the server answers."""
+        with self._answer(method, path, None if body is None else json.dumps(body).encode(), media) as response:
+            return self._object(response.read())
+
+    def find(self, plural: str, space: str, name: str) -> Obj | None:
+        """Return an object, or None if there is none."""
+        try:
+            return self.call("GET", path_of(plural, space, name))
+        except ApiError as error:
+            if error.code != 404:
+                raise
+            return None
+
+    def text(self, path: str) -> str:
+        """Return a log."""
+        with self._answer("GET", path) as response:
+            return response.read().decode(errors="replace")
+
+    def watch(self, plural: str, version: str, opened: Callable[[socket.socket], None]) -> Iterator[Obj]:
+        """Yield the events after a version, until the server ends the watch."""
+        query = {"watch": "true", "resourceVersion": version, "allowWatchBookmarks": "true", "timeoutSeconds": WATCH_S}
+        with self._answer("GET", f"{path_of(plural)}?{urlencode(query)}", opened=opened) as response:
+            yield from map(self._object, filter(bytes.strip, response))
+
+    def _object(self, data: bytes) -> Obj:
+        try:
+            if isinstance(found := json.loads(data), dict):
+                return found
+        except ValueError:
+            pass
+        raise HarnessError(f"{self.url} has sent an answer that is no JSON object")
+
+    @contextmanager
+    def _answer(
+        self,
+        method: str,
+        path: str,
+        body: bytes | None = None,
+        media: str = JSON,
+        opened: Callable[[socket.socket], None] | None = None,
+    ) -> Iterator[HTTPResponse]:
+        for may_have_expired in (self._login is not None, False):
+            self._login = login = self._login or self._log_in()
+            headers = [("Host", self._host), ("Accept", f"{JSON}, */*"), ("Content-Type", media), *login.headers]
+            with (
+                self._connected(login.tls) as sock,
+                asked(sock, method, self._prefix + path, headers, body) as response,
+            ):
+                if response.status < 300:
+                    if opened is not None:
+                        opened(sock)
+                    yield response
+                    return
+                if response.status != 401:
+                    raise _error(response)
+            if not may_have_expired:
+                break
+            self._login = None
+        raise HarnessError(f"{self.url} does not accept the user {self.access.user.name!r}: log in again")
+
+
+def _error(response: HTTPResponse) -> ApiError:
+    try:
+        return ApiError.from_status({**json.loads(response.read()), "code": response.status})
+    except (ValueError, TypeError):
+        return ApiError("", f"{response.status} {response.reason}", code=response.status)

@@ -1,0 +1,196 @@
+"""The plan of a run: what is played for how long, whom it harms, and whether that is allowed. Pure."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from kchaos.engine.campaign.examples import describe_step
+from kchaos.errors import InvalidScenario
+from kchaos.harness.words import counted, listed
+from kchaos.models.api.pods import controller_of
+from kchaos.models.api.tree import Obj
+from kchaos.models.api.workloads import ROLLED
+from kchaos.models.apiserver.store import key_of
+from kchaos.models.faults.upgrade import UPGRADE
+from kchaos.models.node.static_pods import stays
+from kchaos.nemesis.schedule import timetable
+from kchaos.scenario import Step
+from kchaos.verify import rights
+from kchaos.verify.case import BY_COMMANDS, of_nodes
+from kchaos.verify.forecast import Forecast
+from kchaos.verify.options import STAND_IN_IMAGE
+from kchaos.verify.stage import Copy
+
+MARGIN_S, SHORTEST_S = 5.0, 20.0
+"""Faults last this much longer than anything is predicted to change, and at least this long."""
+MOST_PODS = 100
+
+
+def tolerated(predicted: float, slack: float = MARGIN_S) -> float:
+    """Return up to where reality is no worse than a prediction. Where none is predicted, nothing is tolerated."""
+    return 1.5 * predicted + slack if predicted else 0.0
+
+
+class Plan:
+    """The plan for steps whose targets are the scenario's. Raises InvalidScenario if they do not fit the cluster."""
+
+    def __init__(self, forecast: Forecast, steps: Sequence[Step], keep_names: bool) -> None:
+        self.forecast, self.stage, self.options = forecast, forecast.stage, forecast.stage.options
+        staged = [self.stage.step(step) for step in forecast.on_real_nodes(steps, keep_names)]
+        self.predicted, self.played = [one.predicted for one in staged], [one.played for one in staged]
+        self.nodes = list(dict.fromkeys(node for step in self.played for node in forecast.nodes_of(step)))
+        self.stopped = [node for step in self.played if step.do in BY_COMMANDS for node in forecast.nodes_of(step)]
+        self.touched = {
+            key_of(pod): (workload, pod)
+            for node, pods in forecast.pods.items()
+            for workload, pod in pods
+            if not self.stage.is_copy(workload) and self._touches(node, workload, pod)
+        }
+        """The real pods that may be lost, each after its workload."""
+        self._others = {workload for workload, _ in self.touched.values() if not workload.startswith("Job/")}
+        at_rest = forecast.of(self.predicted, self.matters).course.last_change.get("chaos", 0.0)
+        last_s = max((at for at, _, _ in timetable(self.predicted)), default=0.0)
+        needed_s = math.ceil(max(SHORTEST_S, at_rest + MARGIN_S, last_s + MARGIN_S))
+        self.hold_s, self.cut_short = min(needed_s, self.options.hold_s), self.options.hold_s < needed_s
+        self.prediction = forecast.of(self.predicted, self.matters, self.hold_s)
+        self.harm = dict(self._harm())
+        """For how long each real workload is predicted to be down."""
+        self._others |= self.harm.keys()
+        self.rights = rights.to_write(self.stage, self.played)
+
+    def _touches(self, node: str, workload: str, pod: Obj) -> bool:
+        of_workloads = self.stage.is_own(workload) and not all(map(of_nodes, self.played))
+        return of_workloads or node in self.stopped or (node in self.nodes and not stays(pod))
+
+    def matters(self, workload: str) -> bool:
+        """Return whether a workload is under test, or in harm's way."""
+        return workload in self._others or self.stage.is_own(workload)
+
+    @property
+    def services(self) -> list[str]:
+        """Return the Services under test, those of claims first."""
+        booted, claimed = self.forecast.booted, {self.stage.rename(one.object) for _, one in self.stage.case.claims}
+        own = [key for key in booted.services if any(map(self.stage.is_own, booted.backing[key]))]
+        return sorted(own, key=lambda key: claimed.isdisjoint((f"Service/{key}", *booted.backing[key])))
+
+    def is_judged(self, rule: str, ident: str) -> bool:
+        """Return whether a violation is about what is under test. Whatever holds up a drain is."""
+        return rule == "KC203" or self.stage.is_own(ident) or ident.removeprefix("Service/") in self.services
+
+    def _harm(self) -> Iterator[tuple[str, float]]:
+        course = self.prediction.course
+        for workload, series in course.serving.items():
+            least = self.forecast.least(workload)
+            if not self.stage.is_copy(workload) and (down_s := course.down_s(workload, least)):
+                yield workload, math.inf if series[-1][1] < least else down_s
+
+    def limit_s(self, workload: str) -> float:
+        """Return how long the user allows a real workload to be down."""
+        stated = self.options.outages()
+        return stated.get(workload.partition("/")[2], stated.get("", math.inf if self.stage.is_own(workload) else 0.0))
+
+    def guarded(self) -> dict[str, float]:
+        """Return the real workloads that are watched, and the outage that is predicted for each."""
+        real = (one for one in self.forecast.booted.ready_before if self.matters(one) and not self.stage.is_copy(one))
+        return {workload: self.harm.get(workload, 0.0) for workload in real if not workload.startswith("Job/")}
+
+    def check(self) -> None:
+        """Raise InvalidScenario unless the plan may be carried out."""
+        standing = self.forecast.standing
+        if self.nodes and not self.options.allow_nodes:
+            raise _refused(f"it touches {listed(self.nodes, 3)}", "add --allow-nodes")
+        if standing.dead:
+            raise _refused(f"the cluster is unhealthy: {listed(standing.dead, 3)} is not Ready", "mend that first")
+        for workload, running in standing.workloads.items():
+            guarded = self.matters(workload) and not self.stage.is_copy(workload)
+            for pod in running.pods if not workload.startswith("Job/") else ():
+                if (guarded and pod.state) or (pod.broken and "/kube-system/" in workload):
+                    why = f"the cluster is unhealthy: the pod {pod.name} of {workload} is {pod.state}"
+                    raise _refused(why, "mend that first, or wait")
+        for workload, down_s in self.harm.items():
+            if down_s > self.limit_s(workload):
+                allow = f"to allow it, add --max-outage {workload.partition('/')[2]}={tolerated(down_s):.0f}s"
+                hint = allow if down_s < math.inf else "move it off the node first"
+                raise _refused(f"{workload} would be {_down(down_s)}", hint)
+        if (pods := self._copied_pods()) > MOST_PODS:
+            raise _refused(
+                f"the copy would have {pods} pods, and may have {MOST_PODS}", "`kchaos shrink` makes it smaller"
+            )
+
+    def _copied_pods(self) -> int:
+        return sum(one.replicas for key, one in self.forecast.booted.workloads.items() if self.stage.is_copy(key))
+
+    def lines(self) -> Iterator[tuple[str, str]]:
+        """Yield the plan for the user, each line after its heading."""
+        yield from (("Checks", f"{prop.id} {one.object}: {one.summary}") for prop, one in self.stage.case.claims[:5])
+        yield from (("Works on", text) for text in self._place())
+        yield from (("Plays", describe_step(step)) for step in self.played)
+        yield "Plays", f"healing after about {self.hold_s:g} s" if self.played else "no fault"
+        yield from (("Harm", text) for text in list(self._harm_lines()) or ["none is predicted for real workloads"])
+        yield from (("No undo", text) for text in self._for_good())
+        yield "Rights", f"list and watch as a snapshot does; {rights.words(self.rights)} (--print-role)"
+
+    def _place(self) -> Iterator[str]:
+        stage, options = self.stage, self.options
+        if not isinstance(stage, Copy):
+            yield "the running workloads (--in-place)"
+            return
+        spaces = ", ".join(dict.fromkeys(ident.split("/")[1] for ident in stage.objects)) or "a new namespace"
+        programs = f"stand-ins ({options.stand_in_image or STAND_IN_IMAGE})"
+        if options.real_images:
+            programs = (
+                "the real images and settings, which may reach what production reaches; Secrets have no real values"
+            )
+        yield f"a copy in {spaces}: {counted(self._copied_pods(), 'pod')} with {programs}"
+        if kinds := stage.left_out():
+            disks = "; emptyDirs take the place of disks" * (
+                not stage.isolation.classes and "PersistentVolumeClaim" in kinds
+            )
+            yield f"the copy has no {', '.join(kinds)}{disks}"
+        if stage.isolation.anywhere:
+            yield "its pods have no requests and no choice of nodes: with them, they would not fit"
+        if self.nodes and self.forecast.standing.fresh:
+            yield "if its pods land on other nodes than predicted, the plan is made and checked again"
+
+    def _harm_lines(self) -> Iterator[str]:
+        for workload, down_s in sorted(self.harm.items(), key=lambda pair: -pair[1]):
+            limit_s = self.limit_s(workload)
+            yield f"{workload} is {_down(down_s)}" + f" (allowed: {limit_s:g} s)" * (limit_s < math.inf)
+        lost = {
+            key: sum(one.values()) for key, one in self.prediction.course.lost.items() if not self.stage.is_copy(key)
+        }
+        if losing := [
+            f"{key} {count:.0f}" for key, count in sorted(lost.items(), key=lambda one: -one[1]) if count >= 1
+        ]:
+            yield f"requests are lost, at the assumed rates: {listed(losing, 5)}"
+
+    def _for_good(self) -> Iterator[str]:
+        pods = {key: pod for key, (_, pod) in self.touched.items()}
+        groups = {
+            "pods that may be evicted, replaced or stopped": list(pods),
+            "data in their emptyDirs": [
+                key for key, pod in pods.items() if any("emptyDir" in one for one in pod["spec"].get("volumes") or ())
+            ],
+            "pods that nothing makes again": [key for key, pod in pods.items() if controller_of(pod) is None],
+            "work of Jobs": [key for key, (workload, _) in self.touched.items() if workload.startswith("Job/")],
+        }
+        yield from (f"{words}: {listed(some, 6)}" for words, some in groups.items() if some)
+        if not self.options.in_place:
+            return
+        if any(step.do == "pod-kill" for step in self.played):
+            yield "a pod is deleted by force, so its successor may start while it still runs"
+        if any(step.do in (UPGRADE, "rollout", "patch", "apply") for step in self.played):
+            rolled = (one for one, _ in self.touched.values() if one.startswith(ROLLED) and self.stage.is_own(one))
+            if names := list(dict.fromkeys(rolled)):
+                yield f"putting the old spec back may roll {listed(names, 3)} once more, with as much harm again"
+        if any(step.do == UPGRADE for step in self.played):
+            yield "whatever the new version does to your data"
+
+
+def _down(seconds: float) -> str:
+    return f"down for {math.ceil(seconds)} s" if seconds < math.inf else "down for good"
+
+
+def _refused(why: str, hint: str) -> InvalidScenario:
+    return InvalidScenario(f"the plan is refused: {why}", hint=hint)

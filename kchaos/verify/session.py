@@ -1,0 +1,396 @@
+"""A run on a real cluster, from the first write to the undo. It is driven as a simulated session is."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import Counter
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any, NamedTuple
+
+from msgspec.structs import replace
+
+from kchaos.check.property import Context, Monitors
+from kchaos.engine.simulation.boot import ready_counts
+from kchaos.engine.simulation.judging import blamed, settings_of
+from kchaos.errors import HarnessError, InvalidScenario, KchaosError, Unknown
+from kchaos.history.record import Mark, Run
+from kchaos.history.view import View
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.pods import name, namespace, ready
+from kchaos.models.api.request import Request
+from kchaos.models.api.resources import plural_of
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import workload_id
+from kchaos.models.faults.catalog import faults_with
+from kchaos.models.faults.objects import ObjectOperation
+from kchaos.models.faults.upgrade import Upgrade
+from kchaos.models.manifests.hooks import install_order
+from kchaos.models.network.traffic import RATE
+from kchaos.nemesis.fault import Trait
+from kchaos.nemesis.schedule import Nemesis, timetable
+from kchaos.properties.pending_reasons import why_pod_unready
+from kchaos.scenario import At, Step
+from kchaos.verify import rights
+from kchaos.verify.api import Api, path_of
+from kchaos.verify.case import RULES, Found
+from kchaos.verify.course import below
+from kchaos.verify.faults import as_simulated, real_catalog
+from kchaos.verify.forecast import Forecast
+from kchaos.verify.journal import NAME, TAKEN_OVER, Journal
+from kchaos.verify.live import AWAY_S, STUCK_S, WATCHED, LiveCluster
+from kchaos.verify.machines import Machines
+from kchaos.verify.plan import Plan, tolerated
+from kchaos.verify.requests import POD, Probe, with_requests
+from kchaos.verify.stage import versions
+from kchaos.verify.undo import Undo
+from kchaos.verify.writer import Writer
+
+QUIET_S = 4.0
+UP_S = 300.0
+"""How long a copy may take to come up."""
+STEADY_S = 2.0
+"""The probe must reach a Service for this long before the faults begin."""
+_NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull")
+_NO_START = ("CrashLoopBackOff", "CreateContainerConfigError", "CreateContainerError", "RunContainerError")
+
+
+class Stopped(Unknown):
+    """Reality is worse than predicted."""
+
+
+class Observed(NamedTuple):
+    """A real run. ``doubt`` says why it was not watched to its end, if so."""
+
+    run: Run
+    violations: list[Found]
+    steps: list[dict[str, Any]]
+    probed: Sequence[str]
+    """The Services that got requests."""
+    doubt: str = ""
+
+
+class RealSession:
+    """Takes the cluster with :meth:`open`, and gives it back with :meth:`close`, which must follow in any case."""
+
+    live: LiveCluster
+    nemesis: Nemesis[Any]
+
+    def __init__(self, api: Api, machines: Machines, plan: Plan, say: Callable[[str], None]) -> None:
+        self._api, self._machines, self._plans, self._say = api, machines, [plan], say
+        self._options, self._stage = plan.options, plan.stage
+        self._journal = Journal.new(api)
+        self._undo = Undo(api, self._journal, machines, say)
+        self._may_hold = self._watching = False
+        self._probe: Probe | None = None
+        self._chaos_s = 0.0
+        self._ready_before: dict[str, int] = {}
+        self._predicted: Counter[str] = Counter()
+        """The outage of each real workload, and the lost requests of each real Service."""
+        self.remarks: list[str] = []
+
+    @property
+    def _forecast(self) -> Forecast:
+        return self._plans[0].forecast
+
+    # -- before and after ----------------------------------------------------------------------------------------------
+
+    def open(self) -> None:
+        """Take the cluster, begin to watch, and bring the copy up."""
+        rights.require(self._api, self._plans[0].rights)
+        self._may_hold = True
+        self._journal.begin()
+        writer = Writer(self._api, self._journal, self._options)
+        self.live = live = LiveCluster(self._api, writer, self._forecast.system.topology, self._matters)
+        self._watching = True
+        live.spawn(self._poll())
+        if objects := install_order(self._stage.to_create()):
+            self._say("Bringing the copy up")
+            self._create(objects, "the copy")
+            wanted = {
+                key: count for key, count in self._forecast.booted.ready_before.items() if self._stage.is_own(key)
+            }
+            live.stays_in_transit = self._plans[0].prediction.course.in_transit["chaos"]
+            self._come_up("the copy", wanted)
+            self.wait(lambda: live.at_rest(1.0), UP_S)
+
+    def _create(self, objects: Sequence[Obj], what: str) -> None:
+        spaces = dict.fromkeys(map(namespace, objects))
+        try:
+            for space in spaces:
+                body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": space}}
+                self.live.execute(Request("create", "namespaces", body=body))
+            for obj in objects:
+                self._create_one(obj)
+        except ApiError as error:
+            raise InvalidScenario(f"the cluster refuses {what}: {error.message}", hint=_FOR_POLICIES) from error
+
+    def _create_one(self, obj: Obj) -> None:
+        until_s = time.monotonic() + AWAY_S
+        while True:
+            try:
+                self.live.execute(Request("create", plural_of(obj["kind"]), namespace(obj), body=obj))
+                return
+            except ApiError as error:  # a new namespace has no account yet, and a new quota no status
+                early = "service account" in error.message or "status unknown for quota" in error.message
+                if not early or time.monotonic() > until_s:
+                    raise
+                time.sleep(0.2)
+
+    def _come_up(self, what: str, wanted: dict[str, int]) -> None:
+        def short() -> list[str]:
+            counts = ready_counts(as_simulated(self.live).control.store)
+            return [key for key, count in wanted.items() if counts.get(key, 0) < count]
+
+        def over() -> bool:
+            if (keys := short()) and (found := self._obstacle(keys, certain=True)):
+                raise InvalidScenario(f"{what} does not come up: {found[0]}", hint=found[1])
+            return not keys
+
+        self.wait(over, UP_S)
+        if keys := short():
+            why, hint = self._obstacle(keys, certain=False) or (f"{keys[0]} has too few pods", "")
+            raise InvalidScenario(f"{what} does not come up: {why}", hint=hint or "see whether the cluster has room")
+
+    def _obstacle(self, workloads: Sequence[str], certain: bool) -> tuple[str, str] | None:
+        view, spaces = self.live.view, {key.split("/")[1] for key in workloads}
+        for pod in view.table("pods").values():
+            if namespace(pod) in spaces and not ready(pod) and (workload := workload_id(pod, view.get)) in workloads:
+                groups = (get(pod, "status", key, default=()) for key in ("initContainerStatuses", "containerStatuses"))
+                for status in (one for group in groups for one in group):
+                    reason, said = (get(status, "state", "waiting", key, default="") for key in ("reason", "message"))
+                    if reason in _NO_IMAGE:
+                        hint = "name one that the nodes can pull with --stand-in-image or --probe-image"
+                        hint = "a copy has no real pull Secrets" if self._options.real_images else hint
+                        return f"the image {status['image']} can't be pulled", hint
+                    if reason in _NO_START and "failed to sync" not in said:  # the kubelet's cache is only late
+                        hint = "stand-ins and the probe need a busybox; real programs get no real Secrets"
+                        return f"the container {status['name']} of {workload} is in {reason}: {said}", hint
+                if not certain:
+                    why = get(pod, "status", "conditions", default=[{}])[-1].get("message")
+                    return f"{name(pod)}: {why or why_pod_unready(Context(view), pod, workload)}", ""
+        for event in (mark.data for mark in self.live.recorder.so_far().marks("event")):
+            by_policy = any(word in event["message"] for word in ("denied", "violates", "Policy"))
+            if event["reason"] == "FailedCreate" and event["namespace"] in spaces and (by_policy or not certain):
+                return event["message"].removeprefix("Error creating: "), _FOR_POLICIES
+        return None
+
+    def begin(self, plan: Plan) -> None:
+        """Start the probe and the history. ``plan`` is from a snapshot that has the copy."""
+        live, self._plans = self.live, []
+        self.expect(plan)
+        if self._options.probe_image is not None:
+            self._start_probe(self._options.probe_image, plan)
+        self.wait(lambda: True)
+        live.restart_history()
+        self._ready_before = ready_counts(as_simulated(live).control.store)
+        live.recorder.mark("phase", name="boot")
+        live.count_members(live.now())
+        live.recorder.mark("phase", name="chaos")
+        self._chaos_s = live.last_change_s = live.now()
+        kinds = real_catalog(live, self._journal, self._machines)
+        self.nemesis = Nemesis(as_simulated(live), kinds, (), lambda *_: None, live.recorder.mark)
+
+    def _start_probe(self, image: str, plan: Plan) -> None:
+        live = self.live
+        probe = Probe({key: found for key in plan.services if (found := live.view.get("services", key))})
+        if not probe.targets:
+            return
+        self._create([probe.pod(image, plan.stopped)], "the probe")
+        self._come_up("the probe", {f"Pod/{NAME}/{POD}": 1})
+        self._probe, began_s = probe, live.now()
+
+        def failing() -> list[str]:
+            return [key for key in probe.targets if any(probe.failures(key, probe.heard_s - STEADY_S - 1))]
+
+        self.wait(lambda: probe.heard_s > began_s + STEADY_S and not failing(), 10 * STEADY_S)
+        for key in failing() if probe.heard_s > began_s else list(probe.targets):
+            del probe.targets[key]
+            self.remarks.append(f"the probe does not reach Service/{key}, even without a fault")
+
+    def let_go(self) -> None:
+        """Stop all steps, and restore what they have changed. What was made is only beginning to go."""
+        self._stop_watching()
+        with suppress(KchaosError, ApiError):  # close() tries again, and tells
+            self._undo.begin()
+
+    def _stop_watching(self) -> None:
+        if self._watching:
+            self._watching = False
+            self.live.close()
+
+    def close(self, cause: BaseException | None = None) -> None:
+        """Undo all. Raises HarnessError, which names the cause and the journal, if that fails."""
+        until_s = time.monotonic() + AWAY_S
+        while self._may_hold:
+            try:
+                self._stop_watching()
+                self._undo.finish()
+                self._may_hold = False
+            except (KchaosError, ApiError, KeyboardInterrupt) as error:
+                if "reach" not in str(error) or time.monotonic() > until_s:
+                    self._may_hold = False
+                    whys = "; ".join(dict.fromkeys(str(one) or "interrupted" for one in (cause, error) if one))
+                    undo = f"kchaos verify --undo --kube-context {self._options.kube_context}"
+                    raise HarnessError(f"{whys}. Not all is undone: run `{undo}` ({self._journal.place})") from error
+                time.sleep(1.0)
+
+    # -- the guard -----------------------------------------------------------------------------------------------------
+
+    def expect(self, plan: Plan) -> None:
+        """Take note of the plan of the next steps."""
+        self._plans.append(plan)
+        self._predicted.update(plan.guarded())
+        lost = plan.prediction.course.lost
+        self._predicted.update({key: sum(one.values()) for key, one in lost.items()})
+        self.live.stays_in_transit = plan.prediction.course.in_transit["heal"]
+        for obj in (one for each in versions(plan.played) for one in each.objects.values()):
+            if self._options.in_place and (plural := plural_of(obj["kind"])) not in WATCHED:
+                with suppress(ApiError):  # the deployer creates it, or is told the same
+                    self.live.execute(Request("get", plural, namespace(obj), name(obj)))
+
+    def _matters(self, workload: str) -> bool:
+        return any(plan.matters(workload) for plan in self._plans)
+
+    def _guard(self) -> None:
+        now_s, plan = self.live.now(), self._plans[-1]
+        for workload, series in self.live.serving.items():
+            least = self._forecast.least(workload) if workload in self._predicted else 0
+            if least and series[0][1] >= least and (series[-1][1] < least or len(series) > 1):
+                predicted = self._predicted[workload]
+                if (down_s := below(series, least, now_s)) > min(tolerated(predicted), plan.limit_s(workload)):
+                    raise Stopped(f"{workload} was down for {down_s:.1f} s, where {predicted:.0f} s were predicted")
+
+    async def _poll(self) -> None:
+        """See that the run still has the cluster, and read the probe's log."""
+        live, heard_s = self.live, 0.0
+        while True:
+            await asyncio.sleep(0.5)
+            try:
+                holds = await live.call(self._journal.holds, counts=False)
+                if (probe := self._probe) is not None:
+                    since = round(min(live.now() - probe.heard_s, 3600)) + 5
+                    log = f"{path_of('pods', NAME, POD, 'log')}?sinceSeconds={since}"
+                    with suppress(ApiError):  # a probe that falls silent is left out when the run is judged
+                        probe.read(await live.call(partial(self._api.text, log), counts=False), live.now())
+                heard_s = live.now()
+            except (HarnessError, ApiError) as error:
+                if live.now() - heard_s > AWAY_S:
+                    raise HarnessError(f"the API server is away: {error}") from error
+                continue
+            if not holds:
+                raise HarnessError(f"the run is stopped: {TAKEN_OVER}")
+            self._guard_requests()
+
+    def _guard_requests(self) -> None:
+        for key in self._probe.targets if self._probe is not None and self._options.in_place and self._chaos_s else ():
+            assert self._probe is not None
+            rate, predicted = self._rate(key), self._predicted[f"Service/{key}"]
+            lost = rate * sum(end - start for start, end, _ in self._probe.failures(key, self._chaos_s))
+            if lost > max(rate, tolerated(predicted, 5 * rate)):
+                raise Stopped(f"Service/{key} lost {lost:.0f} requests, where {predicted:.0f} were predicted")
+
+    def _rate(self, service: str) -> float:
+        return float(self._forecast.system.settings["rates"].get(service, RATE))
+
+    # -- driving -------------------------------------------------------------------------------------------------------
+
+    @property
+    def t(self) -> float:
+        """Return the seconds since chaos began."""
+        return self.live.now() - self._chaos_s
+
+    def wait(self, done: Callable[[], object], at_most_s: float = 0.0) -> None:
+        """Let time pass until something is done. Raises Stopped as soon as reality is worse than predicted."""
+        until_s = self.live.now() + at_most_s
+
+        def over() -> bool:
+            self._guard()
+            return self.live.now() >= until_s or bool(done())
+
+        self.live.run_until(over)
+
+    def advance(self, to_s: float) -> None:
+        """Let time pass."""
+        self.wait(lambda: False, to_s - self.t)
+
+    def inject(self, step: Step) -> int:
+        """Fire a step now, and return its index."""
+        index = self.nemesis.add(replace(step, when=At(round(self.t, 3))))
+        self.live.last_change_s = self.live.now()
+        self.nemesis.fire(index)
+        return index
+
+    def answered(self, index: int) -> bool:
+        """Return whether the API server has responded to all user requests of a step."""
+        return all(one.answered for one in self.nemesis.injected(index) if isinstance(one, ObjectOperation | Upgrade))
+
+    def play(self, plan: Plan) -> Observed:
+        """Play the steps of a plan at their times, and judge the run."""
+        fired: dict[int, int] = {}
+        try:
+            for at, number, over in (one for one in timetable(plan.played) if one[0] <= plan.hold_s):
+                self.advance(at)
+                if over:
+                    self.nemesis.undo(fired[number])
+                else:
+                    fired[number] = self.inject(plan.played[number])
+            self.advance(plan.hold_s)
+            return self.finish(min(self._options.hold_s, 2 * plan.hold_s + 60) - self.t)
+        except Stopped as stop:
+            return self.stopped(stop)
+
+    def finish(self, at_most_s: float) -> Observed:
+        """Wait until the cluster is at rest, heal, let it settle, and judge the run."""
+        live, course, steps = self.live, self._plans[-1].prediction.course, range(len(self.nemesis.steps))
+        self.wait(lambda: live.at_rest(QUIET_S) and all(map(self.answered, steps)), at_most_s)
+        rested = live.at_rest(QUIET_S) or live.unchanged(STUCK_S) or self._plans[-1].cut_short
+        live.recorder.mark("phase", name="heal")
+        self.nemesis.heal()
+        live.recorder.mark("phase", name="settle")
+        live.last_change_s, live.stays_in_transit = live.now(), course.in_transit["final"]
+        settle_s = max(0.0, course.last_change.get("settle", 0.0) - course.began["heal"])
+        self.wait(lambda: live.at_rest(QUIET_S) and all(map(self.answered, steps)), 2 * settle_s + 60)
+        rested &= live.at_rest(QUIET_S) or live.unchanged(STUCK_S)
+        if (probe := self._probe) is not None:
+            self.wait(lambda: probe.heard_s > live.last_change_s + QUIET_S, QUIET_S)
+        return self.observed("" if rested else "the cluster had not come to rest when the time was up")
+
+    def stopped(self, why: Stopped) -> Observed:
+        """Judge a run that the guard has ended."""
+        self.live.recorder.mark("phase", name="heal")
+        return self.observed(f"it was stopped and undone: {why}")
+
+    def observed(self, doubt: str = "", final: bool = True) -> Observed:
+        """Judge the history. In doubt, only harm that was seen counts, and no claim that something never ends."""
+        live, forecast, probe = self.live, self._forecast, self._probe
+        steps = self.nemesis.report() if final else []
+        if probe is not None and probe.heard_s < live.now() - AWAY_S:
+            self.remarks.append("the probe fell silent")
+            probe = self._probe = None
+        run = live.recorder.so_far()
+        run.entries += [Mark(live.now(), "phase", {"name": "final"})] * final
+        rates = {key: self._rate(key) for key in self._plans[0].services}
+        run = Run(run.header, with_requests(run, rates, probe, forecast.booted.backing))
+        injected = (one for index in range(len(self.nemesis.steps)) for one in self.nemesis.injected(index))
+        upgraded = (ident for one in injected if isinstance(one, Upgrade) for ident in one.changed)
+        facts = {"epoch_s": live.epoch_s, "ready_before": self._ready_before, "at_rest": not doubt}
+        settings = settings_of(forecast.system, forecast.booted)
+        monitors = Monitors(RULES.values(), Context(View(run.header.initial), settings, facts))
+        for entry in run.entries:
+            monitors.feed(entry)
+        facts["rollback_targets"] = self.nemesis.targets(["rollback"])
+        facts["resized"] = (*self.nemesis.targets(faults_with(Trait.RESIZES)), *upgraded)
+        found = blamed(monitors.finish(run.entries[-1].t), run, False) if final else monitors.violations
+        seen = [(prop, one) for prop, one in found if not doubt or (prop.id == "KC205" or _was_an_outage(prop.id, one))]
+        own = [(prop, one) for prop, one in seen if self._plans[0].is_judged(prop.id, one.object)]
+        return Observed(run, own, steps, list(probe.targets) if probe else [], doubt)
+
+
+_FOR_POLICIES = f"exempt the namespaces {NAME}*, or use --in-place"
+
+
+def _was_an_outage(rule: str, violation: Any) -> bool:
+    return rule == "KC202" and not violation.root.startswith("no recovery")

@@ -1,0 +1,1 @@
+"""The result of `kchaos verify`, for the terminal and as a page."""
