@@ -38,6 +38,7 @@ nav:
       - applications/versions.md
       - applications/findings.md
       - applications/fix.md
+      - applications/verify.md
       - applications/load.md
       - applications/memory.md
       - applications/autoscalers.md
@@ -127,3 +128,4 @@ nav:
           - adr/0025-needs.md
           - adr/0026-recipes.md
           - adr/0027-snapshots.md
+          - adr/0028-verify.md

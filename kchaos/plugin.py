@@ -255,8 +255,14 @@ def kchaos_cluster(request: pytest.FixtureRequest) -> Iterator[SimulatedCluster]
     config, item = request.config, request.node
     files = Files(item.path.parent, config.rootpath)
     options = config.stash[_OPTIONS]
+    real = None
+    if options.verify is not None:
+        from kchaos.testing.real_cluster import OnRealCluster
+
+        real = OnRealCluster(options.verify, item.nodeid)
+    images, store = config.stash[_IMAGES], dict(options.store)
     simulated = SimulatedCluster(
-        files, config.stash[_IMAGES], seed=options.seed, name=item.nodeid, out=options.out, store=dict(options.store)
+        files, images, seed=options.seed, name=item.nodeid, out=options.out, store=store, real=real
     )
     item.stash[_CLUSTER] = simulated
     yield simulated

@@ -52,6 +52,8 @@ def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
     if args.wrong:
         raise InvalidScenario(args.wrong)
     store = store_of(dict(args.store), dict(options.store), load_scenario(options.replay) if options.replay else None)
+    if options.verify is not None and (store.real or store.members):
+        raise InvalidScenario("--kchaos-verify is for tests on the store memory", hint="deselect this test")
     if not store.real:
         store.faults(args.faults)  # says more than the campaign would about a fault of etcd
     elif args.upgrade_from or args.deployer:
@@ -72,7 +74,15 @@ def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
             began = time.monotonic()
             with handling_signals():
                 answer = execute(question._replace(pool=pool))
-            return _concluded(question, answer, began, options, folder, case, problems)
+            found = _concluded(question, answer, began, options, folder, case, problems)
+        if options.verify is not None and not found.stopped:
+            from kchaos.testing.real_cluster import verify_campaign
+
+            with handling_signals():
+                found.add_verifications(
+                    verify_campaign(options.verify, question, answer, options.out / "verify" / stem_of(place.name))
+                )
+        return found
     except NothingToRun as error:
         details = [f"{note.file}:{note.line}: {note.message}" for note in error.notes]
         raise InvalidScenario("; ".join([error.message, *details]), hint=error.hint) from error

@@ -116,7 +116,9 @@ class SimulatedCluster:
         name: str = "cluster",
         out: Path = Path(".kchaos"),
         store: Choice | None = None,
+        real: Store | None = None,
     ) -> None:
+        self._real = real
         self._store_options = store
         self._store: Store | None = None
         self._files = files
@@ -442,7 +444,9 @@ class SimulatedCluster:
     def _running(self) -> _Running:
         if self._started is None:
             store = self._store or store_of({}, self._store_options)
-            setup = self._setup._replace(members=store.members)
+            if self._real is not None and (store.real or store.members):
+                raise InvalidScenario("--kchaos-verify is for tests on the store memory", hint="deselect this test")
+            store, setup = self._real or store, self._setup._replace(members=store.members)
             system, booted = boot_image(setup, self._files, self._deployed, self._images)
             scenario = Scenario(
                 seed=self._setup.seed, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
@@ -452,7 +456,7 @@ class SimulatedCluster:
 
     @property
     def _view(self) -> ClusterView:
-        return ClusterView(self._running.session.cluster, self._stand_ins)
+        return self._running.store.view(self._running.session, self._stand_ins)
 
     def _do(self, step: Step) -> int:
         running, step = self._running, self._stand_ins.step(step)
@@ -464,12 +468,12 @@ class SimulatedCluster:
         session = self._running.session
         begun, since = len(session.cluster.recorder.entries), self.now
         index = self._do(Step(do=what, args={"target": target, **args}))
-        answered = False
+        answered, sent_to = False, session.nemesis.steps[-1].args["target"]
         while not answered and self.now < since + TIMEOUT_S:
             self.advance(POLL_S)
             answered = session.answered(index)
         for entry in session.cluster.recorder.entries[begun:]:
-            if isinstance(entry, Mark) and entry.what == "operation" and _refuses(entry.data, what, target):
+            if isinstance(entry, Mark) and entry.what == "operation" and _refuses(entry.data, what, sent_to):
                 raise Refused(f"{what} {target}: {entry.data['why']}")
         if not answered:
             raise Refused(f"{what} {target}: no API server responded within {TIMEOUT_S:g} s; it may still take effect")

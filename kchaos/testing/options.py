@@ -9,6 +9,7 @@ if TYPE_CHECKING:
     import pytest
 
     from kchaos.testing.workers import Workers
+    from kchaos.verify.options import Options as VerifyOptions
 
 BACKENDS = ("simulated",)
 REPORTS = (".html", ".json")
@@ -44,6 +45,7 @@ class Options(NamedTuple):
     """What the options choose instead of the tests' ``store``, ``etcd_backend`` and so on."""
     out: Path = Path(OUT)
     workers: Workers | None = None
+    verify: VerifyOptions | None = None
 
 
 def add_options(parser: pytest.Parser) -> None:
@@ -62,6 +64,14 @@ def add_options(parser: pytest.Parser) -> None:
         "--kchaos-workers",
         metavar="tcp://HOST:PORT",
         help="run the examples of @chaos tests and state machines on this Dask cluster; does not affect the results",
+    )
+    group.addoption(
+        "--kchaos-verify", metavar="CONTEXT", help="run @chaos tests and the fixture cluster on this real cluster"
+    )
+    group.addoption(
+        "--kchaos-verify-options",
+        metavar="'--yes ...'",
+        help="the consents and options of `kchaos verify`; write = between this option and them",
     )
     group.addoption(
         "--kchaos-backend",
@@ -141,7 +151,25 @@ def read_options(config: pytest.Config) -> Options:
         store=_store(config, etcd),
         out=root / OUT,
         workers=_workers(config),
+        verify=_verify(config),
     )
+
+
+def _verify(config: pytest.Config) -> VerifyOptions | None:
+    context, flags = config.getoption("--kchaos-verify"), config.getoption("--kchaos-verify-options")
+    if context is None:
+        if flags is not None:
+            raise _usage_error("--kchaos-verify-options names no cluster", "add --kchaos-verify CONTEXT")
+        return None
+    from kchaos.errors import InvalidScenario
+    from kchaos.verify.options import parse
+
+    if config.getoption("numprocesses", 0):
+        raise _usage_error("--kchaos-verify: two runs on one cluster exclude each other", "leave out -n")
+    try:
+        return parse(context, flags or "")
+    except InvalidScenario as error:
+        raise _usage_error(f"--kchaos-verify: {error.message}", error.hint) from None
 
 
 def _workers(config: pytest.Config) -> Workers | None:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
@@ -15,6 +15,9 @@ from kchaos.harness.replay_command import replay_command
 from kchaos.harness.system.output import terminal_safe
 from kchaos.history.record import Run
 from kchaos.reports.headline import consequences, headline, what_ran
+
+if TYPE_CHECKING:
+    from kchaos.verify.result import Verification
 
 LISTED = 5
 """Further findings that a failure text names; the report has all."""
@@ -52,6 +55,22 @@ class ChaosRun:
         self._healthy = healthy
         self._saved = {one.fingerprint: one for one in saved}
         self._judged = False
+        self._fails_for_real = False
+        self._verifications: tuple[Verification, ...] = ()
+
+    @property
+    def verifications(self) -> tuple[Verification, ...]:
+        """Return what the real cluster of --kchaos-verify did."""
+        self._judged = True
+        return self._verifications
+
+    def add_verifications(self, found: Sequence[Verification]) -> None:
+        """Take in the real runs. The campaign fails if one has shown a violation that fails."""
+        self._verifications = tuple(found)
+        self.problems += tuple(f"{one.scenario} is not verified: {why}" for one in found for why in one.reasons[:1])
+        fail_on = Severity(self._result.fail_on).rank
+        seen = (check for one in found for check in one.checks if check.observed and not check.claimed)
+        self._fails_for_real = any(Severity(check.severity).rank <= fail_on for check in seen)
 
     @property
     def result(self) -> Result:
@@ -62,7 +81,8 @@ class ChaosRun:
     @property
     def verdict(self) -> str:
         """Return ``pass``, ``fail`` or ``unknown``."""
-        return self.result.verdict
+        simulated = self.result.verdict
+        return "fail" if self._fails_for_real else simulated
 
     @property
     def reasons(self) -> tuple[str, ...]:
@@ -86,7 +106,7 @@ class ChaosRun:
     @property
     def passed(self) -> bool:
         """Return whether the verdict is pass, without setting :attr:`judged`."""
-        return self._result.verdict == "pass"
+        return self._result.verdict == "pass" and not self._fails_for_real
 
     @property
     def judged(self) -> bool:
@@ -114,7 +134,7 @@ class ChaosRun:
 
     def failure_text(self) -> str:
         """Return the text to append to a failed test's output; empty if the campaign passed."""
-        return "" if self._result.verdict == "pass" else str(self)
+        return "" if self.passed else str(self)
 
     def report_entry(self) -> dict[str, Any]:
         """Return the campaign's entry for the session report, as JSON values."""
@@ -124,7 +144,13 @@ class ChaosRun:
         return f"<run: {terminal_safe(headline(self._result))}>"
 
     def __str__(self) -> str:
-        return terminal_safe("\n".join(self._lines()))
+        return terminal_safe("\n".join([*self._lines(), *self._real_lines()]))
+
+    def _real_lines(self) -> Iterator[str]:
+        for one in self._verifications:
+            from kchaos.reports.verify.terminal import lines  # most sessions need not load it
+
+            yield from ("", "On the real cluster:", *lines(one))
 
     def _lines(self) -> list[str]:
         result, bad = self._result, self._failures()

@@ -24,16 +24,18 @@ from kchaos.history.record import Header, Mark, Write
 from kchaos.history.recorder import Recorder
 from kchaos.history.view import View
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.pods import controller_of, labels, namespace, ready
+from kchaos.models.api.pods import controller_of, ended, labels, namespace, ready
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj, drop, get
-from kchaos.models.api.workloads import SCALED
+from kchaos.models.api.workloads import SCALED, workload_id
 from kchaos.models.apiserver.store import Event, Store, key_of
 from kchaos.models.client.client import Client, Session
 from kchaos.models.cluster.serving_pods import ServingPods
 from kchaos.models.controllers.deployment import HASH
 from kchaos.models.node.topology import Topology
+from kchaos.models.snapshot.pods import state_of
+from kchaos.models.snapshot.standing import STARTING
 from kchaos.nemesis.holds import Holds
 from kchaos.real.runtime import RealRuntime, RealWorld
 from kchaos.verify.api import WATCH_S, Api, path_of
@@ -50,7 +52,7 @@ TICK_S = 0.05
 AWAY_S = 10.0
 """How long the API server may be away."""
 STUCK_S = 30.0
-"""A deployer gives up when nothing has changed for this long."""
+"""What has not changed for this long is taken to stay so."""
 NODE_STATE = "node-state"
 T = TypeVar("T")
 
@@ -136,6 +138,14 @@ class LiveCluster:
         """Return whether nothing has changed for a while, and no more pods are in transit than predicted."""
         return not self.busy and self.unchanged(for_s) and in_transit(self.view, self.scope) <= self.stays_in_transit
 
+    def is_stuck(self) -> bool:
+        """Return whether nothing has changed for long, and no pod is young enough to be still starting."""
+        if self.busy or not self.unchanged(STUCK_S):
+            return False
+        placed = (pod for pod in self.view.table("pods").values() if pod["spec"].get("nodeName") and not ended(pod))
+        moving = (pod for pod in placed if state_of(pod, time.time(), self.down) in (None, STARTING))
+        return not any(self.scope(workload_id(pod, self.view.get)) for pod in moving)
+
     def unchanged(self, for_s: float) -> bool:
         """Return whether nothing has changed for a while."""
         return self.now() - self.last_change_s >= for_s
@@ -200,7 +210,7 @@ class LiveCluster:
 
     def quiet(self, _: float) -> bool:
         """Return whether a deployer waits in vain. A real one would go on until its timeout."""
-        return self.at_rest(STUCK_S) or self.unchanged(10 * STUCK_S)
+        return self.is_stuck()
 
     def still(self, _: float) -> bool:
         """Return false, since nobody knows that nothing more will come."""

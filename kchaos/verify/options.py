@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -107,3 +109,16 @@ class Options:
     def commands(self) -> dict[str, str]:
         """Return the commands that are given, by flag."""
         return {flag: text for flag in _COMMANDS if (text := self.command(flag)) is not None}
+
+
+def parse(context: str, flags: str) -> Options:
+    """Return the options in a text, as a shell would split it. Raises InvalidScenario."""
+    if not context.strip():
+        raise InvalidScenario("no cluster is named, and the current context is never taken", hint="name the context")
+    command: Any = click.Command("verify", add_help_option=False)
+    for flag in FLAGS:
+        command = flag(command)
+    try:
+        return Options(kube_context=context, **command.make_context("verify", shlex.split(flags)).params)
+    except (click.UsageError, ValueError) as error:
+        raise InvalidScenario(str(error), hint="`kchaos verify --help` lists the options") from error

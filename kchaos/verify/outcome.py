@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from kchaos.engine.campaign.examples import describe_step
 from kchaos.harness.words import listed
-from kchaos.history.record import Run, Write
+from kchaos.history.record import Entry, Run, Write
 from kchaos.scenario import Scenario
 from kchaos.verify import learning
 from kchaos.verify.comparison import Comparison, rest_s
@@ -98,19 +98,18 @@ def _to_save(run: Run, plan: Plan) -> Run:
         plural: {key: _public(one) for key, one in table.items() if kept(key)}
         for plural, table in run.header.initial.items()
     }
-    entries = [
-        one._replace(obj=_public(one.obj), prev=_public(one.prev))
-        if isinstance(one, Write)
-        else one._replace(data=_public(one.data))
-        for one in run.entries
-        if kept(one.key if isinstance(one, Write) else f"{one.data['namespace']}/" if one.what == "event" else "")
-    ]
+    entries: list[Entry] = []
+    for one in run.entries:
+        if isinstance(one, Write):
+            entries += [one._replace(obj=_public(one.obj), prev=_public(one.prev))] if kept(one.key) else []
+        elif "args" in one.data:
+            entries.append(one._replace(data=one.data | {"args": _public(one.data["args"])}))
+        elif one.what != "event" or kept(f"{one.data['namespace']}/"):
+            entries.append(one)
     return Run(replace(run.header, initial=initial), entries)
 
 
 def _public(tree: Any) -> Any:
     if isinstance(tree, list):
         return [_public(one) for one in tree]
-    if not isinstance(tree, dict):
-        return tree
-    return {key: _public(one) for key, one in tree.items() if key not in _PRIVATE or "target" in (one or ())}
+    return {key: _public(one) for key, one in tree.items() if key not in _PRIVATE} if isinstance(tree, dict) else tree

@@ -35,7 +35,9 @@ def tolerated(predicted: float, slack: float = MARGIN_S) -> float:
 class Plan:
     """The plan for steps whose targets are the scenario's. Raises InvalidScenario if they do not fit the cluster."""
 
-    def __init__(self, forecast: Forecast, steps: Sequence[Step], keep_names: bool) -> None:
+    def __init__(self, forecast: Forecast, steps: Sequence[Step], keep_names: bool, at_rest: bool = True) -> None:
+        self._at_rest = at_rest
+        """False if earlier steps are still at work: then what they harm need not be healthy."""
         self.forecast, self.stage, self.options = forecast, forecast.stage, forecast.stage.options
         staged = [self.stage.step(step) for step in forecast.on_real_nodes(steps, keep_names)]
         self.predicted, self.played = [one.predicted for one in staged], [one.played for one in staged]
@@ -49,10 +51,10 @@ class Plan:
         }
         """The real pods that may be lost, each after its workload."""
         self._others = {workload for workload, _ in self.touched.values() if not workload.startswith("Job/")}
-        at_rest = forecast.of(self.predicted, self.matters).course.last_change.get("chaos", 0.0)
+        rest_s = forecast.of(self.predicted, self.matters).course.last_change.get("chaos", 0.0)
         last_s = max((at for at, _, _ in timetable(self.predicted)), default=0.0)
-        needed_s = math.ceil(max(SHORTEST_S, at_rest + MARGIN_S, last_s + MARGIN_S))
-        self.hold_s, self.cut_short = min(needed_s, self.options.hold_s), self.options.hold_s < needed_s
+        self.hold_s = min(math.ceil(max(SHORTEST_S, rest_s + MARGIN_S, last_s + MARGIN_S)), self.options.hold_s)
+        self.cut_short = self.hold_s <= max(rest_s, last_s)
         self.prediction = forecast.of(self.predicted, self.matters, self.hold_s)
         self.harm = dict(self._harm())
         """For how long each real workload is predicted to be down."""
@@ -75,8 +77,10 @@ class Plan:
         return sorted(own, key=lambda key: claimed.isdisjoint((f"Service/{key}", *booted.backing[key])))
 
     def is_judged(self, rule: str, ident: str) -> bool:
-        """Return whether a violation is about what is under test. Whatever holds up a drain is."""
-        return rule == "KC203" or self.stage.is_own(ident) or ident.removeprefix("Service/") in self.services
+        """Return whether a violation is about what is under test. Whatever holds up a drain is, given time."""
+        if rule == "KC203":
+            return not self.cut_short
+        return self.stage.is_own(ident) or ident.removeprefix("Service/") in self.services
 
     def _harm(self) -> Iterator[tuple[str, float]]:
         course = self.prediction.course
@@ -100,9 +104,9 @@ class Plan:
         standing = self.forecast.standing
         if self.nodes and not self.options.allow_nodes:
             raise _refused(f"it touches {listed(self.nodes, 3)}", "add --allow-nodes")
-        if standing.dead:
+        if standing.dead and self._at_rest:
             raise _refused(f"the cluster is unhealthy: {listed(standing.dead, 3)} is not Ready", "mend that first")
-        for workload, running in standing.workloads.items():
+        for workload, running in standing.workloads.items() if self._at_rest else ():
             guarded = self.matters(workload) and not self.stage.is_copy(workload)
             for pod in running.pods if not workload.startswith("Job/") else ():
                 if (guarded and pod.state) or (pod.broken and "/kube-system/" in workload):

@@ -101,6 +101,8 @@ def with_requests(
         if probe is not None and service in probe.targets:
             failed = [(start, min(end, until_s), why) for start, end, why in probe.failures(service, since_s)]
             failed = [one for one in failed if one[0] < one[1]]
+            if failed and rate and (short_s := 1 / rate - sum(end - start for start, end, _ in failed)) > 0:
+                failed[0] = (failed[0][0], min(until_s, failed[0][1] + short_s), failed[0][2])  # it was a whole request
             lost = [
                 (start, end, {NO_ENDPOINTS if value_at(empty[service], (start + end) / 2) else why: 1.0})
                 for start, end, why in failed

@@ -57,8 +57,12 @@ def to_write(stage: Stage, steps: Sequence[Step]) -> list[Right]:
     found += [Right("create", "namespaces")] * bool(spaces)
     found += (Right(verb, "namespaces", name=space) for verb in ("get", "delete") for space in spaces)
     found += (Right("create", plural_of(one["kind"]), namespace(one)) for one in stage.objects.values())
-    found += (right for step in steps for right in _of_step(stage, step))
-    return list(dict.fromkeys(found))
+    return list(dict.fromkeys([*found, *of_steps(stage, steps)]))
+
+
+def of_steps(stage: Stage, steps: Sequence[Step]) -> list[Right]:
+    """Return what some steps need."""
+    return [right for step in steps for right in _of_step(stage, step)]
 
 
 def _of_step(stage: Stage, step: Step) -> Iterator[Right]:
@@ -121,9 +125,9 @@ def role(rights: Iterable[Right]) -> str:
 
 
 def require(api: Api, rights: Iterable[Right]) -> None:
-    """Raise HarnessError unless the user has these rights, and those to watch: an undo must not be what is refused."""
+    """Raise HarnessError unless the user has these rights: an undo must not be what is refused."""
     lacking = []
-    for one in (*(Right("watch", plural) for plural in WATCHED), *rights):
+    for one in rights:
         resource, _, subresource = one.resource.partition("/")
         space = one.name if resource == "namespaces" else one.namespace
         asked = {"verb": one.verb, "group": one.group, "resource": resource, "subresource": subresource}
@@ -132,9 +136,9 @@ def require(api: Api, rights: Iterable[Right]) -> None:
         if not api.call("POST", _REVIEWS, body)["status"].get("allowed"):
             lacking.append(f"{one.verb} {one.resource}")
     if lacking:
-        raise lacks(api, listed(list(dict.fromkeys(lacking)), 4))
+        raise lacks(listed(list(dict.fromkeys(lacking)), 4))
 
 
-def lacks(api: Api, what: str) -> HarnessError:
+def lacks(what: str) -> HarnessError:
     """Return the error for missing rights."""
-    return HarnessError(f"the user {api.access.user.name} may not {what}: --print-role gives the role for this run")
+    return HarnessError(f"the user of this context may not {what}: --print-role gives the role for this run")

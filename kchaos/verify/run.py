@@ -94,9 +94,9 @@ class Verifier:
             raise
         session.close()
 
-    def plan(self, stage: Stage, steps: Sequence[Step], keep_names: bool) -> Plan:
+    def plan(self, stage: Stage, steps: Sequence[Step], keep_names: bool, at_rest: bool = True) -> Plan:
         """Return the plan for the cluster as it is now, with the copy in it."""
-        return Plan(Forecast(self._snapshot(), stage, fresh=False), steps, keep_names)
+        return Plan(Forecast(self._snapshot(), stage, fresh=False), steps, keep_names, at_rest)
 
     def agree(self, plan: Plan, title: str) -> None:
         """Show a plan. Raises InvalidScenario if it is not allowed, and NoConsent if the user does not agree."""
@@ -113,7 +113,7 @@ class Verifier:
         try:
             journal = next(Journal.left(self.api), None)
         except ApiError as error:
-            raise rights.lacks(self.api, "read the journal") if error.code == 403 else error from error
+            raise rights.lacks("read the journal") if error.code == 403 else error from error
         if journal is not None:
             run = f"the run of {journal.document.by} that began at {journal.document.began}"
             hint = f"wait; if it was killed, run `kchaos verify --undo --kube-context {self.options.kube_context}`"
@@ -124,10 +124,10 @@ class Verifier:
         try:
             snapshot, unseen = read_cluster(self.api)
         except Refused as error:
-            raise rights.lacks(self.api, "list pods") if error.status == 403 else error from error
+            raise rights.lacks("list pods") if error.status == 403 else error from error
         for kind, why in unseen.items():
             if kind not in _MAY_BE_AWAY:
-                raise rights.lacks(self.api, f"list {kind}s") if why.status == 403 else why
+                raise rights.lacks(f"list {kind}s") if why.status == 403 else why
         return snapshot
 
     def _first_forecast(self, case: Case) -> Forecast:

@@ -40,7 +40,7 @@ from kchaos.verify.course import below
 from kchaos.verify.faults import as_simulated, real_catalog
 from kchaos.verify.forecast import Forecast
 from kchaos.verify.journal import NAME, TAKEN_OVER, Journal
-from kchaos.verify.live import AWAY_S, STUCK_S, WATCHED, LiveCluster
+from kchaos.verify.live import AWAY_S, WATCHED, LiveCluster
 from kchaos.verify.machines import Machines
 from kchaos.verify.plan import Plan, tolerated
 from kchaos.verify.requests import POD, Probe, with_requests
@@ -49,6 +49,8 @@ from kchaos.verify.undo import Undo
 from kchaos.verify.writer import Writer
 
 QUIET_S = 4.0
+LATE_S = 240.0
+"""A phase may take this much longer than twice its prediction."""
 UP_S = 300.0
 """How long a copy may take to come up."""
 STEADY_S = 2.0
@@ -99,7 +101,7 @@ class RealSession:
 
     def open(self) -> None:
         """Take the cluster, begin to watch, and bring the copy up."""
-        rights.require(self._api, self._plans[0].rights)
+        rights.require(self._api, [*(rights.Right("watch", plural) for plural in WATCHED), *self._plans[0].rights])
         self._may_hold = True
         self._journal.begin()
         writer = Writer(self._api, self._journal, self._options)
@@ -327,6 +329,11 @@ class RealSession:
         """Return whether the API server has responded to all user requests of a step."""
         return all(one.answered for one in self.nemesis.injected(index) if isinstance(one, ObjectOperation | Upgrade))
 
+    def rests(self) -> bool:
+        """Return whether all steps have had their answers, and nothing more seems to happen."""
+        answered = all(map(self.answered, range(len(self.nemesis.steps))))
+        return answered and (self.live.at_rest(QUIET_S) or self.live.is_stuck())
+
     def play(self, plan: Plan) -> Observed:
         """Play the steps of a plan at their times, and judge the run."""
         fired: dict[int, int] = {}
@@ -338,22 +345,23 @@ class RealSession:
                 else:
                     fired[number] = self.inject(plan.played[number])
             self.advance(plan.hold_s)
-            return self.finish(min(self._options.hold_s, 2 * plan.hold_s + 60) - self.t)
+            return self.finish(min(self._options.hold_s, 2 * plan.hold_s + LATE_S) - self.t)
         except Stopped as stop:
             return self.stopped(stop)
 
     def finish(self, at_most_s: float) -> Observed:
         """Wait until the cluster is at rest, heal, let it settle, and judge the run."""
-        live, course, steps = self.live, self._plans[-1].prediction.course, range(len(self.nemesis.steps))
-        self.wait(lambda: live.at_rest(QUIET_S) and all(map(self.answered, steps)), at_most_s)
-        rested = live.at_rest(QUIET_S) or live.unchanged(STUCK_S) or self._plans[-1].cut_short
+        live, course = self.live, self._plans[-1].prediction.course
+        self.wait(self.rests, at_most_s)
+        rested = self.rests() or live.at_rest(0.0) or self._plans[-1].cut_short
         live.recorder.mark("phase", name="heal")
         self.nemesis.heal()
         live.recorder.mark("phase", name="settle")
         live.last_change_s, live.stays_in_transit = live.now(), course.in_transit["final"]
         settle_s = max(0.0, course.last_change.get("settle", 0.0) - course.began["heal"])
-        self.wait(lambda: live.at_rest(QUIET_S) and all(map(self.answered, steps)), 2 * settle_s + 60)
-        rested &= live.at_rest(QUIET_S) or live.unchanged(STUCK_S)
+        until_s = self.t + tolerated(settle_s)  # a back-off may have to run out
+        self.wait(lambda: self.rests() and (live.at_rest(QUIET_S) or self.t >= until_s), 2 * settle_s + LATE_S)
+        rested &= self.rests()
         if (probe := self._probe) is not None:
             self.wait(lambda: probe.heard_s > live.last_change_s + QUIET_S, QUIET_S)
         return self.observed("" if rested else "the cluster had not come to rest when the time was up")

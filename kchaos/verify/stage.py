@@ -50,7 +50,8 @@ def _named_by(case: Case) -> list[str]:
     idents = [found[0] for text in texts for found in _ID.finditer(text)]
     for ident in [one for one in idents if one.startswith("Service/")]:
         idents += case.booted.backing.get(ident.partition("/")[2], ())
-    return [*idents, *(ident for version in versions(case.steps) for ident in version.objects)]
+    idents += (ident for version in versions(case.steps) for ident in version.objects)
+    return idents if idents or STANDING in case.system.inputs else list(map(object_id, case.system.objects))
 
 
 def _with_versions(step: Step, change: Callable[[Version], Version]) -> Step:

@@ -46,7 +46,7 @@ def power_switch(cluster: RealCluster) -> Iterator[list[str]]:
 
 def kchaos(cluster: RealCluster, folder: Path, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
     done = cluster.run("env", f"--chdir={folder}", sys.executable, "-m", "kchaos", *arguments, check=False)
-    print(done.stderr, done.stdout if "--json" not in arguments else "", sep="\n")
+    sys.stdout.write(done.stderr)
     assert "Traceback" not in done.stderr
     return done
 
@@ -88,4 +88,4 @@ def summary(folder: Path) -> str:
 
 
 if __name__ == "__main__":
-    print(summary(Path(sys.argv[1])))
+    sys.stdout.write(summary(Path(sys.argv[1])) + "\n")

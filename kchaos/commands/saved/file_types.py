@@ -68,6 +68,7 @@ REPOSITORY_RESULT = FileType(
     "the result of `kchaos run --all`",
     "`kchaos report {file}` writes its reports; each application has a result.json in a folder beside it",
 )
+VERIFICATION = FileType("the result of `kchaos verify`", "its report.html is beside it")
 SARIF = FileType("a SARIF report", "it is for code scanning; the same run's result.json (-o json) has all findings")
 DOCUMENT = FileType("the JSON output of a command", "give the file that the command was given")
 PAGE = FileType("an HTML report", "open it in a browser; the same run's result.json (-o json) has all findings")
@@ -150,6 +151,7 @@ def _document(found: dict[str, Any]) -> FileType | None:
     scenario = STEPS_ON_ETCD if found.get("system") == ON_ETCD else SCENARIO_FILE
     by_format = {SCENARIO: scenario, "kchaos-session": SESSION, CASE: CASE_FILE, REPOSITORY: REPOSITORY_RESULT}
     by_format["kchaos-operator-moment"] = MOMENT_FILE
+    by_format["kchaos-verification"] = VERIFICATION
     if str(found.get("format")) in by_format:
         return by_format[found["format"]]
     if str(found.get("format")).startswith("kchaos-operator/"):

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from kchaos.engine.campaign.sweep import parse_faults, sweep
 from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.scenario_checks import (
     check_now,
     members_missing,
@@ -18,6 +19,7 @@ from kchaos.engine.simulation.session import ClusterCheck, Session
 from kchaos.engine.simulation.system import RAFT, raft_members
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.nemesis.fault import Kind
 from kchaos.scenario import Scenario, Step
 
@@ -62,6 +64,10 @@ class Store:
     def check(self, step: Step, system: System, session: Session) -> None:
         """Raise InvalidScenario if a step cannot run now."""
         check_now(step, system, session.cluster.control.store)
+
+    def view(self, session: Session, stand_ins: StandIns) -> ClusterView:
+        """Return what a test sees of a run's objects."""
+        return ClusterView(session.cluster, stand_ins)
 
 
 class RaftStore(Store):
