@@ -13,11 +13,13 @@ from kchaos.check.verdict import fingerprints_of
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import FinishedRun
 from kchaos.errors import InvalidScenario
-from kchaos.models.faults.catalog import catalog
+from kchaos.models.api.tree import as_mapping
+from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.upgrade import UPGRADE
+from kchaos.nemesis.fault import Trait
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
-from kchaos.scenario import Nth, Step
+from kchaos.scenario import At, Nth, Step
 from kchaos.verify.options import Options
 
 Found = tuple[Property, Violation]
@@ -58,7 +60,13 @@ def case_of(name: str, system: System, booted: Boot, now: FinishedRun, saved: Fi
 
 
 def _concrete(finished: FinishedRun) -> Iterator[Step]:
-    for step, outcome in zip(finished.scenario.steps, finished.steps, strict=True):
+    """Yield the steps with the names of their nodes, and without waits that cost only real time."""
+    steps = finished.scenario.steps
+    first_s = min((step.when.s for step in steps if isinstance(step.when, At)), default=0.0)
+    for step, outcome in zip(steps, finished.steps, strict=True):
+        step = replace(step, when=At(round(step.when.s - first_s, 3))) if isinstance(step.when, At) else step
+        if step.do in faults_with(Trait.AT_ONCE, without=Trait.RESIZES_UNTIL_HEALED):
+            step = replace(step, for_s=None)
         if catalog().get(step.do).target in ("node", "zone"):
             for target in outcome.get("targets", () if "why" in outcome else [step.args["target"]]):
                 yield replace(step, args={**step.args, "target": target})
@@ -91,6 +99,13 @@ def playable(step: Step, options: Options) -> Step:
     if isinstance(step.when, Nth):
         message = f"{step.do} waits for an event inside the cluster, which can't be timed from outside"
         raise InvalidScenario(message, hint='give it a time: "when": {"type": "at", "s": 0}')
+    taint = as_mapping(step.args.get("taint"))
+    if step.do == "taint" and not (
+        step.args["target"].startswith("Node/") and taint.get("key") and taint.get("effect")
+    ):
+        raise InvalidScenario(
+            "taint needs a Node, a key and an effect", hint='write {"key": "a", "effect": "NoSchedule"}'
+        )
     if step.do == NO_PULL:
         return replace(step, do="rollback", args={"target": step.args["target"], "after_s": _UNTIL_HEALED_S})
     if step.do == SLOW_START and not options.stand_ins:

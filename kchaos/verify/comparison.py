@@ -6,12 +6,14 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from kchaos.check.property import Severity, Violation
+from kchaos.models.api.tree import get
+from kchaos.models.deploy.readiness import stored
+from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.properties.disruption import TOO_EARLY
 from kchaos.verify.case import RULES, Found, is_zone_drain
-from kchaos.verify.course import Course, Series, course_of, spans
+from kchaos.verify.course import NO_ENDPOINTS, TIMEOUT, Course, Series, course_of, spans
 from kchaos.verify.forecast import Prediction
 from kchaos.verify.plan import MARGIN_S, Plan
-from kchaos.verify.requests import NO_ENDPOINTS, TIMEOUT
 from kchaos.verify.result import Check, Lane, Verdict
 from kchaos.verify.session import Observed
 
@@ -40,10 +42,11 @@ class Comparison:
         visible = [pair for pair in prediction.finished.violations if pair[0].id in RULES]
         self._expected = _by_key([(prop, one) for prop, one in visible if plan.is_judged(prop.id, one.object)])
         self._seen = _by_key(observed.violations)
+        alone = len(observed.steps) == 1  # a fixed upgrade may well change nothing
         self.idle = [
             f"{real['name']} of {real['args']['target']} had no effect{self._refusal(real['args']['target'])}"
             for real, simulated in zip(observed.steps, prediction.finished.steps, strict=False)
-            if real["status"] != "bit" and (simulated["status"] == "bit" or len(observed.steps) == 1)
+            if real["status"] != "bit" and (simulated["status"] == "bit" or (alone and real["name"] != UPGRADE))
         ]
 
     def _refusal(self, target: str) -> str:
@@ -53,12 +56,17 @@ class Comparison:
     def _is_hidden(self, key: Key, violation: Violation) -> bool:
         """Return whether a violation leaves no trace in pods and endpoints, and no probe was there to see it."""
         rule, ident = key
-        backing = self._plan.forecast.booted.backing
         if rule == "KC205":
             reasons = self.predicted.lost.get(ident, {}).keys()
             return ident.partition("/")[2] not in self._real.probed and not reasons & {NO_ENDPOINTS, TIMEOUT}
-        too_early = violation.root == TOO_EARLY
-        return too_early and not any(backing[service] == (ident,) for service in self._real.probed)
+        return violation.root == TOO_EARLY and self.only_looks_up(ident)
+
+    def only_looks_up(self, workload: str) -> bool:
+        """Return whether a workload's pods are Ready before they serve, and no request has shown when they did."""
+        booted = self._plan.forecast.booted
+        containers = get(stored(self._plan.forecast.view.get, workload), "spec", "template", "spec", "containers")
+        probed = any(booted.backing[service] == (workload,) for service in self._real.probed)
+        return bool(containers) and not probed and not any(one.get("readinessProbe") for one in containers)
 
     def checks(self) -> Iterator[Check]:
         """Yield the claims, and then whatever else was predicted or observed."""
@@ -89,7 +97,8 @@ class Comparison:
         if doubt := self._real.doubt or next(iter(self.idle), ""):
             return "inconclusive", doubt
         if self._is_hidden(key, claim):
-            return "inconclusive", _NEEDS_PROBE
+            unreached = "only requests can show it, and the probe reaches no Service of it"
+            return "inconclusive", _NEEDS_PROBE if self._plan.options.probe_image is None else unreached
         if expected is not None:
             return "not confirmed", ""
         if self._plan.cut_short:
@@ -125,7 +134,8 @@ class Comparison:
             elif one.predicted and not (one.observed or self._real.doubt or one.verdict == "inconclusive"):
                 yield f"{one.id} of {one.object} was predicted, and not observed"
         for lane in self.lanes():
-            if lane.unit != "requests" and not agree(lane.predicted, lane.observed):
+            unseen = lane.observed < lane.predicted and self.only_looks_up(self._stage.rename(lane.object))
+            if lane.unit != "requests" and not unseen and not agree(lane.predicted, lane.observed):
                 yield f"{lane.object}: {lane.observed:.0f} {lane.unit}, not {lane.predicted:.0f}"
         if not self._real.doubt and not agree(*(times := (rest_s(self.predicted), rest_s(self.observed)))):
             yield f"it was at rest after {times[1]:.0f} s, not {times[0]:.0f}"

@@ -9,9 +9,12 @@ from kchaos.history.record import Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import ended, is_true, ready, restarts, terminating
+from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED, workload_id
+from kchaos.models.deploy.readiness import unhealthy
 
+NO_ENDPOINTS, TIMEOUT, REFUSED = "no endpoints", "timeout", "refused"
 Series = list[tuple[float, float]]
 """Each time from which a value holds, and the value."""
 Scope = Callable[[str], bool]
@@ -47,9 +50,10 @@ def _state(obj: Obj) -> object:
 
 
 def in_transit(view: View, scope: Scope) -> int:
-    """Return how many pods are not ready yet, or still going."""
+    """Return how many pods are not ready yet or still going, and how many rollouts have not ended."""
     pods = (pod for pod in view.table("pods").values() if terminating(pod) or not (ready(pod) or ended(pod)))
-    return sum(scope(workload_id(pod, view.get)) for pod in pods)
+    rolled = (one for kind in ROLLED for one in view.table(plural_of(kind)).values() if scope(object_id(one)))
+    return sum(scope(workload_id(pod, view.get)) for pod in pods) + sum(bool(unhealthy(one)) for one in rolled)
 
 
 @dataclass
@@ -61,6 +65,8 @@ class Course:
     """The share of the requests that each Service loses."""
     lost: dict[str, dict[str, float]] = field(default_factory=dict)
     """The requests, by Service and reason."""
+    empty_s: dict[str, float] = field(default_factory=dict)
+    """For how long each Service had no endpoints."""
     draining: dict[str, Series] = field(default_factory=dict)
     began: dict[str, float] = field(default_factory=dict)
     """By phase."""
@@ -68,6 +74,11 @@ class Course:
     """By phase."""
     in_transit: dict[str, int] = field(default_factory=dict)
     """When each phase began."""
+
+    def busy_s(self, scope: Scope) -> float:
+        """Return when the last pod has changed, or begun to serve, before healing."""
+        served = (t for key, series in self.serving.items() if scope(key) for t, _ in series if t < self.began["heal"])
+        return max([self.last_change.get("chaos", 0.0), *served])
 
     def down_s(self, workload: str, least: float = 1) -> float:
         """Return how long fewer than ``least`` pods of a workload served; 0 if it was so from the start."""
@@ -88,7 +99,8 @@ def course_of(run: Run, scope: Scope) -> Course:
             found.began[entry.data["name"]], found.in_transit[entry.data["name"]] = t, in_transit(view, scope)
         elif entry.what == "members" and not entry.data["workload"].startswith("Job/"):
             series = found.serving.setdefault(entry.data["workload"], [] if view.phase == "boot" else [(0.0, 0)])
-            series[:] = [*(() if view.phase == "boot" else series), (t, entry.data["serving"])]
+            if view.phase == "boot" or series[-1][1] != entry.data["serving"]:
+                series[:] = [*(() if view.phase == "boot" else series), (t, entry.data["serving"])]
         elif entry.what == "traffic":
             _add_losses(found, entry, zero_s)
         elif entry.what == "operation" and entry.data["what"] == "drain":
@@ -105,6 +117,7 @@ def _add_losses(found: Course, mark: Mark, zero_s: float) -> None:
         found.losing.setdefault(service, []).extend(
             [(round(start, 2), round(sum(lost.values()), 3)), (round(end, 2), 0)]
         )
+        found.empty_s[service] = found.empty_s.get(service, 0.0) + (end - start) * lost.get(NO_ENDPOINTS, 0.0)
         table = found.lost.setdefault(service, {})
         for reason, share in lost.items():
             table[reason] = table.get(reason, 0.0) + share * (end - start) * mark.data["rate"]

@@ -18,6 +18,7 @@ from kchaos.engine.simulation.parts import Parts, is_large
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.engine.upgrade.trials import CHAOS_S
 from kchaos.errors import InvalidScenario
 from kchaos.history.view import View
 from kchaos.models.api.ids import object_id
@@ -27,6 +28,7 @@ from kchaos.models.api.versions import minor_version, nearest
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.pod_templates import CLAIM
+from kchaos.models.network.traffic import RATE
 from kchaos.models.node.static_pods import CONTROL_PLANE_ROLES
 from kchaos.models.snapshot.copies import copy_of
 from kchaos.models.snapshot.document import Snapshot
@@ -65,6 +67,7 @@ class Forecast:
         self.system = _system(snapshot, stage, fresh, measured or {})
         self.booted = boot(self.system)
         self.standing: Standing = self.system.settings[STANDING]
+        self.view = View(self.booted.image.store.tables)
         self.pods = pods_by_node(self.booted)
 
     def of(self, steps: Sequence[Step], scope: Scope, heal_s: float | None = None) -> Prediction:
@@ -77,7 +80,8 @@ class Forecast:
             raise InvalidScenario(message, hint=error.hint) from error
         if is_large(system) and (part := Parts(system, booted).of(steps)) is not system:
             system, booted = part, boot(part)
-        budget = Budget() if heal_s is None else Budget(chaos_s=heal_s, chaos_at_least_s=heal_s)
+        budget = Budget(chaos_s=CHAOS_S, settle_s=CHAOS_S) if any(versions(steps)) else Budget()
+        budget = budget if heal_s is None else replace(budget, chaos_s=heal_s, chaos_at_least_s=heal_s)
         topology, inputs = msgspec.to_builtins(system.topology), dict(system.inputs)
         finished = run(system, booted, Scenario(topology=topology, inputs=inputs, steps=tuple(steps), budget=budget))
         return Prediction(finished, course_of(finished.run, scope))
@@ -88,6 +92,10 @@ class Forecast:
         majority = self.booted.ready_before.get(workload, 0) // 2 + 1 if settings["votes"].get(key) else 1
         entry = settings["workloads"].get(key, {})
         return 1 if entry.get("quorum_with") else int(entry.get("quorum") or majority)
+
+    def rate(self, service: str) -> float:
+        """Return the requests per second that are assumed of a Service."""
+        return float(self.system.settings["rates"].get(service, RATE))
 
     def nodes_of(self, step: Step) -> list[str]:
         """Return the nodes that a step with real names touches."""

@@ -9,6 +9,7 @@ import hashlib
 from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
 
+from kchaos.canonical import digest
 from kchaos.engine.environment.volume_claims import wanted_class
 from kchaos.models.api.pods import annotations_of, name, namespace
 from kchaos.models.api.tree import Obj, drop, get, put
@@ -29,6 +30,11 @@ _NOT_OF_POD = (
     *("hostNetwork", "hostPID", "hostIPC", "priority", "priorityClassName", "preemptionPolicy", "readinessGates"),
     *("serviceAccount", "serviceAccountName", "resourceClaims"),
 )
+_BASELINE = (
+    *("AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "SETFCAP"),
+    *("SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"),
+)
+"""The capabilities that the Pod Security Standard ``baseline`` allows."""
 _VOLUMES = ("emptyDir", "configMap", "secret", "downwardAPI", "projected", "persistentVolumeClaim", "ephemeral")
 
 
@@ -79,7 +85,9 @@ class Isolation(NamedTuple):
         elif kind in WORKLOADS:
             claims = get(obj, "spec", "volumeClaimTemplates", default=())
             template = pod_template(obj)
-            of_pods = only(template.get("metadata") or {}, ("labels", "annotations"))
+            # Annotations can give a pod a cloud's role or a network. Their digest makes a change of them a rollout.
+            of_pods = only(template.get("metadata") or {}, ("labels",))
+            of_pods["annotations"] = {"kchaos.io/of": digest(get(template, "metadata", "annotations"))[:16]}
             spec = self._pod(template["spec"], () if self.classes else [name(one) for one in claims])
             out = put(
                 drop(out, "spec", "volumeClaimTemplates"), {"metadata": of_pods, "spec": spec}, "spec", "template"
@@ -108,6 +116,11 @@ class Isolation(NamedTuple):
 
     def _container(self, container: Obj) -> Obj:
         ports = [drop(drop(port, "hostPort"), "hostIP") for port in container.get("ports") or ()]
+        container = drop(container, "securityContext", "privileged")
+        if added := get(container, "securityContext", "capabilities", "add"):
+            container = put(
+                container, [one for one in added if one in _BASELINE], "securityContext", "capabilities", "add"
+            )
         return {**(drop(container, "resources") if self.anywhere else container), "ports": ports}
 
     def _volume(self, volume: Obj) -> Obj:

@@ -69,8 +69,13 @@ class LiveCluster:
         self.down: set[str] = set()
         """The nodes that the run has stopped."""
         self.serving: dict[str, Series] = {}
-        self.last_change_s, self.stays_in_transit, self.busy = 0.0, 0, 0
-        """``busy`` counts the requests and commands that are under way."""
+        self.last_change_s = 0.0
+        self.busy = 0
+        """The requests and commands that are under way."""
+        self.stays_in_transit = self.stays_for_good = 0
+        """How much is predicted to be in transit when this phase ends, and when the run does."""
+        self.patient_until_s = 0.0
+        """Before this, nothing counts as stuck unless that is predicted: a controller may be backing off."""
         self._versions = {plural: int(version) for plural, (_, version) in listed.items()}
         self._loop, self._world, self._threads = asyncio.new_event_loop(), RealWorld(), ThreadPoolExecutor(16)
         self._rt = self._loop.run_until_complete(self._start())
@@ -135,12 +140,12 @@ class LiveCluster:
         self._loop.close()
 
     def at_rest(self, for_s: float) -> bool:
-        """Return whether nothing has changed for a while, and no more pods are in transit than predicted."""
+        """Return whether nothing has changed for a while, and no more is in transit than predicted."""
         return not self.busy and self.unchanged(for_s) and in_transit(self.view, self.scope) <= self.stays_in_transit
 
     def is_stuck(self) -> bool:
         """Return whether nothing has changed for long, and no pod is young enough to be still starting."""
-        if self.busy or not self.unchanged(STUCK_S):
+        if self.busy or not self.unchanged(STUCK_S) or self.now() < self.patient_until_s:
             return False
         placed = (pod for pod in self.view.table("pods").values() if pod["spec"].get("nodeName") and not ended(pod))
         moving = (pod for pod in placed if state_of(pod, time.time(), self.down) in (None, STARTING))
@@ -210,7 +215,7 @@ class LiveCluster:
 
     def quiet(self, _: float) -> bool:
         """Return whether a deployer waits in vain. A real one would go on until its timeout."""
-        return self.is_stuck()
+        return self.is_stuck() or (self.unchanged(STUCK_S) and in_transit(self.view, self.scope) <= self.stays_for_good)
 
     def still(self, _: float) -> bool:
         """Return false, since nobody knows that nothing more will come."""

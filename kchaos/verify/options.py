@@ -94,6 +94,7 @@ class Options:
         found = {}
         for text in self.max_outage:
             key, _, time = text.rpartition("=")
+            key = key.partition("/")[2] if key.count("/") == 2 else key  # as the plan writes it
             if key and key.count("/") != 1:
                 raise InvalidScenario(
                     f"--max-outage {text}: {key} is no workload", hint="write for example shop/db=30s"

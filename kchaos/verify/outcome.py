@@ -13,9 +13,9 @@ from kchaos.history.record import Entry, Run, Write
 from kchaos.scenario import Scenario
 from kchaos.verify import learning
 from kchaos.verify.comparison import Comparison, rest_s
+from kchaos.verify.course import REFUSED
 from kchaos.verify.forecast import Forecast
 from kchaos.verify.plan import Plan
-from kchaos.verify.requests import REFUSED
 from kchaos.verify.result import Verification, overall
 from kchaos.verify.session import Observed
 
@@ -52,6 +52,8 @@ def outcome_of(plan: Plan, observed: Observed, remarks: Sequence[str]) -> Outcom
     notes = [f"Requests to {stage.original(listed(unprobed, 3))} are worked out from endpoints alone{how}"] * bool(
         unprobed
     )
+    if early := [one.object for one in lanes if comparison.only_looks_up(stage.rename(one.object))]:
+        notes.append(f"Without a readinessProbe or requests, the pods of {listed(early, 3)} seem to serve at once")
     verification = Verification(
         scenario=stage.case.name,
         verdict=verdict,

@@ -4,23 +4,27 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from itertools import accumulate
 
 from kchaos.engine.campaign.examples import describe_step
 from kchaos.errors import InvalidScenario
 from kchaos.harness.words import counted, listed
+from kchaos.hints import did_you_mean
+from kchaos.history.record import Write
 from kchaos.models.api.pods import controller_of
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED
 from kchaos.models.apiserver.store import key_of
+from kchaos.models.deploy.readiness import stored
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.node.static_pods import stays
 from kchaos.nemesis.schedule import timetable
-from kchaos.scenario import Step
+from kchaos.scenario import At, Step
 from kchaos.verify import rights
 from kchaos.verify.case import BY_COMMANDS, of_nodes
 from kchaos.verify.forecast import Forecast
 from kchaos.verify.options import STAND_IN_IMAGE
-from kchaos.verify.stage import Copy
+from kchaos.verify.stage import Copy, versions
 
 MARGIN_S, SHORTEST_S = 5.0, 20.0
 """Faults last this much longer than anything is predicted to change, and at least this long."""
@@ -51,12 +55,14 @@ class Plan:
         }
         """The real pods that may be lost, each after its workload."""
         self._others = {workload for workload, _ in self.touched.values() if not workload.startswith("Job/")}
-        rest_s = forecast.of(self.predicted, self.matters).course.last_change.get("chaos", 0.0)
+        rest_s = forecast.of(self.predicted, self.matters).course.busy_s(self.matters)
         last_s = max((at for at, _, _ in timetable(self.predicted)), default=0.0)
         self.hold_s = min(math.ceil(max(SHORTEST_S, rest_s + MARGIN_S, last_s + MARGIN_S)), self.options.hold_s)
         self.cut_short = self.hold_s <= max(rest_s, last_s)
         self.prediction = forecast.of(self.predicted, self.matters, self.hold_s)
-        self.harm = dict(self._harm())
+        self.harm = {
+            workload: down_s for workload in forecast.booted.ready_before if (down_s := self._down_s(workload))
+        }
         """For how long each real workload is predicted to be down."""
         self._others |= self.harm.keys()
         self.rights = rights.to_write(self.stage, self.played)
@@ -82,12 +88,20 @@ class Plan:
             return not self.cut_short
         return self.stage.is_own(ident) or ident.removeprefix("Service/") in self.services
 
-    def _harm(self) -> Iterator[tuple[str, float]]:
-        course = self.prediction.course
-        for workload, series in course.serving.items():
-            least = self.forecast.least(workload)
-            if not self.stage.is_copy(workload) and (down_s := course.down_s(workload, least)):
-                yield workload, math.inf if series[-1][1] < least else down_s
+    def _down_s(self, workload: str) -> float:
+        """Return for how long too few pods of a real workload serve, or a Service of it has no endpoints."""
+        course, least, backing = self.prediction.course, self.forecast.least(workload), self.forecast.booted.backing
+        if self.stage.is_copy(workload):
+            return 0.0
+        if (down_s := course.down_s(workload, least)) and course.serving[workload][-1][1] < least:
+            return math.inf
+        empty = (one for key, one in course.empty_s.items() if workload in backing.get(key.partition("/")[2], ()))
+        return max([down_s, *empty])
+
+    def _rolls_again(self, workload: str) -> bool:
+        """Return whether putting a workload's spec back may replace its pods once more."""
+        stays_changed = any(step.do in (UPGRADE, "rollout", "patch", "apply") for step in self.played)
+        return stays_changed and self.options.in_place and workload.startswith(ROLLED) and self.stage.is_own(workload)
 
     def limit_s(self, workload: str) -> float:
         """Return how long the user allows a real workload to be down."""
@@ -96,12 +110,15 @@ class Plan:
 
     def guarded(self) -> dict[str, float]:
         """Return the real workloads that are watched, and the outage that is predicted for each."""
-        real = (one for one in self.forecast.booted.ready_before if self.matters(one) and not self.stage.is_copy(one))
+        # Nobody knows what real programs in a copy do to others.
+        watched = (one for one in self.forecast.booted.ready_before if self.matters(one) or self.options.real_images)
+        real = (one for one in watched if not self.stage.is_copy(one))
         return {workload: self.harm.get(workload, 0.0) for workload in real if not workload.startswith("Job/")}
 
     def check(self) -> None:
         """Raise InvalidScenario unless the plan may be carried out."""
         standing = self.forecast.standing
+        self._check_names()
         if self.nodes and not self.options.allow_nodes:
             raise _refused(f"it touches {listed(self.nodes, 3)}", "add --allow-nodes")
         if standing.dead and self._at_rest:
@@ -113,17 +130,47 @@ class Plan:
                     why = f"the cluster is unhealthy: the pod {pod.name} of {workload} is {pod.state}"
                     raise _refused(why, "mend that first, or wait")
         for workload, down_s in self.harm.items():
-            if down_s > self.limit_s(workload):
-                allow = f"to allow it, add --max-outage {workload.partition('/')[2]}={tolerated(down_s):.0f}s"
-                hint = allow if down_s < math.inf else "move it off the node first"
-                raise _refused(f"{workload} would be {_down(down_s)}", hint)
+            if (total_s := down_s * (1 + self._rolls_again(workload))) > self.limit_s(workload):
+                allow = f"to allow it, add --max-outage {workload.partition('/')[2]}={tolerated(total_s):.0f}s"
+                hint = allow if down_s < math.inf else "no limit allows that"
+                raise _refused(f"{workload} would be {_down(total_s)}" + ", with the undo" * (total_s > down_s), hint)
+        for step in self.played if self.options.in_place else ():
+            self._check_in_place(step)
         if (pods := self._copied_pods()) > MOST_PODS:
             raise _refused(
                 f"the copy would have {pods} pods, and may have {MOST_PODS}", "`kchaos shrink` makes it smaller"
             )
 
+    def _check_names(self) -> None:
+        known = {key.partition("/")[2] for key in self.forecast.booted.ready_before}
+        for key in self.options.outages().keys() - known - {""}:
+            raise _refused(f"--max-outage names {key}, which does not run here", did_you_mean(key, known))
+        coming = {ident for each in versions(self.played) for ident in each.objects}
+        for _, claim in self.stage.case.claims if self.options.in_place else ():
+            if claim.object not in coming and stored(self.forecast.view.get, claim.object) is None:
+                raise _refused(f"this cluster has no {claim.object}", "check the context, or work on a copy")
+        for step in self.played:
+            if isinstance(step.when, At) and step.when.s >= self.hold_s:
+                raise _refused(f"--hold ends it before {step.do} at {step.when.s:g} s", "make it longer")
+
+    def _check_in_place(self, step: Step) -> None:
+        for ident in [step.args["target"], *(ident for each in versions([step]) for ident in each.objects)]:
+            spec = get(stored(self.forecast.view.get, ident), "spec") if ident.startswith("StatefulSet/") else None
+            deletes = get(spec, "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete"
+            if deletes and (step.do.startswith("scale") or step.do in (UPGRADE, "patch", "apply")):
+                raise _refused(f"{ident} deletes its volumes when it is scaled", "work on a copy")
+            if spec and step.do == "rollback" and spec.get("podManagementPolicy") != "Parallel":
+                raise _refused(f"{ident} would keep a pod with the bad image after the undo", "work on a copy")
+
     def _copied_pods(self) -> int:
-        return sum(one.replicas for key, one in self.forecast.booted.workloads.items() if self.stage.is_copy(key))
+        """Return the most pods that the copy is predicted to have."""
+        run = self.prediction.finished.run
+        count = sum(self.stage.is_copy(f"Pod/{key}") for key in run.header.initial.get("pods", ()))
+        writes = (one for one in run.entries if isinstance(one, Write) and one.resource == "pods")
+        changes = (
+            {"ADDED": 1, "DELETED": -1}.get(one.type, 0) for one in writes if self.stage.is_copy(f"Pod/{one.key}")
+        )
+        return max(accumulate(changes, initial=count))
 
     def lines(self) -> Iterator[tuple[str, str]]:
         """Yield the plan for the user, each line after its heading."""
@@ -146,7 +193,7 @@ class Plan:
             programs = (
                 "the real images and settings, which may reach what production reaches; Secrets have no real values"
             )
-        yield f"a copy in {spaces}: {counted(self._copied_pods(), 'pod')} with {programs}"
+        yield f"a copy in {spaces}: up to {counted(self._copied_pods(), 'pod')} with {programs}"
         if kinds := stage.left_out():
             disks = "; emptyDirs take the place of disks" * (
                 not stage.isolation.classes and "PersistentVolumeClaim" in kinds
@@ -184,10 +231,11 @@ class Plan:
             return
         if any(step.do == "pod-kill" for step in self.played):
             yield "a pod is deleted by force, so its successor may start while it still runs"
-        if any(step.do in (UPGRADE, "rollout", "patch", "apply") for step in self.played):
-            rolled = (one for one, _ in self.touched.values() if one.startswith(ROLLED) and self.stage.is_own(one))
-            if names := list(dict.fromkeys(rolled)):
-                yield f"putting the old spec back may roll {listed(names, 3)} once more, with as much harm again"
+        if names := list(dict.fromkeys(one for one, _ in self.touched.values() if self._rolls_again(one))):
+            yield f"putting the old spec back may roll {listed(names, 3)} once more, with as much harm again"
+        made = (one for one in self.prediction.finished.run.entries if isinstance(one, Write) and one.type == "ADDED")
+        if claims := [one.key for one in made if one.resource == "persistentvolumeclaims"]:
+            yield f"new claims, which stay with their volumes: {listed(claims, 6)}"
         if any(step.do == UPGRADE for step in self.played):
             yield "whatever the new version does to your data"
 

@@ -10,7 +10,7 @@ from kchaos.history.record import Entry, Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import labels, namespace
 from kchaos.models.api.tree import Obj, get
-from kchaos.verify.course import Series, spans, value_at
+from kchaos.verify.course import NO_ENDPOINTS, REFUSED, TIMEOUT, Series, spans, value_at
 from kchaos.verify.journal import NAME
 from kchaos.verify.live import NODE_STATE
 from kchaos.verify.stand_ins import NOBODY, UNPRIVILEGED
@@ -20,7 +20,6 @@ MOST_SERVICES, RATE, TOTAL_RATE = 10, 25, 50
 """Connections per second, to each Service and to all."""
 DARK_S = 1.0
 """If all connections fail for this long, no pod serves, whatever their status says."""
-NO_ENDPOINTS, TIMEOUT, REFUSED = "no endpoints", "timeout", "refused"
 _SCRIPT = """trap 'exit 0' TERM
 while read now rest </proc/uptime; do
   echo "$now"
@@ -107,7 +106,8 @@ def with_requests(
                 (start, end, {NO_ENDPOINTS if value_at(empty[service], (start + end) / 2) else why: 1.0})
                 for start, end, why in failed
             ]
-            for start, end, _ in failed if len(backing.get(service, ())) == 1 else ():
+            # In an upgrade, it may be the Service that does not fit the pods.
+            for start, end in _joined(failed) if len(backing[service]) == 1 and not any(run.marks("deploy")) else ():
                 entries = _darkened(entries, backing[service][0], start, end) if end - start >= DARK_S else entries
         else:
             reasons = ((NO_ENDPOINTS, empty[service]), (TIMEOUT, dead[service]))
@@ -119,6 +119,13 @@ def with_requests(
             entries.insert(0, Mark(end, "traffic", data | {"ready": int(NO_ENDPOINTS not in shares)}))
         entries.sort(key=lambda one: one.t)
     return entries
+
+
+def _joined(failed: Sequence[tuple[float, float, str]]) -> list[tuple[float, float]]:
+    found: list[tuple[float, float]] = []
+    for start, end, _ in failed:
+        found.append((found.pop()[0] if found and found[-1][1] >= start else start, end))
+    return found
 
 
 def _endpoints(
@@ -135,15 +142,19 @@ def _endpoints(
         elif entry.resource != "endpointslices" if isinstance(entry, Write) else entry.what != "phase":
             continue
         for service in services if entry.t >= since_s else ():
-            found = [
-                one for part in view.having("endpointslices", _service, service) for one in part["endpoints"] or ()
-            ]
-            # Like kube-proxy, it falls back on pods that are terminating and still serve.
-            used = [one for one in found if get(one, "conditions", "ready")]
-            used = used or [one for one in found if get(one, "conditions", "serving")]
+            used = endpoints_in_use(view, service)
             empty[service].append((entry.t, int(not used and view.get("services", service) is not None)))
-            dead[service].append((entry.t, sum(down.get(one.get("nodeName"), 0) for one in used) / max(1, len(used))))
+            dead[service].append(
+                (entry.t, sum(down.get(one.get("nodeName", ""), False) for one in used) / max(1, len(used)))
+            )
     return empty, dead
+
+
+def endpoints_in_use(view: View, service: str) -> list[Obj]:
+    """Return the ready endpoints of a Service or else, like kube-proxy, those that are terminating and still serve."""
+    found = [one for part in view.having("endpointslices", _service, service) for one in part.get("endpoints") or ()]
+    ready = [one for one in found if get(one, "conditions", "ready")]
+    return ready or [one for one in found if get(one, "conditions", "serving")]
 
 
 def _service(part: Obj) -> tuple[str]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -12,33 +11,30 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from kchaos.check.property import Context, Monitors
+from kchaos.check.property import Context, Monitors, Violation
 from kchaos.engine.simulation.boot import ready_counts
 from kchaos.engine.simulation.judging import blamed, settings_of
-from kchaos.errors import HarnessError, InvalidScenario, KchaosError, Unknown
+from kchaos.errors import HarnessError, KchaosError
 from kchaos.history.record import Mark, Run
 from kchaos.history.view import View
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.pods import name, namespace, ready
+from kchaos.models.api.pods import name, namespace
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import plural_of
-from kchaos.models.api.tree import Obj, get
-from kchaos.models.api.workloads import workload_id
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.faults.objects import ObjectOperation
 from kchaos.models.faults.upgrade import Upgrade
 from kchaos.models.manifests.hooks import install_order
-from kchaos.models.network.traffic import RATE
 from kchaos.nemesis.fault import Trait
 from kchaos.nemesis.schedule import Nemesis, timetable
-from kchaos.properties.pending_reasons import why_pod_unready
 from kchaos.scenario import At, Step
 from kchaos.verify import rights
 from kchaos.verify.api import Api, path_of
+from kchaos.verify.bring_up import UP_S, BringUp
 from kchaos.verify.case import RULES, Found
-from kchaos.verify.course import below
 from kchaos.verify.faults import as_simulated, real_catalog
 from kchaos.verify.forecast import Forecast
+from kchaos.verify.guard import Guard, Stopped
 from kchaos.verify.journal import NAME, TAKEN_OVER, Journal
 from kchaos.verify.live import AWAY_S, WATCHED, LiveCluster
 from kchaos.verify.machines import Machines
@@ -49,18 +45,10 @@ from kchaos.verify.undo import Undo
 from kchaos.verify.writer import Writer
 
 QUIET_S = 4.0
-LATE_S = 240.0
+LATE_S = 200.0
 """A phase may take this much longer than twice its prediction."""
-UP_S = 300.0
-"""How long a copy may take to come up."""
 STEADY_S = 2.0
 """The probe must reach a Service for this long before the faults begin."""
-_NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull")
-_NO_START = ("CrashLoopBackOff", "CreateContainerConfigError", "CreateContainerError", "RunContainerError")
-
-
-class Stopped(Unknown):
-    """Reality is worse than predicted."""
 
 
 class Observed(NamedTuple):
@@ -89,8 +77,6 @@ class RealSession:
         self._probe: Probe | None = None
         self._chaos_s = 0.0
         self._ready_before: dict[str, int] = {}
-        self._predicted: Counter[str] = Counter()
-        """The outage of each real workload, and the lost requests of each real Service."""
         self.remarks: list[str] = []
 
     @property
@@ -106,83 +92,23 @@ class RealSession:
         self._journal.begin()
         writer = Writer(self._api, self._journal, self._options)
         self.live = live = LiveCluster(self._api, writer, self._forecast.system.topology, self._matters)
-        self._watching = True
+        self._watching, self._guard = True, Guard(live, self._plans[0])
+        self._bring_up = BringUp(live, self.wait, self._options.real_images)
         live.spawn(self._poll())
         if objects := install_order(self._stage.to_create()):
             self._say("Bringing the copy up")
-            self._create(objects, "the copy")
+            self._bring_up.create(objects, "the copy")
             wanted = {
                 key: count for key, count in self._forecast.booted.ready_before.items() if self._stage.is_own(key)
             }
             live.stays_in_transit = self._plans[0].prediction.course.in_transit["chaos"]
-            self._come_up("the copy", wanted)
+            self._bring_up.await_pods("the copy", wanted)
             self.wait(lambda: live.at_rest(1.0), UP_S)
-
-    def _create(self, objects: Sequence[Obj], what: str) -> None:
-        spaces = dict.fromkeys(map(namespace, objects))
-        try:
-            for space in spaces:
-                body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": space}}
-                self.live.execute(Request("create", "namespaces", body=body))
-            for obj in objects:
-                self._create_one(obj)
-        except ApiError as error:
-            raise InvalidScenario(f"the cluster refuses {what}: {error.message}", hint=_FOR_POLICIES) from error
-
-    def _create_one(self, obj: Obj) -> None:
-        until_s = time.monotonic() + AWAY_S
-        while True:
-            try:
-                self.live.execute(Request("create", plural_of(obj["kind"]), namespace(obj), body=obj))
-                return
-            except ApiError as error:  # a new namespace has no account yet, and a new quota no status
-                early = "service account" in error.message or "status unknown for quota" in error.message
-                if not early or time.monotonic() > until_s:
-                    raise
-                time.sleep(0.2)
-
-    def _come_up(self, what: str, wanted: dict[str, int]) -> None:
-        def short() -> list[str]:
-            counts = ready_counts(as_simulated(self.live).control.store)
-            return [key for key, count in wanted.items() if counts.get(key, 0) < count]
-
-        def over() -> bool:
-            if (keys := short()) and (found := self._obstacle(keys, certain=True)):
-                raise InvalidScenario(f"{what} does not come up: {found[0]}", hint=found[1])
-            return not keys
-
-        self.wait(over, UP_S)
-        if keys := short():
-            why, hint = self._obstacle(keys, certain=False) or (f"{keys[0]} has too few pods", "")
-            raise InvalidScenario(f"{what} does not come up: {why}", hint=hint or "see whether the cluster has room")
-
-    def _obstacle(self, workloads: Sequence[str], certain: bool) -> tuple[str, str] | None:
-        view, spaces = self.live.view, {key.split("/")[1] for key in workloads}
-        for pod in view.table("pods").values():
-            if namespace(pod) in spaces and not ready(pod) and (workload := workload_id(pod, view.get)) in workloads:
-                groups = (get(pod, "status", key, default=()) for key in ("initContainerStatuses", "containerStatuses"))
-                for status in (one for group in groups for one in group):
-                    reason, said = (get(status, "state", "waiting", key, default="") for key in ("reason", "message"))
-                    if reason in _NO_IMAGE:
-                        hint = "name one that the nodes can pull with --stand-in-image or --probe-image"
-                        hint = "a copy has no real pull Secrets" if self._options.real_images else hint
-                        return f"the image {status['image']} can't be pulled", hint
-                    if reason in _NO_START and "failed to sync" not in said:  # the kubelet's cache is only late
-                        hint = "stand-ins and the probe need a busybox; real programs get no real Secrets"
-                        return f"the container {status['name']} of {workload} is in {reason}: {said}", hint
-                if not certain:
-                    why = get(pod, "status", "conditions", default=[{}])[-1].get("message")
-                    return f"{name(pod)}: {why or why_pod_unready(Context(view), pod, workload)}", ""
-        for event in (mark.data for mark in self.live.recorder.so_far().marks("event")):
-            by_policy = any(word in event["message"] for word in ("denied", "violates", "Policy"))
-            if event["reason"] == "FailedCreate" and event["namespace"] in spaces and (by_policy or not certain):
-                return event["message"].removeprefix("Error creating: "), _FOR_POLICIES
-        return None
 
     def begin(self, plan: Plan) -> None:
         """Start the probe and the history. ``plan`` is from a snapshot that has the copy."""
-        live, self._plans = self.live, []
-        self.expect(plan)
+        live, self._plans, self._guard = self.live, [plan], Guard(self.live, plan)
+        self._prepare(plan)
         if self._options.probe_image is not None:
             self._start_probe(self._options.probe_image, plan)
         self.wait(lambda: True)
@@ -200,8 +126,8 @@ class RealSession:
         probe = Probe({key: found for key in plan.services if (found := live.view.get("services", key))})
         if not probe.targets:
             return
-        self._create([probe.pod(image, plan.stopped)], "the probe")
-        self._come_up("the probe", {f"Pod/{NAME}/{POD}": 1})
+        self._bring_up.create([probe.pod(image, plan.stopped)], "the probe")
+        self._bring_up.await_pods("the probe", {f"Pod/{NAME}/{POD}": 1})
         self._probe, began_s = probe, live.now()
 
         def failing() -> list[str]:
@@ -239,15 +165,17 @@ class RealSession:
                     raise HarnessError(f"{whys}. Not all is undone: run `{undo}` ({self._journal.place})") from error
                 time.sleep(1.0)
 
-    # -- the guard -----------------------------------------------------------------------------------------------------
+    # -- watching ------------------------------------------------------------------------------------------------------
 
     def expect(self, plan: Plan) -> None:
         """Take note of the plan of the next steps."""
         self._plans.append(plan)
-        self._predicted.update(plan.guarded())
-        lost = plan.prediction.course.lost
-        self._predicted.update({key: sum(one.values()) for key, one in lost.items()})
-        self.live.stays_in_transit = plan.prediction.course.in_transit["heal"]
+        self._guard.expect(plan)
+        self._prepare(plan)
+
+    def _prepare(self, plan: Plan) -> None:
+        in_transit = plan.prediction.course.in_transit
+        self.live.stays_in_transit, self.live.stays_for_good = in_transit["heal"], in_transit["final"]
         for obj in (one for each in versions(plan.played) for one in each.objects.values()):
             if self._options.in_place and (plural := plural_of(obj["kind"])) not in WATCHED:
                 with suppress(ApiError):  # the deployer creates it, or is told the same
@@ -255,15 +183,6 @@ class RealSession:
 
     def _matters(self, workload: str) -> bool:
         return any(plan.matters(workload) for plan in self._plans)
-
-    def _guard(self) -> None:
-        now_s, plan = self.live.now(), self._plans[-1]
-        for workload, series in self.live.serving.items():
-            least = self._forecast.least(workload) if workload in self._predicted else 0
-            if least and series[0][1] >= least and (series[-1][1] < least or len(series) > 1):
-                predicted = self._predicted[workload]
-                if (down_s := below(series, least, now_s)) > min(tolerated(predicted), plan.limit_s(workload)):
-                    raise Stopped(f"{workload} was down for {down_s:.1f} s, where {predicted:.0f} s were predicted")
 
     async def _poll(self) -> None:
         """See that the run still has the cluster, and read the probe's log."""
@@ -284,18 +203,9 @@ class RealSession:
                 continue
             if not holds:
                 raise HarnessError(f"the run is stopped: {TAKEN_OVER}")
-            self._guard_requests()
-
-    def _guard_requests(self) -> None:
-        for key in self._probe.targets if self._probe is not None and self._options.in_place and self._chaos_s else ():
-            assert self._probe is not None
-            rate, predicted = self._rate(key), self._predicted[f"Service/{key}"]
-            lost = rate * sum(end - start for start, end, _ in self._probe.failures(key, self._chaos_s))
-            if lost > max(rate, tolerated(predicted, 5 * rate)):
-                raise Stopped(f"Service/{key} lost {lost:.0f} requests, where {predicted:.0f} were predicted")
-
-    def _rate(self, service: str) -> float:
-        return float(self._forecast.system.settings["rates"].get(service, RATE))
+            self._guard.check_size()
+            if self._probe is not None and self._chaos_s:
+                self._guard.check_requests(self._probe, self._chaos_s)
 
     # -- driving -------------------------------------------------------------------------------------------------------
 
@@ -309,7 +219,7 @@ class RealSession:
         until_s = self.live.now() + at_most_s
 
         def over() -> bool:
-            self._guard()
+            self._guard.check_outages()
             return self.live.now() >= until_s or bool(done())
 
         self.live.run_until(over)
@@ -337,6 +247,8 @@ class RealSession:
     def play(self, plan: Plan) -> Observed:
         """Play the steps of a plan at their times, and judge the run."""
         fired: dict[int, int] = {}
+        longest_s = 2 * plan.hold_s + LATE_S
+        self.live.patient_until_s = self._chaos_s + longest_s - QUIET_S
         try:
             for at, number, over in (one for one in timetable(plan.played) if one[0] <= plan.hold_s):
                 self.advance(at)
@@ -345,7 +257,7 @@ class RealSession:
                 else:
                     fired[number] = self.inject(plan.played[number])
             self.advance(plan.hold_s)
-            return self.finish(min(self._options.hold_s, 2 * plan.hold_s + LATE_S) - self.t)
+            return self.finish(min(self._options.hold_s, longest_s) - self.t)
         except Stopped as stop:
             return self.stopped(stop)
 
@@ -359,8 +271,8 @@ class RealSession:
         live.recorder.mark("phase", name="settle")
         live.last_change_s, live.stays_in_transit = live.now(), course.in_transit["final"]
         settle_s = max(0.0, course.last_change.get("settle", 0.0) - course.began["heal"])
-        until_s = self.t + tolerated(settle_s)  # a back-off may have to run out
-        self.wait(lambda: self.rests() and (live.at_rest(QUIET_S) or self.t >= until_s), 2 * settle_s + LATE_S)
+        live.patient_until_s = live.now() + tolerated(settle_s)
+        self.wait(self.rests, min(2 * settle_s, self._options.hold_s) + LATE_S)
         rested &= self.rests()
         if (probe := self._probe) is not None:
             self.wait(lambda: probe.heard_s > live.last_change_s + QUIET_S, QUIET_S)
@@ -380,7 +292,7 @@ class RealSession:
             probe = self._probe = None
         run = live.recorder.so_far()
         run.entries += [Mark(live.now(), "phase", {"name": "final"})] * final
-        rates = {key: self._rate(key) for key in self._plans[0].services}
+        rates = {key: forecast.rate(key) for key in self._plans[0].services}
         run = Run(run.header, with_requests(run, rates, probe, forecast.booted.backing))
         injected = (one for index in range(len(self.nemesis.steps)) for one in self.nemesis.injected(index))
         upgraded = (ident for one in injected if isinstance(one, Upgrade) for ident in one.changed)
@@ -397,8 +309,5 @@ class RealSession:
         return Observed(run, own, steps, list(probe.targets) if probe else [], doubt)
 
 
-_FOR_POLICIES = f"exempt the namespaces {NAME}*, or use --in-place"
-
-
-def _was_an_outage(rule: str, violation: Any) -> bool:
+def _was_an_outage(rule: str, violation: Violation) -> bool:
     return rule == "KC202" and not violation.root.startswith("no recovery")

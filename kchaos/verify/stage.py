@@ -18,7 +18,7 @@ from kchaos.models.api.workloads import pod_template
 from kchaos.models.deploy import phases
 from kchaos.models.deploy.release import Version, is_served, version_of
 from kchaos.models.faults.upgrade import UPGRADE
-from kchaos.models.manifests.pod_templates import needs_of, pods_of
+from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
 from kchaos.models.snapshot.standing import STANDING
 from kchaos.scenario import Step
 from kchaos.verify.case import SLOW_START, Case
@@ -126,7 +126,7 @@ class Stage:
         for ident, obj in after.objects.items():
             if obj != before.objects.get(ident) and not (is_served(obj) and _is_writable(obj["kind"])):
                 raise _not_in_place(
-                    f"the upgrade changes {ident}, and no Secret, custom or cluster-wide object is written"
+                    f"the upgrade changes {ident}, and no Secret, claim, custom or cluster-wide object is written"
                 )
 
 
@@ -135,7 +135,7 @@ def _not_in_place(why: str) -> InvalidScenario:
 
 
 def _is_writable(kind: str) -> bool:
-    return kind != "Secret" and (known := by_kind(None, kind)) is not None and known.namespaced
+    return kind not in ("Secret", CLAIM) and (known := by_kind(None, kind)) is not None and known.namespaced
 
 
 def _writable_part(version: Version) -> Version:

@@ -11,13 +11,15 @@ from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import terminating, uid
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, diff, get, put
+from kchaos.models.deploy.readiness import unhealthy
 from kchaos.verify.api import MANAGER, Api
 from kchaos.verify.changes import not_as_before, reverted
-from kchaos.verify.journal import LABEL, Entry, Journal
+from kchaos.verify.journal import LABEL, NAME, NAMESPACE, Entry, Journal
 from kchaos.verify.machines import Machines
 
 GONE_S = 180.0
 TRIES = 8
+_BY_HAND = f"; if that lasts, put back by hand what the ConfigMap {NAMESPACE}/{NAME} lists, and undo again"
 Place = tuple[str, str, str]
 
 
@@ -27,6 +29,7 @@ class Undo:
     def __init__(self, api: Api, journal: Journal, machines: Machines, say: Callable[[str], None]) -> None:
         self._api, self._journal, self._machines, self._say = api, journal, machines, say
         self._begun = False
+        self._restored: list[Place] = []
 
     def begin(self) -> None:
         """Bring nodes back, restore objects, and begin to remove what was made. Raises HarnessError."""
@@ -35,7 +38,7 @@ class Undo:
         self._begun = True
 
     def finish(self) -> None:
-        """Undo all, wait until what was made is gone, and remove the journal. Raises HarnessError or ApiError."""
+        """Undo all, wait until that has had its effect, and remove the journal. Raises HarnessError or ApiError."""
         self.begin()
         until_s = time.monotonic() + GONE_S
         for place in self._by_object():
@@ -43,6 +46,11 @@ class Undo:
                 if time.monotonic() > until_s:
                     raise HarnessError(f"{short_id(live)} is still there {GONE_S:g} s after it was deleted")
                 time.sleep(0.25)
+        for place in self._restored:
+            while (why := unhealthy(live := self._api.find(*place))) and time.monotonic() < until_s:
+                time.sleep(0.5)
+            if why and live is not None:
+                self._say(f"warning: {short_id(live)} has its old spec, but is not back yet: {why}")
         self._journal.remove()
 
     def _failures(self) -> Iterator[str]:
@@ -60,7 +68,8 @@ class Undo:
                     break
                 except ApiError as error:
                     if error.code not in (404, 409) or not tries_left:
-                        yield f"the API server refuses to undo {'/'.join(filter(None, place))}: {error.message}"
+                        what = "/".join(filter(None, place))
+                        yield f"the API server refuses to undo {what}: {error.message}{_BY_HAND}"
                         break
 
     def _by_object(self) -> dict[Place, list[tuple[int, Entry]]]:
@@ -79,12 +88,16 @@ class Undo:
                 self._api.send(Request("delete", *place, options={"preconditions": {"uid": uid(live)}}))
                 self._say(f"{short_id(live)} is deleted")
             return
+        managers = (one.get("manager") for one in get(live, "metadata", "managedFields", default=()))
+        if arrived is None and MANAGER in managers:  # somebody has removed the label
+            arrived = entries[-1][0]
         if arrived is not None:
             changes = [change for number, entry in entries if number <= arrived for change in entry.changes]
             if (before := reverted(live, changes)) != live:
                 marked = put(before, self._journal.mark(0), "metadata", "labels", LABEL)
                 live = self._patch(place, live, diff(live, marked))
                 self._say(f"{short_id(live)} is restored")
+                self._restored.append(place)
             # Else the next server-side apply of a field that kchaos has written would be a conflict.
             owners = [
                 one for one in get(live, "metadata", "managedFields", default=()) if one.get("manager") != MANAGER

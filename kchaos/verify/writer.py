@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from kchaos.errors import HarnessError
 from kchaos.models.api.errors import ApiError
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj, diff, put
@@ -23,6 +24,8 @@ class Writer:
     def __init__(self, api: Api, journal: Journal, options: Options) -> None:
         self._api, self._journal, self._options = api, journal, options
         self._made: set[tuple[str, str, str]] = set()
+        self._written: dict[object, object] = {}
+        """What the run has last written, by object and field."""
         self._lock = threading.Lock()
 
     def send(self, request: Request) -> Obj:
@@ -72,14 +75,21 @@ class Writer:
                     continue
                 if not (changes := tuple(changes_between(live, wanted))):
                     return live
+                for one in changes:
+                    if self._written.get((place, one.path), one.before) != one.before:
+                        field = f"{'.'.join(one.path)} of {short_id(live)}"
+                        raise HarnessError(f"the run is stopped: somebody else has changed {field}")
                 if changes != saved:
                     mark, saved = self._journal.add(Entry(*place, changes)), changes
                 patch = diff(written(live), put(written(wanted), mark, "metadata", "labels", LABEL))
                 try:
-                    return self._api.send(Request("patch", *place, body=patch_of(live, patch)))
+                    answer = self._api.send(Request("patch", *place, body=patch_of(live, patch)))
                 except ApiError as error:
                     if error.reason != "Conflict":
                         raise
+                else:
+                    self._written |= {(place, one.path): one.after for one in changes}
+                    return answer
         raise HarnessError(f"can't {request.describe()}: others change it all the time")
 
 

@@ -19,7 +19,7 @@ from tests.real_cluster.cluster import RealCluster
 from tests.real_cluster.files import BUSYBOX
 
 _ASK = 'touch "$0.$KCHAOS_NODE"; while [ -e "$0.$KCHAOS_NODE" ]; do sleep 0.1; done'
-_KILL = 'kill -9 $(cat $(find /sys/fs/cgroup/pids -path "*/$0/*/$KCHAOS_CONTAINER_ID/cgroup.procs"))'
+_KILL = 'kill -9 $(sort -n $(find /sys/fs/cgroup/pids -path "*/$0/*/$KCHAOS_CONTAINER_ID/cgroup.procs") | head -n 1)'
 
 
 @contextmanager

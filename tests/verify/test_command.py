@@ -11,8 +11,10 @@ from pathlib import Path
 
 import pytest
 import yaml
+from msgspec.structs import replace
 
 from kchaos.history.record import load as load_run
+from kchaos.scenario import At
 from tests.commands import test_cli
 from tests.conftest import tool
 from tests.real_cluster.cluster import until
@@ -171,6 +173,46 @@ def test_it_refuses_to_harm_others_unless_that_is_allowed(cli, serve):
         assert code == 2 and "unhealthy" in err
 
 
+def test_a_plan_is_refused_for_what_only_the_cluster_shows(cli, serve):
+    one = app("one", 1)
+    one[0]["spec"]["strategy"] = {"type": "Recreate"}
+    store = app("store")[0] | {"kind": "StatefulSet"}
+    store["spec"]["persistentVolumeClaimRetentionPolicy"] = {"whenScaled": "Delete"}
+    objects, place = [*SHOP, *one, store], "--in-place"
+    deselect = step("patch", "Service/shop/web", patch={"spec": {"selector": {"app": "none"}}})
+    refused = {
+        "deletes its volumes": (objects, [step("scale-down", "StatefulSet/shop/store")], place),
+        "would keep a pod with the bad image": (objects, [step("rollback", "StatefulSet/shop/store")], place),
+        "with the undo": (
+            objects,
+            [step("rollout", "Deployment/shop/one")],
+            place,
+            "--max-outage=Deployment/shop/one=3s",
+        ),
+        "Deployment/shop/web would be down": (objects, [deselect], place, "--max-outage=0s"),
+        "did you mean shop/web": (objects, [step("rollout")], place, "--max-outage=shop/webb=1s"),
+        "has no Deployment/shop/ghost": ([*app("ghost", 6), budget("ghost")], [step("drain", "node-1")], place),
+        "--hold ends it before pod-kill": (
+            SHOP,
+            [step("rollout"), replace(step("pod-kill"), when=At(30))],
+            "--hold=2s",
+        ),
+        "would have 101 pods": (SHOP, [step("scale", replicas=101)]),
+    }
+    with serve(objects) as served:
+        for words, (given, steps, *options) in refused.items():
+            code, _, err = cli("verify", file_of(given, *steps), *served.admin, "--allow-nodes", *options)
+            assert code == 2 and words in err, err
+
+
+def test_it_does_not_roll_back_over_a_hotfix(serve):
+    with serve(SHOP) as served, served.verifying(file_of(SHOP, step("rollback", after_s=8)), "--in-place") as process:
+        until(lambda: "broken" in str(served.get("deploy", "web", "-nshop")), "the fault")
+        served.run("kubectl", "set", "image", "-nshop", "deploy/web", "app=hotfix")
+        assert "somebody else has changed" in process.communicate(timeout=60)[0].splitlines()[-1]
+        assert "hotfix" in str(state(served.run)["Deployment/shop/web"])
+
+
 def test_a_wrong_assumption_is_not_confirmed_and_is_explained(cli, serve):
     objects = app(replicas=1, container=SECRET)
     stated = scenario(objects, step("pod-kill"), name="KC202", start_s=15, outage_s=8)
@@ -186,12 +228,12 @@ def test_a_wrong_assumption_is_not_confirmed_and_is_explained(cli, serve):
 def test_it_stops_and_undoes_as_soon_as_reality_is_worse(cli, serve):
     objects = app(replicas=1)
     objects[0]["spec"]["strategy"] = {"type": "Recreate"}
-    with serve(objects, exit_after_s=25) as served:
+    with serve(objects, exit_after_s=15) as served:
         before = state(served.run)
         code, out, _ = cli("verify", file_of(objects, step("rollout")), *served.admin, "--in-place", "--yes", "--json")
         assert state(served.run) == before
     found = verification(out)
-    assert "stopped and undone: Deployment/shop/web was down for" in found["reasons"][0] and found["end_s"] < 30
+    assert "it was stopped and undone" in found["reasons"][0] and found["end_s"] < 30
     assert code in (1, 3)
 
 
@@ -221,6 +263,7 @@ def test_undo_stops_a_run_that_is_under_way(cli, serve):
         before = state(served.run)
         with served.verifying(file_of(SHOP, step("rollback")), "--in-place") as process:
             until(lambda: "broken" in str(served.get("deploy", "web", "-nshop")), "the fault")
+            served.run("kubectl", "label", "-nshop", "deploy/web", "kchaos.io/verify-")
             assert cli("verify", "--undo", *served.admin)[0] == 0
             assert "taken over" in process.communicate(timeout=60)[0] and process.returncode == 4
         assert state(served.run) == before

@@ -44,7 +44,9 @@ def reaching_out():
     pod = {"hostNetwork": True, "priorityClassName": "system-node-critical", "volumes": volumes}
     pod["affinity"] = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}}
     container = {"ports": [{"containerPort": 8080, "hostPort": 8080}], "env": [{"name": "DB", "value": "production"}]}
+    container["securityContext"] = {"privileged": True, "capabilities": {"add": ["SYS_ADMIN", "CHOWN"]}}
     workload, service = app(container=container, pod=pod)
+    workload = put(workload, {"iam.amazonaws.com/role": "shop"}, "spec", "template", "metadata", "annotations")
     service = put(service, {"external-dns.alpha.kubernetes.io/hostname": "shop.example.org"}, "metadata", "annotations")
     service["spec"] |= {
         "type": "LoadBalancer",
@@ -78,6 +80,7 @@ def test_a_copy_reaches_nothing_beyond_its_namespace(options, classes):
     assert [object_id(one).rpartition("/")[0] for one in found] == [f"{kind}/kchaos-verify-shop" for kind in kinds]
     text = json.dumps(found)
     words = "hostPath hostPort hostNetwork nfs priority LoadBalancer nodePort external existing namespaceSelector"
+    words += ' "privileged SYS_ADMIN amazonaws'
     assert [word for word in words.split() if word in text] == [] and '"bank"' not in text
     assert ("production" in text, "example.org/web" in text) == (options.real_images,) * 2
 
@@ -113,6 +116,11 @@ REFUSED = {
     "only stand-ins can": ([step("slow-start")], ("--real-images",)),
     "a copy has no Node/node-1": ([step("patch", "Node/node-1", patch={"spec": {"unschedulable": True}})], ()),
     "delete of Service/shop/web could not be undone": ([step("delete", "Service/shop/web")], ("--in-place",)),
+    "patch of PersistentVolumeClaim/shop/it could not": (
+        [step("patch", "PersistentVolumeClaim/shop/it", patch={})],
+        ("--in-place",),
+    ),
+    "taint needs a Node, a key": ([step("taint", "Node/node-1", taint={"effect": "NoSchedule"})], ()),
     "prunes Service/shop/web": ([upgrade(app(), app()[:1])], ("--in-place",)),
     "runs the hook ConfigMap/shop/it": ([upgrade(app(), [*app(), HOOK])], ("--in-place",)),
     "changes Secret/shop/it": ([upgrade(app(), [*app(), made("Secret")])], ("--in-place",)),
