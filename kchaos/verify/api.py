@@ -16,7 +16,7 @@ from kchaos.harness.clients.kubeconfig_client import JSON, Client
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import BY_PLURAL
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, get
 
 MANAGER = "kchaos"
 WATCH_S = 20
@@ -51,6 +51,8 @@ class Api(Client):
         if request.verb == "patch":
             media = f"application/{_PATCHES[options.get('patch_type', 'merge')]}+json"
         path = path_of(request.resource, request.namespace, request.name, request.subresource)
+        if not request.subresource and (version := get(body, "apiVersion")):  # such as autoscaling/v1
+            path = path.replace(BY_PLURAL[request.resource].api_version, version, 1)
         return self.call(
             _METHODS[request.verb], f"{path}?{urlencode({k: v for k, v in query.items() if v})}", body, media
         )

@@ -116,7 +116,8 @@ class Isolation(NamedTuple):
 
     def _container(self, container: Obj) -> Obj:
         ports = [drop(drop(port, "hostPort"), "hostIP") for port in container.get("ports") or ()]
-        container = drop(container, "securityContext", "privileged")
+        mounts = [drop(mount, "mountPropagation") for mount in container.get("volumeMounts") or ()]
+        container = {**drop(container, "securityContext", "privileged"), "volumeMounts": mounts}
         if added := get(container, "securityContext", "capabilities", "add"):
             container = put(
                 container, [one for one in added if one in _BASELINE], "securityContext", "capabilities", "add"

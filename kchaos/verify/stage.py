@@ -157,6 +157,8 @@ class Copy(Stage):
         spaces = {ident.split("/")[1] for ident in self._named} - {""}
         given = [*case.system.objects, *(one for one in case.system.context if one["kind"] in AROUND)]
         self._originals = {object_id(one): one for one in given if not spaces or namespace(one) in spaces}
+        for refusal in case.booted.refused:
+            self._originals.pop(object_id(refusal.obj), None)
         self._with_settings = not options.stand_ins or any(step.do in _CHANGES_OBJECTS for step in case.steps)
         self._known = self._originals | {key: one for each in versions(case.steps) for key, one in each.objects.items()}
         self._services = [one for each in versions(case.steps) for one in each.objects.values()]

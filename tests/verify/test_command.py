@@ -301,6 +301,22 @@ def test_undo_takes_no_command_from_the_journal_and_deletes_nothing_unmarked(cli
         assert cli("verify", "--undo", *served.admin)[1] == "There is nothing to undo.\n"
 
 
+def test_an_object_is_sent_in_its_own_version(cli, serve):
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    spec = {"scaleTargetRef": target, "minReplicas": 2, "maxReplicas": 3}
+    old = {
+        "apiVersion": "autoscaling/v1",
+        "kind": "HorizontalPodAutoscaler",
+        "metadata": SHOP[0]["metadata"],
+        "spec": spec,
+    }
+    with serve() as served:
+        code, out, _ = cli(
+            "verify", file_of([*app(), old], step("evict")), *served.admin, "--yes", "--hold=3s", "--json"
+        )
+    assert code in (0, 1) and verification(out)["steps"] == ["at 0 s: evict of Deployment/shop/web"]
+
+
 def test_a_policy_that_refuses_the_copy(cli, serve):
     rule = {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["deployments"]}
     spec = {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "false", "message": "no"}]}
