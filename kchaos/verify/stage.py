@@ -18,6 +18,7 @@ from kchaos.models.api.workloads import pod_template
 from kchaos.models.deploy import phases
 from kchaos.models.deploy.release import Version, is_served, version_of
 from kchaos.models.faults.upgrade import UPGRADE
+from kchaos.models.manifests.operated import operated
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
 from kchaos.models.snapshot.standing import STANDING
 from kchaos.scenario import Step
@@ -157,8 +158,13 @@ class Copy(Stage):
         spaces = {ident.split("/")[1] for ident in self._named} - {""}
         given = [*case.system.objects, *(one for one in case.system.context if one["kind"] in AROUND)]
         self._originals = {object_id(one): one for one in given if not spaces or namespace(one) in spaces}
-        for refusal in case.booted.refused:
-            self._originals.pop(object_id(refusal.obj), None)
+        refused = [object_id(one.obj) for one in case.booted.refused]
+        self._made = [ident for ident, one in self._originals.items() if operated(one)]
+        self._originals = {key: one for key, one in self._originals.items() if key not in (*refused, *self._made)}
+        for ident in {*(one.object for _, one in case.claims), *(step.args["target"] for step in case.steps)}:
+            if ident in self._made:
+                hint = "use --in-place, with a scenario of `kchaos run --live`"
+                raise InvalidScenario(f"an operator makes {ident}, and a copy has none", hint=hint)
         self._with_settings = not options.stand_ins or any(step.do in _CHANGES_OBJECTS for step in case.steps)
         self._known = self._originals | {key: one for each in versions(case.steps) for key, one in each.objects.items()}
         self._services = [one for each in versions(case.steps) for one in each.objects.values()]
@@ -190,7 +196,7 @@ class Copy(Stage):
             *SETTINGS,
         )
         kinds = (one["kind"] for one in self._known.values() if self._isolated(one) is None)
-        return [kind for kind in dict.fromkeys(kinds) if kind not in harmless]
+        return [kind for kind in dict.fromkeys(kinds) if kind not in harmless] + ["operator's pods"] * bool(self._made)
 
     def step(self, step: Step) -> Staged:
         """Return a step for the copy. Raises InvalidScenario if it is about something that a copy does not have."""
