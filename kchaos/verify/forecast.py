@@ -78,7 +78,8 @@ class Forecast:
         except InvalidScenario as error:
             message = error.message.partition(": ")[2].replace("this scenario", "this cluster")
             raise InvalidScenario(message, hint=error.hint) from error
-        if is_large(system) and (part := Parts(system, booted).of(steps)) is not system:
+        kept = [Step(do="rollout", args={"target": ident}) for ident in booted.workloads if self.stage.is_own(ident)]
+        if is_large(system) and (part := Parts(system, booted).of([*steps, *kept])) is not system:
             system, booted = part, boot(part)
         budget = Budget(chaos_s=CHAOS_S, settle_s=CHAOS_S) if any(versions(steps)) else Budget()
         budget = budget if heal_s is None else replace(budget, chaos_s=heal_s, chaos_at_least_s=heal_s)

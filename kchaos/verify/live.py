@@ -140,8 +140,12 @@ class LiveCluster:
         self._loop.close()
 
     def at_rest(self, for_s: float) -> bool:
-        """Return whether nothing has changed for a while, and no more is in transit than predicted."""
-        return not self.busy and self.unchanged(for_s) and in_transit(self.view, self.scope) <= self.stays_in_transit
+        """Return whether nothing has changed for a while, and nothing is about to."""
+        return not self.busy and self.unchanged(for_s) and self.is_as_far_as_predicted()
+
+    def is_as_far_as_predicted(self) -> bool:
+        """Return whether no more is in transit than is predicted for the end of this phase."""
+        return in_transit(self.view, self.scope) <= self.stays_in_transit
 
     def is_stuck(self) -> bool:
         """Return whether nothing has changed for long, and no pod is young enough to be still starting."""

@@ -47,11 +47,10 @@ def outcome_of(plan: Plan, observed: Observed, remarks: Sequence[str]) -> Outcom
     if not stage.case.claims:  # then the prediction itself is what is checked
         as_predicted = all(bool(one.predicted) == bool(one.observed) for one in checks)
         verdict = "inconclusive" if reasons else "confirmed" if as_predicted else "not confirmed"
-    unprobed = [key for key in plan.services if key not in observed.probed]
-    how = "; --probe-image sends real ones" * (plan.options.probe_image is None)
-    notes = [f"Requests to {stage.original(listed(unprobed, 3))} are worked out from endpoints alone{how}"] * bool(
-        unprobed
-    )
+    notes = list(remarks)
+    if unprobed := [key for key in plan.services if key not in observed.probed]:
+        how = "; --probe-image sends real ones" * (plan.options.probe_image is None)
+        notes.append(f"Requests to {listed(unprobed, 3)} are worked out from endpoints alone{how}")
     if early := [one.object for one in lanes if comparison.only_looks_up(stage.rename(one.object))]:
         notes.append(f"Without a readinessProbe or requests, the pods of {listed(early, 3)} seem to serve at once")
     verification = Verification(
@@ -69,7 +68,7 @@ def outcome_of(plan: Plan, observed: Observed, remarks: Sequence[str]) -> Outcom
         differences=differences,
         measured={stage.original(key): one for key, one in measured.items()},
         explained=explained,
-        remarks=(*remarks, *notes),
+        remarks=tuple(map(stage.original, notes)),
     )
     scenario = replace(prediction.finished.scenario, name=f"the prediction of {stage.case.name}")
     return Outcome(verification, scenario, _to_save(observed.run, plan))

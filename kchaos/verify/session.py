@@ -15,6 +15,7 @@ from kchaos.check.property import Context, Monitors, Violation
 from kchaos.engine.simulation.boot import ready_counts
 from kchaos.engine.simulation.judging import blamed, settings_of
 from kchaos.errors import HarnessError, KchaosError
+from kchaos.harness.clients.kubeconfig_client import Unreachable
 from kchaos.history.record import Mark, Run
 from kchaos.history.view import View
 from kchaos.models.api.errors import ApiError
@@ -158,7 +159,7 @@ class RealSession:
                 self._undo.finish()
                 self._may_hold = False
             except (KchaosError, ApiError, KeyboardInterrupt) as error:
-                if "reach" not in str(error) or time.monotonic() > until_s:
+                if not isinstance(error, Unreachable) or time.monotonic() > until_s:
                     self._may_hold = False
                     whys = "; ".join(dict.fromkeys(str(one) or "interrupted" for one in (cause, error) if one))
                     undo = f"kchaos verify --undo --kube-context {self._options.kube_context}"
@@ -265,7 +266,7 @@ class RealSession:
         """Wait until the cluster is at rest, heal, let it settle, and judge the run."""
         live, course = self.live, self._plans[-1].prediction.course
         self.wait(self.rests, at_most_s)
-        rested = self.rests() or live.at_rest(0.0) or self._plans[-1].cut_short
+        rested = self.rests() or live.is_as_far_as_predicted() or self._plans[-1].cut_short
         live.recorder.mark("phase", name="heal")
         self.nemesis.heal()
         live.recorder.mark("phase", name="settle")

@@ -30,6 +30,7 @@ from kchaos.verify.stand_ins import stand_in
 
 _ID = re.compile(r"\b([A-Z]\w+)/([a-z0-9-]+)/([a-z0-9.-]+)")
 _CHANGES_OBJECTS = (UPGRADE, "apply", "patch", "delete")
+_NO_LOSS = ("Namespace", "ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding", *SETTINGS)
 SIDES = ("before", "after")
 
 
@@ -165,10 +166,13 @@ class Copy(Stage):
             if ident in self._made:
                 hint = "use --in-place, with a scenario of `kchaos run --live`"
                 raise InvalidScenario(f"an operator makes {ident}, and a copy has none", hint=hint)
-        self._with_settings = not options.stand_ins or any(step.do in _CHANGES_OBJECTS for step in case.steps)
+        # The steps of a test are not known ahead.
+        coming = {step.do for step in case.steps} or {UPGRADE, SLOW_START}
+        self._with_settings = not options.stand_ins or not coming.isdisjoint(_CHANGES_OBJECTS)
+        self._may_be_slow = SLOW_START in coming
         self._known = self._originals | {key: one for each in versions(case.steps) for key, one in each.objects.items()}
-        self._services = [one for each in versions(case.steps) for one in each.objects.values()]
-        self._services = [one for one in (*self._originals.values(), *self._services) if one["kind"] == "Service"]
+        upgraded = (one for each in versions(case.steps) for one in each.objects.values())
+        self._services = [one for one in (*self._originals.values(), *upgraded) if one["kind"] == "Service"]
         self.objects = {object_id(found): found for one in self._originals.values() if (found := self._isolated(one))}
 
     def key(self, key: str) -> str:
@@ -186,17 +190,8 @@ class Copy(Stage):
 
     def left_out(self) -> list[str]:
         """Return the kinds of which the copy lacks objects that bear on pods."""
-        harmless = (
-            "Namespace",
-            "ServiceAccount",
-            "Role",
-            "RoleBinding",
-            "ClusterRole",
-            "ClusterRoleBinding",
-            *SETTINGS,
-        )
         kinds = (one["kind"] for one in self._known.values() if self._isolated(one) is None)
-        return [kind for kind in dict.fromkeys(kinds) if kind not in harmless] + ["operator's pods"] * bool(self._made)
+        return [kind for kind in dict.fromkeys(kinds) if kind not in _NO_LOSS] + ["operator's pods"] * bool(self._made)
 
     def step(self, step: Step) -> Staged:
         """Return a step for the copy. Raises InvalidScenario if it is about something that a copy does not have."""
@@ -208,7 +203,6 @@ class Copy(Stage):
         step = replace(step, args={**step.args, "target": self.rename(target)})
         if step.do not in _CHANGES_OBJECTS or (step.do == "delete" and _ID.match(target)):
             return Staged(step, step)
-        self._with_settings = True
         if step.do == UPGRADE:
             self._known |= {key: one for each in versions([step]) for key, one in each.objects.items()}
             return Staged(*(self._upgrade(step, convert) for convert in (self._isolated, self._played)))
@@ -257,9 +251,7 @@ class Copy(Stage):
             if need.kind in SETTINGS and self._with_settings and f"{need.kind}/{space}/{need.name}" in self._known
         ]
         image, ports = self.options.stand_in_image or STAND_IN_IMAGE, self._asked(space, labels(template))
-        # The steps of a test are not known ahead.
-        slow = not self.case.steps or any(step.do == SLOW_START for step in self.case.steps)
-        new = stand_in(template, given_name(obj) * slow, image, assumed, ports, needs)
+        new = stand_in(template, given_name(obj) * self._may_be_slow, image, assumed, ports, needs)
         if obj["kind"] == "Pod":
             return {**found, "spec": new["spec"]}
         for claim in get(found, "spec", "volumeClaimTemplates", default=()):

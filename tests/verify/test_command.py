@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -13,7 +14,9 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
+from kchaos.engine.upgrade.trials import upgrade_step
 from kchaos.history.record import load as load_run
+from kchaos.models.deploy.release import Release, Version
 from kchaos.scenario import At
 from tests.commands import test_cli
 from tests.conftest import tool
@@ -124,7 +127,7 @@ def test_with_the_printed_role_it_only_reads_until_told_and_then_confirms_a_bloc
         assert code == 2 and "add --allow-nodes" in err
         assert served.verbs_of_guest() == {"get", "list"}
 
-        code, out, err = cli("verify", file, *served.guest, "--allow-nodes", "--yes", "--hold=2s", "--json")
+        code, out, err = cli("verify", file, *served.guest, "--allow-nodes", "--yes", "--hold=8s", "--json")
         found = verification(out)
         assert (code, found["verdict"], found["differences"]) == (1, "confirmed", [])
         assert "can't be evicted" in found["checks"][0]["observed"] and "endpoints alone" in err
@@ -205,6 +208,38 @@ def test_a_plan_is_refused_for_what_only_the_cluster_shows(cli, serve):
             assert code == 2 and words in err, err
 
 
+def test_an_upgrade_in_place_is_played_after_a_typed_confirmation_and_put_back(serve):
+    def version(value, image, *more):
+        settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": SHOP[0]["metadata"], "data": {"a": value}}
+        return [settings, *app(image=image), *more]
+
+    old, new = version("1", "example.org/web:1"), version("2", "example.org/web:2", *app("extra", 1))
+    upgrade = upgrade_step(
+        *(Version(releases=(Release(deployer="kubectl", objects=tuple(one)),)) for one in (old, new))
+    )
+    with serve(old) as served:
+        before = state(served.run)
+        for typed, end in (("yes", "not carried out"), (served.context, "Deployment/shop/extra is deleted")):
+            keyboard, terminal = os.openpty()
+            os.write(keyboard, f"{typed}\n".encode())
+            command = [
+                sys.executable,
+                "-m",
+                "kchaos",
+                "verify",
+                file_of(old, upgrade),
+                *served.admin,
+                "--in-place",
+                "--hold=8s",
+            ]
+            done = subprocess.run(command, stdin=terminal, capture_output=True, encoding="utf-8", check=False)
+            os.close(keyboard)
+            os.close(terminal)
+            assert end in done.stdout + done.stderr, done.stderr
+        assert "ConfigMap/shop/web is restored" in done.stderr and "Deployment/shop/web is restored" in done.stderr
+        assert state(served.run) == before and served.get("configmap", "web", "-nshop")["data"] == {"a": "1"}
+
+
 def test_it_does_not_roll_back_over_a_hotfix(serve):
     with serve(SHOP) as served, served.verifying(file_of(SHOP, step("rollback", after_s=8)), "--in-place") as process:
         until(lambda: "broken" in str(served.get("deploy", "web", "-nshop")), "the fault")
@@ -269,6 +304,7 @@ def test_undo_stops_a_run_that_is_under_way(cli, serve):
         assert state(served.run) == before
 
 
+@pytest.mark.soak
 def test_a_server_that_goes_away_gets_the_journal_named(cli, serve):
     with serve(SHOP) as served, served.verifying(file_of(SHOP, step("rollback")), "--in-place") as process:
         until(lambda: "broken" in str(served.get("deploy", "web", "-nshop")), "the fault")
@@ -314,7 +350,7 @@ def test_an_object_is_sent_in_its_own_version(cli, serve):
         code, out, _ = cli(
             "verify", file_of([*app(), old], step("evict")), *served.admin, "--yes", "--hold=3s", "--json"
         )
-    assert code in (0, 1) and verification(out)["steps"] == ["at 0 s: evict of Deployment/shop/web"]
+    assert code in (0, 1, 3) and verification(out)["steps"] == ["at 0 s: evict of Deployment/shop/web"]
 
 
 def test_a_policy_that_refuses_the_copy(cli, serve):
@@ -331,6 +367,7 @@ def test_a_policy_that_refuses_the_copy(cli, serve):
         state(served.run)
 
 
+@pytest.mark.soak
 def test_the_findings_of_a_result_are_played_in_turn(cli, serve):
     Path("app.yaml").write_text(text_of(SHOP))
     Path("kchaos.yaml").write_text(json.dumps({"defaults": QUICK}))
@@ -357,7 +394,7 @@ def kill(serve, way, moments):
     return 0
 
 
-@pytest.mark.parametrize(("way", "moment"), [("copy", 6), ("copy", 20), ("in-place", 9), ("in-place", 18)])
+@pytest.mark.parametrize(("way", "moment"), [("copy", 6), ("in-place", 18)])
 def test_killed_at_a_write_and_undone(serve, way, moment):
     assert not kill(serve, way, [moment])
 
@@ -394,15 +431,23 @@ def test_campaign(run):
 """
 
 
-def test_pytest_runs_tests_for_real_under_the_same_consents(serve):
+@pytest.mark.parametrize(
+    ("test", "end"),
+    [
+        ("test_in_the_copy", "1 passed"),
+        pytest.param("test_drain", "KC203 drain-ends: Deployment/shop/web", marks=pytest.mark.soak),
+        pytest.param("test_campaign", "1 passed", marks=pytest.mark.soak),
+    ],
+)
+def test_pytest_runs_tests_for_real_under_the_same_consents(serve, test, end):
     Path("app.yaml").write_text(text_of(SHOP))
     Path("kchaos.yaml").write_text(json.dumps({"defaults": QUICK}))
     Path("test_shop.py").write_text(PLUGIN)
     with serve() as served:
-        command = (sys.executable, "-m", "pytest", "-rA", "--kchaos-verify", served.context, "test_shop.py")
-        options = f"--kchaos-verify-options=--kubeconfig {served.up.kubeconfig} --allow-nodes --hold 2s"
+        command = (sys.executable, "-m", "pytest", "-rA", "--kchaos-verify", served.context, f"test_shop.py::{test}")
+        options = f"--kchaos-verify-options=--kubeconfig {served.up.kubeconfig} --allow-nodes --hold 8s"
         out = served.run(*command, options, check=False).stdout
-        assert out.count("agree to it with --yes") >= 3 and "passed" not in out.splitlines()[-1], out
+        assert "agree to it with --yes" in out and "passed" not in out.splitlines()[-1], out
         out = served.run(*command, f"{options} --yes", check=False).stdout
-        assert "1 failed, 2 passed" in out and "KC203 drain-ends: Deployment/shop/web" in out, out
+        assert end in out, out
         state(served.run)

@@ -45,6 +45,10 @@ class Refused(HarnessError):
         self.status = status
 
 
+class Unreachable(HarnessError):
+    """The server has not answered."""
+
+
 class Credentials(NamedTuple):
     """What a user shows: a certificate with its key as PEM, an Authorization header, or both."""
 
@@ -257,8 +261,8 @@ class Client:
         if isinstance(error, ssl.SSLCertVerificationError):
             return HarnessError(f"can't trust {where}: {error.verify_message}")
         if isinstance(error, TimeoutError):
-            return HarnessError(f"no answer within {self._timeout_s:g} s from {where}")
-        return HarnessError(f"can't reach {where}: {cause_of(error)}")
+            return Unreachable(f"no answer within {self._timeout_s:g} s from {where}")
+        return Unreachable(f"can't reach {where}: {cause_of(error)}")
 
 
 def _proxy_of(access: Access, text: str) -> Peer:
