@@ -28,6 +28,8 @@ from kchaos.verify.stage import Copy, versions
 
 MARGIN_S, SHORTEST_S = 5.0, 20.0
 """Faults last this much longer than anything is predicted to change, and at least this long."""
+LATE_S = 200.0
+"""A phase may take this much longer than twice its prediction."""
 MOST_PODS = 100
 
 
@@ -58,6 +60,7 @@ class Plan:
         rest_s = forecast.of(self.predicted, self.matters).course.busy_s(self.matters)
         last_s = max((at for at, _, _ in timetable(self.predicted)), default=0.0)
         self.hold_s = min(math.ceil(max(SHORTEST_S, rest_s + MARGIN_S, last_s + MARGIN_S)), self.options.hold_s)
+        self.longest_s = min(2 * self.hold_s + LATE_S, self.options.hold_s)
         self.cut_short = self.hold_s <= max(rest_s, last_s)
         self.prediction = forecast.of(self.predicted, self.matters, self.hold_s)
         self.harm = {
@@ -177,7 +180,8 @@ class Plan:
         yield from (("Checks", f"{prop.id} {one.object}: {one.summary}") for prop, one in self.stage.case.claims[:5])
         yield from (("Works on", text) for text in self._place())
         yield from (("Plays", describe_step(step)) for step in self.played)
-        yield "Plays", f"healing after about {self.hold_s:g} s" if self.played else "no fault"
+        healing = f"healing after about {self.hold_s:g} s, and after {self.longest_s:g} s at the latest (--hold)"
+        yield "Plays", healing if self.played else "no fault"
         yield from (("Harm", text) for text in list(self._harm_lines()) or ["none is predicted for real workloads"])
         yield from (("No undo", text) for text in self._for_good())
         yield "Rights", f"list and watch as a snapshot does; {rights.words(self.rights)} (--print-role)"

@@ -39,15 +39,13 @@ from kchaos.verify.guard import Guard, Stopped
 from kchaos.verify.journal import NAME, TAKEN_OVER, Journal
 from kchaos.verify.live import AWAY_S, WATCHED, LiveCluster
 from kchaos.verify.machines import Machines
-from kchaos.verify.plan import Plan, tolerated
+from kchaos.verify.plan import LATE_S, Plan, tolerated
 from kchaos.verify.requests import POD, Probe, with_requests
 from kchaos.verify.stage import versions
 from kchaos.verify.undo import Undo
 from kchaos.verify.writer import Writer
 
 QUIET_S = 4.0
-LATE_S = 200.0
-"""A phase may take this much longer than twice its prediction."""
 STEADY_S = 2.0
 """The probe must reach a Service for this long before the faults begin."""
 
@@ -248,8 +246,7 @@ class RealSession:
     def play(self, plan: Plan) -> Observed:
         """Play the steps of a plan at their times, and judge the run."""
         fired: dict[int, int] = {}
-        longest_s = 2 * plan.hold_s + LATE_S
-        self.live.patient_until_s = self._chaos_s + longest_s - QUIET_S
+        self.live.patient_until_s = self._chaos_s + 2 * plan.hold_s + LATE_S - QUIET_S
         try:
             for at, number, over in (one for one in timetable(plan.played) if one[0] <= plan.hold_s):
                 self.advance(at)
@@ -258,7 +255,7 @@ class RealSession:
                 else:
                     fired[number] = self.inject(plan.played[number])
             self.advance(plan.hold_s)
-            return self.finish(min(self._options.hold_s, longest_s) - self.t)
+            return self.finish(plan.longest_s - self.t)
         except Stopped as stop:
             return self.stopped(stop)
 
