@@ -324,6 +324,16 @@ def test_after_a_command_that_fails_or_hangs_the_node_is_brought_back(cli, serve
     assert code == 4 and words in err and len(list(Path().glob("node-?"))) == 1
 
 
+def test_a_paused_node_is_resumed_and_its_pods_count_as_down(cli, serve):
+    objects, commands = app(replicas=1), ("--node-pause", "touch {node}", "--node-resume", "rm {node}")
+    file = file_of(objects, step("node-pause", "node-of(Deployment/shop/web)"), name="KC202")
+    with serve(objects) as served:
+        options = ("--in-place", "--allow-nodes", "--yes", "--hold=3s", "--json")
+        found = verification(cli("verify", file, *served.admin, *options, *commands)[1])
+        state(served.run)
+    assert found["verdict"] == "confirmed" and not list(Path().glob("node-?"))
+
+
 def test_undo_takes_no_command_from_the_journal_and_deletes_nothing_unmarked(cli, serve):
     entries = [{"resource": "namespaces", "namespace": "", "name": "shop"}]
     journal = {"run": "0123abcd", "began": "", "by": "", "entries": entries, "nodes": {"node-1": "node-on"}}
@@ -378,31 +388,13 @@ def test_the_findings_of_a_result_are_played_in_turn(cli, serve):
     assert code == 3 and "add --allow-nodes" in found["KC203"]["reasons"][0] and not found["KC203"]["played"]
 
 
-KILLS = {
-    "copy": (step("drain", "node-1"), TAINT),
-    "in-place": (step("drain", "node-1"), TAINT, step("scale-up"), step("rollback")),
-}
-
-
-def kill(serve, way, moments):
-    file = file_of(SHOP, *KILLS[way]).absolute()
-    options = (file, "--allow-nodes", "--hold=1s", "--max-outage=10m", *["--in-place"] * (way == "in-place"))
-    for moment in moments:
-        with serve(SHOP if way == "in-place" else ()) as served:
-            if not killed_and_undone(served.run, served.folder, moment, served.admin, *options):
-                return moment
-    return 0
-
-
 @pytest.mark.parametrize(("way", "moment"), [("copy", 6), ("in-place", 18)])
 def test_killed_at_a_write_and_undone(serve, way, moment):
-    assert not kill(serve, way, [moment])
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("way", KILLS)
-def test_killed_at_each_write_and_undone(serve, way):
-    assert kill(serve, way, range(1, 200)) > 20
+    """tests/real_cluster does so at each write."""
+    file = file_of(SHOP, step("drain", "node-1"), TAINT, step("scale-up"), step("rollback")).absolute()
+    options = (file, "--allow-nodes", "--hold=8s", "--max-outage=10m", *["--in-place"] * (way == "in-place"))
+    with serve(SHOP if way == "in-place" else ()) as served:
+        assert killed_and_undone(served.run, served.folder, moment, served.admin, *options)
 
 
 PLUGIN = """
