@@ -9,7 +9,6 @@ from kchaos.check.property import Severity, Violation
 from kchaos.models.api.tree import get
 from kchaos.models.deploy.readiness import stored
 from kchaos.models.faults.upgrade import UPGRADE
-from kchaos.properties.disruption import TOO_EARLY
 from kchaos.verify.case import RULES, Found, is_zone_drain
 from kchaos.verify.course import NO_ENDPOINTS, TIMEOUT, Course, Series, course_of, spans
 from kchaos.verify.forecast import Prediction
@@ -53,13 +52,13 @@ class Comparison:
         marks = (one.data for one in self._real.run.marks("operation"))
         return next((f": {one['why']}" for one in marks if (one["state"], one["target"]) == ("refused", target)), "")
 
-    def _is_hidden(self, key: Key, violation: Violation) -> bool:
-        """Return whether a violation leaves no trace in pods and endpoints, and no probe was there to see it."""
+    def _is_hidden(self, key: Key) -> bool:
+        """Return whether a violation may leave no trace in pods and endpoints, and no probe was there to see it."""
         rule, ident = key
         if rule == "KC205":
             reasons = self.predicted.lost.get(ident, {}).keys()
             return ident.partition("/")[2] not in self._real.probed and not reasons & {NO_ENDPOINTS, TIMEOUT}
-        return violation.root == TOO_EARLY and self.only_looks_up(ident)
+        return rule == "KC202" and self.only_looks_up(ident)
 
     def only_looks_up(self, workload: str) -> bool:
         """Return whether a workload's pods are Ready before they serve, and no request has shown when they did."""
@@ -74,7 +73,7 @@ class Comparison:
         for key in claims | self._seen | self._expected:
             claim, expected, seen = claims.get(key), self._expected.get(key), self._seen.get(key)
             shown = seen or expected or claims[key]
-            if claim is None and (shown.severity is Severity.INFO or (not seen and self._is_hidden(key, shown))):
+            if claim is None and (shown.severity is Severity.INFO or (not seen and self._is_hidden(key))):
                 continue
             verdict, why = self._verdict(key, claim) if claim else (None, "")
             texts = [self._stage.original(one.summary) if one else "" for one in (claim, expected, seen)]
@@ -96,7 +95,7 @@ class Comparison:
             return "confirmed", ""
         if doubt := self._real.doubt or next(iter(self.idle), ""):
             return "inconclusive", doubt
-        if self._is_hidden(key, claim):
+        if self._is_hidden(key):
             unreached = "only requests can show it, and the probe reaches no Service of it"
             return "inconclusive", _NEEDS_PROBE if self._plan.options.probe_image is None else unreached
         if expected is not None:

@@ -21,7 +21,7 @@ from kchaos.models.node.static_pods import stays
 from kchaos.nemesis.schedule import timetable
 from kchaos.scenario import At, Step
 from kchaos.verify import rights
-from kchaos.verify.case import BY_COMMANDS, of_nodes
+from kchaos.verify.case import BY_COMMANDS, is_zone_drain, of_nodes
 from kchaos.verify.forecast import Forecast
 from kchaos.verify.options import STAND_IN_IMAGE
 from kchaos.verify.stage import Copy, versions
@@ -180,6 +180,8 @@ class Plan:
         yield from (("Checks", f"{prop.id} {one.object}: {one.summary}") for prop, one in self.stage.case.claims[:5])
         yield from (("Works on", text) for text in self._place())
         yield from (("Plays", describe_step(step)) for step in self.played)
+        if any(is_zone_drain(step, self.options) for step in self.stage.case.steps):
+            yield "Plays", "these drains in place of the zone's power loss, which needs --node-off and --node-on"
         healing = f"healing after about {self.hold_s:g} s, and after {self.longest_s:g} s at the latest (--hold)"
         yield "Plays", healing if self.played else "no fault"
         yield from (("Harm", text) for text in list(self._harm_lines()) or ["none is predicted for real workloads"])

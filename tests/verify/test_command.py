@@ -443,3 +443,13 @@ def test_pytest_runs_tests_for_real_under_the_same_consents(serve, test, end):
         out = served.run(*command, f"{options} --yes", check=False).stdout
         assert end in out, out
         state(served.run)
+
+
+def test_what_only_requests_could_show_is_inconclusive_and_no_fault_of_the_model(cli, serve):
+    objects = app(replicas=1, container={"readinessProbe": None})
+    with serve(objects) as served:
+        file = file_of(objects, step("rollout"), name="KC202", start_s=4)
+        code, out, _ = cli("verify", file, *served.admin, "--in-place", "--yes", "--hold=8s", "--json")
+    found = verification(out)
+    assert (code, found["verdict"], found["differences"]) == (3, "inconclusive", [])
+    assert "--probe-image" in found["reasons"][0]
