@@ -227,7 +227,7 @@ def offers(site, on):
 
 def test_a_pod_offers_the_faults_that_fit_it(site):
     offered = offers(site, "pods")
-    assert [one["fault"] for one in offered] == ["pod-kill", "container-kill", "oom-kill", "delete"]
+    assert [one["fault"] for one in offered] == ["pod-kill", "container-kill", "oom-kill", "delete", "evict"]
     assert "has no probes" in site.admin.read(f"/faults/on/pods/{offered[0]['target'].removeprefix('Pod/')}")
     assert said(site.admin.press("/faults/inject", **offered[0])).startswith("Injected pod-kill Pod/shop/web-")
 
