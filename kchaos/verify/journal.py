@@ -147,7 +147,7 @@ class Journal:
             self._save(replace(self.document, nodes={**self.document.nodes, node: back_by}))
 
     def node_is_back(self, node: str) -> None:
-        """Note that a node runs again. It is saved with the next write: the API server may be what is away."""
+        """Note that a node runs again. If the API server is away, the note is saved with the next write."""
         with self._lock:
             self.document = replace(self.document, nodes={k: v for k, v in self.document.nodes.items() if k != node})
             with suppress(HarnessError, ApiError):  # at worst, an undo starts a node that runs
