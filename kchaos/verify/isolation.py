@@ -16,6 +16,7 @@ from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.api.workloads import pod_template
 from kchaos.models.apiserver.admission import newest_default_class
 from kchaos.models.manifests.pod_templates import CLAIM
+from kchaos.models.security.podchecks import BASELINE_CAPABILITIES
 from kchaos.verify.journal import NAME
 from kchaos.verify.stand_ins import only
 
@@ -30,11 +31,6 @@ _NOT_OF_POD = (
     *("hostNetwork", "hostPID", "hostIPC", "priority", "priorityClassName", "preemptionPolicy", "readinessGates"),
     *("serviceAccount", "serviceAccountName", "resourceClaims"),
 )
-_BASELINE = (
-    *("AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "SETFCAP"),
-    *("SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"),
-)
-"""The capabilities that the Pod Security Standard ``baseline`` allows."""
 _VOLUMES = ("emptyDir", "configMap", "secret", "downwardAPI", "projected", "persistentVolumeClaim", "ephemeral")
 
 
@@ -119,9 +115,8 @@ class Isolation(NamedTuple):
         mounts = [drop(mount, "mountPropagation") for mount in container.get("volumeMounts") or ()]
         container = {**drop(container, "securityContext", "privileged"), "volumeMounts": mounts}
         if added := get(container, "securityContext", "capabilities", "add"):
-            container = put(
-                container, [one for one in added if one in _BASELINE], "securityContext", "capabilities", "add"
-            )
+            allowed = [one for one in added if one in BASELINE_CAPABILITIES]
+            container = put(container, allowed, "securityContext", "capabilities", "add")
         return {**(drop(container, "resources") if self.anywhere else container), "ports": ports}
 
     def _volume(self, volume: Obj) -> Obj:

@@ -13,7 +13,7 @@ from kchaos.models.api.tree import Obj, get
 
 CheckResult = tuple[str, str] | None
 """The reason and detail of a violation, or None if the check passes."""
-_CAPABILITIES = frozenset(
+BASELINE_CAPABILITIES = frozenset(
     {
         "AUDIT_WRITE",
         "CHOWN",
@@ -30,6 +30,7 @@ _CAPABILITIES = frozenset(
         "SYS_CHROOT",
     }
 )
+"""The capabilities that the Pod Security Standard ``baseline`` allows."""
 _SYSCTLS: tuple[tuple[int, tuple[str, ...]], ...] = (
     (
         0,
@@ -136,7 +137,7 @@ def _added(one: Obj) -> list[str]:
 
 
 def _capabilities(pod: Obj, minor: int) -> CheckResult:
-    bad = {one["name"]: set(_added(one)) - _CAPABILITIES for one in containers(pod["spec"])}
+    bad = {one["name"]: set(_added(one)) - BASELINE_CAPABILITIES for one in containers(pod["spec"])}
     names = [name for name, values in bad.items() if values]
     if not names:
         return None
