@@ -28,6 +28,7 @@ from kchaos.commands.snapshot.options import snapshot
 from kchaos.commands.up.options import inject, up
 from kchaos.commands.verify.options import verify
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
+from kchaos.harness.pools.workers import kill_leftovers, seldom_collect
 from kchaos.harness.system.output import discard_stdout
 from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
 
@@ -223,8 +224,6 @@ def completion(shell: str) -> int:
 
 def main(arguments: list[str] | None = None) -> None:
     """Run the command line and exit."""
-    from kchaos.harness.pools.workers import kill_leftovers, seldom_collect
-
     seldom_collect()
     code = run_cli(arguments)
     ignore_signals()

@@ -56,15 +56,15 @@ CODES = {signal.SIGINT: (130, "interrupted"), signal.SIGTERM: (143, "terminated"
 
 def _stopped(folder: Path, jobs: int, number: signal.Signals, *after_s: float) -> tuple[int, str, str]:
     """Start a long run and signal it after each delay (Ctrl-C goes to all its processes). Return how it ended."""
-    running = _started(*LONG, "-j", jobs, folder=folder)
-    try:
-        for pause in after_s:
-            time.sleep(pause)
-            if running.poll() is None:
-                os.killpg(running.pid, number) if number is signal.SIGINT else running.send_signal(number)
-        out, err = running.communicate(timeout=60)
-    finally:
-        running.kill()
+    with _started(*LONG, "-j", jobs, folder=folder) as running:
+        try:
+            for pause in after_s:
+                time.sleep(pause)
+                if running.poll() is None:
+                    os.killpg(running.pid, number) if number is signal.SIGINT else running.send_signal(number)
+            out, err = running.communicate(timeout=60)
+        finally:
+            running.kill()
     assert "Traceback" not in out + err and "never awaited" not in err and "Exception ignored" not in err
     return running.returncode, out, _without_findings(err)
 
@@ -103,6 +103,28 @@ def test_an_early_interrupt_is_quiet(after_s: float, tmp_path: Path) -> None:
     """No traceback while Python loads, the cluster boots or worker processes start."""
     code, _, err = _stopped(tmp_path, 2, signal.SIGINT, after_s)
     assert code == 130 and len(err.split()) < 10
+
+
+UNGUARDED = """
+import signal, sys
+from kchaos.__main__ import main
+import kchaos.harness.system.signals
+
+class Unguarded:
+    def find_spec(self, name, path=None, target=None):
+        if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+            print(name, file=sys.stderr)
+
+sys.meta_path.insert(0, Unguarded())
+main()
+"""
+
+
+def test_no_module_loads_under_pythons_own_handler() -> None:
+    """That handler loses a Ctrl-C that comes in one of importlib's callbacks, and the run would go on."""
+    command = [sys.executable, "-c", UNGUARDED, "faults"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, encoding="utf-8", check=False)
+    assert (done.returncode, done.stderr) == (0, "")
 
 
 @pytest.mark.slow

@@ -78,7 +78,8 @@ def test_a_member_that_someone_else_stops_is_distinguished_from_one_that_a_fault
 
 
 def _etcd() -> psutil.Process:
-    (etcd,) = [child for child in psutil.Process().children() if "--listen-client-urls" in child.cmdline()]
+    living = [one for one in psutil.Process().children() if one.status() != psutil.STATUS_ZOMBIE]
+    (etcd,) = [child for child in living if "--listen-client-urls" in child.cmdline()]
     return etcd
 
 

@@ -63,7 +63,8 @@ def test_no_port_of_a_copy_serves_a_client_without_the_certificate(saved):
         assert made.leaks(request(cluster.endpoint("m2"), "v3/kv/range", {"key": "ci8wMA=="}, 20))
         assert stat.S_IMODE(cluster.folder.stat().st_mode) == 0o700
         anonymous = Tls(cluster.folder / "ca.crt", None, None)
-        ours = [one for one in psutil.Process().children() if cluster.folder.name[-32:] in one.environ().values()]
+        living = [one for one in psutil.Process().children() if one.status() != psutil.STATUS_ZOMBIE]
+        ours = [one for one in living if cluster.folder.name[-32:] in one.environ().values()]
         members = [one.environ() for one in ours if "--name" in one.cmdline()]
         assert [one["HTTP_PROXY"] == one["HTTPS_PROXY"] for one in members] == [True] * 3  # so none dials an old peer
         ports = [at.laddr for one in ours for at in one.net_connections("tcp") if at.status == psutil.CONN_LISTEN]
