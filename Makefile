@@ -86,7 +86,7 @@ bench-ci: venv
 
 soak: venv
 	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "soak or drawn" --hypothesis-profile=free \
-		-p tests.soak $(if $(MINUTES),--soak-minutes $(MINUTES))
+		-p tests.soak $(if $(MINUTES),--soak-minutes $(MINUTES)) $(ONLY)
 
 conformance: venv
 	bash tools/kubernetes.sh 1.37 kubectl ginkgo e2e.test
