@@ -7,10 +7,9 @@ import re
 from kchaos.check.property import Context
 from kchaos.hints import closest
 from kchaos.models.api.ids import given_name, named
-from kchaos.models.api.pods import ended, namespace
+from kchaos.models.api.pods import ended, host_ports, namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.daemonset_decide import node_fits
-from kchaos.models.scheduler.podinfo import host_ports
 from kchaos.properties.advice import HOST, own_taints, scheduling_advice
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import workload_of

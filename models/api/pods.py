@@ -8,6 +8,10 @@ from typing import Any
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj
 
+ANY_IP = "0.0.0.0"
+Port = tuple[str, str, int]
+"""(host IP, protocol, host port)."""
+
 
 def name(obj: Obj) -> str:
     """Return the name."""
@@ -143,3 +147,14 @@ def restarts(pod: Obj) -> int:
 def container_resources(pod: Obj) -> list[Obj | None]:
     """Return the part of a pod that a resize changes."""
     return [one.get("resources") for one in pod["spec"]["containers"]]
+
+
+def host_ports(spec: Obj) -> tuple[Port, ...]:
+    """Return the host ports of containers and sidecars (schedutil.GetHostPorts)."""
+    out = []
+    sidecars = [c for c in spec.get("initContainers") or () if c.get("restartPolicy") == "Always"]
+    for container in (*spec["containers"], *sidecars):
+        for port in container.get("ports") or ():
+            if port.get("hostPort"):
+                out.append((port.get("hostIP") or ANY_IP, port.get("protocol") or "TCP", int(port["hostPort"])))
+    return tuple(out)

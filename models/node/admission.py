@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from kchaos.models.api.pods import ANY_IP, host_ports
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Features
 from kchaos.models.node.eviction import Termination
@@ -13,27 +14,16 @@ NO_FREE_PORTS = Termination(
     "Pod was rejected: Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports",
     False,
 )
-_ANY = "0.0.0.0"
-
-
-def _host_ports(pod: Obj) -> list[tuple[str, tuple[str, int]]]:
-    sidecars = [c for c in pod["spec"].get("initContainers") or () if c.get("restartPolicy") == "Always"]
-    return [
-        (port.get("hostIP") or _ANY, (port.get("protocol") or "TCP", port["hostPort"]))
-        for c in (*sidecars, *pod["spec"]["containers"])
-        for port in c.get("ports") or ()
-        if port.get("hostPort")
-    ]
 
 
 def ports_taken(pod: Obj, others: Iterable[Obj]) -> bool:
     """Return whether another pod has a host port that a pod asks for."""
-    wanted = _host_ports(pod)
+    wanted = host_ports(pod["spec"])
     return bool(wanted) and any(
-        port == taken and (address == held or _ANY in (address, held))
+        port == taken and (address == held or ANY_IP in (address, held))
         for other in others
-        for held, taken in _host_ports(other)
-        for address, port in wanted
+        for held, *taken in host_ports(other["spec"])
+        for address, *port in wanted
     )
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from kchaos.models.api.pods import labels, name
+from kchaos.models.api.pods import ANY_IP, Port, labels, name
 from kchaos.models.api.requests import Resources, amounts
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import ZONE
-from kchaos.models.scheduler.podinfo import PodInfo, Port
+from kchaos.models.scheduler.podinfo import PodInfo
 
 REGION = "topology.kubernetes.io/region"
 
@@ -88,7 +88,7 @@ class NodeInfo:
         """Return whether any port is taken. 0.0.0.0 conflicts with every address (HostPortInfo.CheckConflict)."""
         for ip, protocol, port in ports:
             held = self.ports.get((protocol, port))
-            if held and (ip == "0.0.0.0" or ip in held or "0.0.0.0" in held):
+            if held and (ip == ANY_IP or ip in held or ANY_IP in held):
                 return True
         return False
 

@@ -9,30 +9,16 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from kchaos.canonical import encode
-from kchaos.models.api.pods import labels, namespace, terminating, uid
+from kchaos.models.api.pods import Port, host_ports, labels, namespace, terminating, uid
 from kchaos.models.api.requests import Resources, requests_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import claims_of
-
-Port = tuple[str, str, int]
-"""(host IP, protocol, host port)."""
 
 DEFAULT_CPU = 100
 DEFAULT_MEMORY = 200 * 1024 * 1024
 """The request assumed for scoring when a container has none (pkg/scheduler/util/pod_resources.go)."""
 NOT_STARTED = "9999"
 """Start time of a pod that has not started: later than all others."""
-
-
-def host_ports(spec: Obj) -> tuple[Port, ...]:
-    """Return the host ports of containers and sidecars (schedutil.GetHostPorts)."""
-    out = []
-    sidecars = [c for c in spec.get("initContainers") or () if c.get("restartPolicy") == "Always"]
-    for container in (*spec["containers"], *sidecars):
-        for port in container.get("ports") or ():
-            if port.get("hostPort"):
-                out.append((port.get("hostIP") or "0.0.0.0", port.get("protocol") or "TCP", int(port["hostPort"])))
-    return tuple(out)
 
 
 def start_of(pod: Obj) -> str:

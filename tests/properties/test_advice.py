@@ -22,6 +22,7 @@ from kchaos.properties.advice import (
 )
 from kchaos.properties.drain_advice import drain_advice
 from kchaos.properties.single_pod import single_pod_cause
+from kchaos.properties.unschedulable import placement_advice
 
 ROLLOUT = [{"name": "rollout", "args": {}}]
 NODE = [{"name": "node-power-loss", "args": {}, "planned": False}]
@@ -102,6 +103,23 @@ def test_only_what_is_missing_is_advised(container: dict[str, Any], wanted: str,
 def test_placement(message: str, expected: str) -> None:
     advice = scheduling_advice(message)
     assert expected in advice if expected else advice == ""
+
+
+@pytest.mark.parametrize(
+    ("restarts", "protocol", "blamed"), [("Always", "TCP", True), ("Always", "UDP", False), (None, "TCP", False)]
+)
+def test_a_daemon_is_blamed_for_its_sidecars_port_of_the_same_protocol(restarts, protocol, blamed) -> None:
+    first = {"restartPolicy": restarts, "ports": [{"hostPort": 53, "protocol": protocol}]}
+    owner = {"kind": "DaemonSet", "name": "dns", "controller": True}
+    daemon = {
+        "metadata": {"name": "dns-1", "namespace": "shop", "ownerReferences": [owner]},
+        "spec": {"containers": [{}], "initContainers": [first]},
+    }
+    spec = {"containers": [{"ports": [{"hostPort": 53}]}]}
+    pod = {"kind": "Pod", "metadata": {"name": "web", "namespace": "shop"}, "spec": spec}
+    view = View({"nodes": {"n": {"metadata": {"name": "n"}}}, "pods": {"shop/dns-1": daemon}})
+    advice = placement_advice(Context(view, {}, {}), pod, "free ports")
+    assert advice.startswith("DaemonSet dns holds hostPort 53") == blamed
 
 
 @pytest.mark.parametrize(

@@ -18,9 +18,9 @@ from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.system import PROPERTIES
 from kchaos.harness.system.cache import key_of
 from kchaos.models.api.ids import object_id
+from kchaos.models.api.pods import host_ports
 from kchaos.models.api.requests import requests_of
 from kchaos.models.api.tree import drop, get
-from kchaos.models.scheduler.podinfo import host_ports
 from kchaos.scenario import Scenario
 
 _NO_CASE = Case(CaseKind.CORPUS, Scenario(), 1)

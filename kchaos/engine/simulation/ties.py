@@ -6,12 +6,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from kchaos.models.api.ids import object_id
-from kchaos.models.api.pods import labels, namespace
+from kchaos.models.api.pods import host_ports, labels, namespace
 from kchaos.models.api.selector_index import SelectorIndex, service_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.needs.plan import NEEDS, NO_NEEDS
 from kchaos.models.node.static_pods import stays
-from kchaos.models.scheduler.podinfo import host_ports
 
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _ANYWHERE = "*"
