@@ -10,7 +10,7 @@ from importlib import resources
 from typing import Any
 
 from jinja2 import DictLoader, Environment, StrictUndefined
-from markupsafe import Markup
+from markupsafe import Markup, escape
 
 from kchaos.reports.compiled_templates import CompiledTemplates
 
@@ -38,7 +38,7 @@ def render_page(
         loader=DictLoader({name: text for one in packages for name, text in _files(one, ".j2").items()}),
     )
     environment.globals.update(helpers)
-    environment.filters["zip"] = zip
+    environment.filters.update(zip=zip, with_code=with_code)
     style = "\n".join(text for one in packages for text in _files(one, ".css").values())
     script = _files(__package__, ".js")["report.js"]
     page = environment.get_template(template).render(
@@ -58,6 +58,11 @@ def script_hash() -> str:
 def printable(page: str) -> str:
     """Return a page without the characters that HTML cannot have."""
     return _INVALID_CHARACTERS.sub("\ufffd", page)
+
+
+def with_code(text: str) -> Markup:
+    """Escape a text, and set what it has in backticks as code."""
+    return Markup(re.sub("`([^`]+)`", r"<code>\1</code>", str(escape(text))))  # a Markup would escape the tags
 
 
 def _files(package: str, ending: str) -> dict[str, str]:

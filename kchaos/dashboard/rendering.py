@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
-from markupsafe import Markup, escape
+from markupsafe import Markup
 
 from kchaos import reports
 from kchaos.dashboard.clock import bar_values
@@ -18,7 +17,7 @@ from kchaos.dashboard.summaries import POD_MARKS
 from kchaos.errors import InvalidScenario, KchaosError
 from kchaos.models.api.errors import ApiError
 from kchaos.models.tables.cells import human_duration
-from kchaos.reports.html_page import printable
+from kchaos.reports.html_page import printable, with_code
 from kchaos.reports.topology import shape
 
 _OWN, _REPORTS = Path(__file__).parent, Path(reports.__file__).parent
@@ -51,10 +50,6 @@ def _capital(text: str) -> str:
     return text[0].upper() + text[1:] if first.replace("'", "").isalpha() and not rest.startswith('"') else text
 
 
-def _with_code(text: str) -> Markup:
-    return Markup(re.sub("`([^`]+)`", r"<code>\1</code>", str(escape(text))))  # a Markup would escape the tags
-
-
 def style() -> str:
     """Return the report's style, and after it the dashboard's."""
     files = dict.fromkeys([_REPORTS / "report.css", _OWN / "dashboard.css", *sorted(_OWN.rglob("*.css"))])
@@ -80,7 +75,7 @@ class Renderer:
             auto_reload=False,
         )
         self._templates.globals.update(address=address, object_address=object_address, shape=shape, POD_MARKS=POD_MARKS)
-        self._templates.filters.update(duration=human_duration, with_code=_with_code)
+        self._templates.filters.update(duration=human_duration, with_code=with_code)
 
     def page(self, page: Page, visit: Visit) -> Rendered:
         """Return a page, or why it can't be shown."""

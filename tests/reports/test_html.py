@@ -150,6 +150,11 @@ def test_names_are_text(verdict: str) -> None:
         assert f"drain of {name}, 1.0 s to 9.0 s" in text and f"Pod {name}: {name} → {name}" in text
 
 
+def test_a_command_in_advice_is_set_as_code() -> None:
+    page = html(whole(("`kubectl <b>`",)))
+    assert "change <code>kubectl &lt;b&gt;</code>" in page and "change `" not in page
+
+
 LONG = "-".join(["name"] * 50)[:253]
 
 
