@@ -6,7 +6,7 @@ import math
 import random
 from array import array
 from bisect import bisect_right
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 from itertools import combinations, islice, product
 from typing import overload
@@ -47,6 +47,13 @@ class Pairs(Sequence[Pair]):
     def common(self) -> range:
         """Return the indexes of the pairs that are common in practice."""
         return range(len(self._first))
+
+    def of_one_target(self, fits: Callable[[Step], bool]) -> list[int]:
+        """Return the indexes of the pairs in which both steps fit and have the same target."""
+        targets = {i: step.args["target"] for i, step in enumerate(self._steps) if fits(step)}
+        places = self._places((i, j) for i, j in combinations(targets, 2) if targets[i] == targets[j])
+        first = self._first
+        return [first.index(one) if one in first else one + sum(taken > one for taken in first) for one in places]
 
     def __len__(self) -> int:
         return self._count
