@@ -428,7 +428,7 @@ TABLE: tuple[Remedy, ...] = (
         "members not spread",
         "keep the members apart: give their pods a common label, and select it in topologySpreadConstraints on "
         "kubernetes.io/hostname and topology.kubernetes.io/zone and in a PodDisruptionBudget with maxUnavailable: 1, "
-        "in place of those that they have",
+        "in place of those that they have{zones}",
     ),
     # needs
     Remedy("hangs on one pod", "{how}. If {caller} answers without it, write `optional` under needs in kchaos.yaml"),

@@ -8,8 +8,10 @@ from typing import Any
 from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.check.verdict import former
 from kchaos.history.record import Mark
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_template
 from kchaos.models.faults.catalog import weakness_of
-from kchaos.properties.advice import TWO_AT_ONCE
+from kchaos.properties.advice import TWO_AT_ONCE, workload_object
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
@@ -104,8 +106,21 @@ class _GroupQuorum(UnderFaults):
                 root=root,
                 formerly=tuple(before),
                 figures={"outage_s": round(length, 1), "quorum": needs},
-                advice=TWO_AT_ONCE if root == MULTIPLE_FAULTS else remedy("members not spread"),
+                advice=TWO_AT_ONCE if root == MULTIPLE_FAULTS else _spread_advice(self.context, workloads),
             )
+
+
+def _spread_advice(context: Context, workloads: Iterable[str]) -> str:
+    """Return how to keep the members apart. A required spread can keep one out of its disk's zone for good."""
+    objects = filter(None, (workload_object(context, one) for one in workloads))
+    mixed = len({_has_a_disk(one) for one in objects}) > 1
+    zones = ". For zones write ScheduleAnyway: if required, a member without a disk can take another's zone for good"
+    return remedy("members not spread", zones=zones if mixed else "")
+
+
+def _has_a_disk(workload: Obj) -> bool:
+    volumes = get(pod_template(workload), "spec", "volumes", default=())
+    return bool(get(workload, "spec", "volumeClaimTemplates")) or any("persistentVolumeClaim" in one for one in volumes)
 
 
 PROPERTIES = (

@@ -17,6 +17,7 @@ from kchaos.properties.foreign_pods import selected
 from tests.properties.advice_setups import HOST, ZONE, claim, obj, storage
 
 STEPS = []
+FIELDS = {"the grace period": "terminationGracePeriodSeconds", "preStop": "lifecycle"}
 
 
 class Loader(yaml.CSafeLoader):
@@ -87,8 +88,27 @@ def follow(files):
     """Make each change that the advice names; of alternatives, the first that files can express."""
     found = [(step, match) for pattern, step in STEPS if (match := re.search(pattern, files.finding.advice))]
     assert found, f"no step follows this advice: {files.finding.advice}"
+    fields = re.findall(r"for ([\w ]+), see (spec[\w.\[\]]+)", files.finding.advice)
+    resource = files.obj
+    if fields:  # the operator makes the workload, so the steps edit a blank one
+        template = {"metadata": {"labels": {}}, "spec": {"containers": [{}]}}
+        files.obj = obj("Deployment", files.name, spec={"template": template})
     for step, match in found:
         step(files, *match.groups())
+    for setting, path in fields:
+        written = {**files.obj["spec"], **files.pod, **files.containers[0]}
+        write_at(resource, path, written[FIELDS.get(setting, setting)])
+
+
+def write_at(resource, path, value):
+    """Set the field of an operator's resource that the advice names."""
+    *parents, last = path.split(".")
+    for key in parents:
+        if key.endswith("[0]"):
+            resource = resource.setdefault(key.removesuffix("[0]"), [{}])[0]
+        else:
+            resource = resource.setdefault(key, {})
+    resource[last] = value
 
 
 def on(pattern):
@@ -152,6 +172,8 @@ def _(files):
     for one in files.named("StatefulSet"):
         pod_template(one)["metadata"]["labels"]["votes"] = "yes"
         spread(one, (HOST, ZONE), chosen)
+        if "For zones write ScheduleAnyway" in files.finding.advice:
+            pod_template(one)["spec"]["topologySpreadConstraints"][1]["whenUnsatisfiable"] = "ScheduleAnyway"
 
 
 @on(r"^add matchLabelKeys")
@@ -174,6 +196,12 @@ def _(files, name):
 def _(files):
     for box in files.containers:
         box.setdefault("readinessProbe", {"exec": {"command": ["is-ready"]}})
+
+
+@on(r"^let the livenessProbe check only its own process")
+def _(files):
+    for box in (one for one in files.containers if one.get("livenessProbe")):
+        box["livenessProbe"]["exec"] = {"command": ["is-alive"]}
 
 
 @on(r"add a startupProbe")
@@ -239,6 +267,21 @@ def _(files, path):
 @on(r"mount the volume (\S+) at (\S+)")
 def _(files, volume, path):
     next(one for one in files.containers[0]["volumeMounts"] if one["name"] == volume)["mountPath"] = path
+
+
+@on(r"^set `storage.volumeClaimTemplate`")
+def _(files):
+    files.obj["spec"]["storage"] = {"volumeClaimTemplate": {"spec": claim()["spec"]}}
+
+
+@on(r"^make it an ordinary Job")
+def _(files):
+    del files.obj["metadata"]["annotations"]["helm.sh/hook"]
+
+
+@on(r"^set jobTemplate.spec.activeDeadlineSeconds")
+def _(files):
+    files.obj["spec"]["jobTemplate"]["spec"]["activeDeadlineSeconds"] = 3600
 
 
 @on(r"no node has (\S+) available")

@@ -9,7 +9,22 @@ from kchaos.properties.advice_texts import REMEDIES
 from tests.properties.advice_rows_availability import AVAILABILITY_ROWS
 from tests.properties.advice_rows_needs import NEEDS_ROWS
 from tests.properties.advice_rows_progress import PROGRESS_ROWS
-from tests.properties.advice_setups import CONTAINER, DRAINS, HOST, ROLLOUT, SERVICE, Row, Side, apart, app, budget
+from tests.properties.advice_setups import (
+    CONTAINER,
+    DRAINS,
+    HOST,
+    ROLLOUT,
+    SERVICE,
+    Row,
+    Side,
+    apart,
+    app,
+    budget,
+    claim,
+    member,
+    mounted,
+    together,
+)
 from tests.support import step
 
 ROWS = (*PROGRESS_ROWS, *AVAILABILITY_ROWS, *NEEDS_ROWS)
@@ -69,6 +84,17 @@ def test_an_arbiter_may_be_a_single_pod() -> None:
     steps = (step("drain", "node-of(StatefulSet/default/web)"),)
     assert Side((app("StatefulSet", 1, arbiter, serviceName="web"),), steps).found("KC202") == []
     assert Side((app("StatefulSet", 1, serviceName="web"),), steps).found("KC202")
+
+
+@pytest.mark.parametrize(("disks", "only_preferred"), [("", False), ("ab", True), ("abc", False)])
+def test_zones_are_only_preferred_if_a_member_has_no_disk(disks: str, only_preferred: bool) -> None:
+    """After a cold start, that member may be first in a zone that another is bound to."""
+    claims = [{**claim(), "metadata": {"name": name}} for name in disks]
+    members = [member(name, **together(HOST), **(mounted(name) if name in disks else {})) for name in "abc"]
+    steps = (step("node-power-loss", "node-of(Deployment/default/a)"),)
+    settings = {"workloads": {"default/a": {"quorum_with": ["default/b", "default/c"]}}}
+    (found,) = Side((*claims, *members), steps, settings=settings).found("KC214")
+    assert ("For zones write ScheduleAnyway" in found.advice) == only_preferred
 
 
 def test_a_log_shipper_loses_no_requests() -> None:
