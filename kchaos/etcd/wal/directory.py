@@ -64,7 +64,7 @@ def examine(
                 found = look()
                 if not found.live or not found.exit_code:
                     return found
-                time.sleep(RETRY_S)
+            time.sleep(RETRY_S)
         return look()
     except OSError as error:
         raise _unreadable(path, error) from error
@@ -172,7 +172,7 @@ def _read(snap: Path, wal: Path, scan_all: ScanAll) -> Disk:
         with _opened(wal / name) as source:
             live |= _is_locked(source)
     # In this order, a running member's database is never behind the snapshots, nor its log behind the database.
-    snap_files = tuple(_snap_file(snap / name) for name in _names(snap) if name.endswith(".snap"))
+    snap_files = tuple(_snap_files(snap, live))
     databases, leftovers = {}, {}
     for name in _names(snap):
         if name == "db" or name.endswith(".snap.db"):
@@ -187,6 +187,16 @@ def _read(snap: Path, wal: Path, scan_all: ScanAll) -> Disk:
     ignored = [name for name in _names(wal) if ".wal" in name and not SEGMENT_NAME.fullmatch(name)]
     ignored += [name for name in _names(snap) if name.endswith(".broken")]
     return Disk(tuple(segments), snap_files, databases, tuple(ignored), live, leftovers)
+
+
+def _snap_files(snap: Path, live: bool) -> Iterator[SnapFile]:
+    for name in _names(snap):
+        if name.endswith(".snap"):
+            try:
+                yield _snap_file(snap / name)
+            except FileNotFoundError:
+                if not live:  # a running etcd purges old ones, hundreds in a row
+                    raise
 
 
 def _snap_file(path: Path) -> SnapFile:

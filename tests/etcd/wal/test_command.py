@@ -196,6 +196,15 @@ def test_a_running_member_whose_log_stays_behind_is_damaged(tmp_path: Path, log:
     assert examine(tmp_path).skipped_writes == 3
 
 
+def test_only_a_running_member_may_lose_a_snapshot_while_it_is_read(tmp_path: Path, log: Path, monkeypatch) -> None:
+    (tmp_path / f"member/snap/{1:016x}-{2:016x}.snap").symlink_to("purged")  # listed, and gone when it is opened
+    monkeypatch.setattr("kchaos.etcd.wal.directory.RETRY_S", 0)
+    with pytest.raises(HarnessError, match="No such file"):
+        examine(tmp_path)
+    monkeypatch.setattr("kchaos.etcd.wal.directory._is_locked", lambda _: True)
+    assert examine(tmp_path).exit_code == 0
+
+
 @pytest.mark.parametrize("members, code", [(1, 0), (3, 3)])
 def test_the_database_of_another_cluster(tmp_path: Path, members: int, code: int) -> None:
     made.database(tmp_path, members=members)
