@@ -15,7 +15,7 @@ from typing import TypeVar
 
 from kchaos.etcd.client import maintenance, membership
 from kchaos.etcd.client.gateway import NotNow
-from kchaos.etcd.cluster.launch import ADDRESSES, minor, numbers, with_short_log
+from kchaos.etcd.cluster.launch import ADDRESSES, SNAPSHOT_EVERY, minor, numbers, with_short_log
 from kchaos.etcd.cluster.logs import raft_members
 from kchaos.etcd.faults import changes
 from kchaos.etcd.faults.processes import kill_member, note_exit, note_panics, restart_member, stop_members
@@ -187,6 +187,17 @@ class Operator:
         cluster = self.cluster
         short = [name for name in self.voters(but=member) if name in with_short_log(cluster.members)]
         return min(short or self.voters(but=member), key=lambda name: cluster.version(name) == cluster.version(member))
+
+    def await_snapshot(self, member: str, until: float) -> None:
+        """Wait until a member with a short log has taken a snapshot, and help with entries if clients are slow."""
+        endpoint = self.cluster.endpoint(member)
+        status = partial(self.insist, "return a status", partial(maintenance.status, endpoint))
+        wanted = status().applied + SNAPSHOT_EVERY + SNAPSHOT_EVERY // 4
+        while status().applied <= wanted and time.monotonic() < until:
+            self.wait(0)
+            with suppress(NotNow):
+                for _ in range(10):
+                    maintenance.barrier(endpoint)
 
     def lead_afresh(self, member: str) -> None:
         """Make a member lead that has forgotten its log up to its last snapshot, as it does when it is restarted."""

@@ -5,12 +5,13 @@ See https://etcd.io/docs/v3.6/op-guide/runtime-configuration/ and https://etcd.i
 
 from __future__ import annotations
 
+import time
 from functools import partial
 from typing import Any
 
 from kchaos.etcd.client import maintenance
 from kchaos.etcd.faults.operation import CLIENTS, RESTART, operation
-from kchaos.etcd.faults.operator import Operator, Stuck
+from kchaos.etcd.faults.operator import PATIENCE_S, Operator, Stuck
 from kchaos.nemesis.arguments import Argument
 
 JOINS = Argument("joins", "voter", choices=("voter", "learner"))
@@ -117,6 +118,7 @@ def _force_new_cluster(operator: Operator, args: dict[str, Any]) -> None:
     others, launch = [name for name in cluster.members if name != survivor], cluster.launch(survivor)
     if args["with_learner"] == "yes" and others:
         _make_learner(operator, others[-1])
+        operator.await_snapshot(survivor, time.monotonic() + PATIENCE_S)
     with operator.idle():
         _flush(operator, survivor)
         operator.halt(cluster.members, "kill")

@@ -9,13 +9,12 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
 from kchaos.etcd.client import maintenance
 from kchaos.etcd.client.gateway import NotNow
-from kchaos.etcd.cluster.launch import SNAPSHOT_EVERY
 from kchaos.etcd.cluster.logs import snapshots_received
 from kchaos.etcd.faults.operation import CLIENTS, RESTART, operation
 from kchaos.etcd.faults.operator import PATIENCE_S, Operator
@@ -118,7 +117,7 @@ def _fall_behind(operator: Operator, args: dict[str, Any]) -> None:
         operator.lead(leader)
         heal = cluster.links.cut([pair for one in operator.voters(member) for pair in ((one, member), (member, one))])
         try:
-            _outrun(operator, leader, until)
+            operator.await_snapshot(leader, until)
             operator.lead_afresh(leader)
             # Chores take turns with each other, so every second time the heaviest has the member to itself.
             with _meanwhile(operator, member, [_defragment, _back_up, _compact] if turn % 2 else [_defragment]):
@@ -134,18 +133,6 @@ def _fall_behind(operator: Operator, args: dict[str, Any]) -> None:
         operator.restart(member, args["restart"])
     else:
         operator.done.clear()
-
-
-def _outrun(operator: Operator, leader: str, until: float) -> None:
-    """Wait until the leader has taken a snapshot, and help with entries if clients are slow."""
-    endpoint = operator.cluster.endpoint(leader)
-    status = partial(operator.insist, "return a status", partial(maintenance.status, endpoint))
-    wanted = status().applied + SNAPSHOT_EVERY + SNAPSHOT_EVERY // 4
-    while status().applied <= wanted and time.monotonic() < until:
-        operator.wait(0)
-        with suppress(NotNow):
-            for _ in range(10):
-                maintenance.barrier(endpoint)
 
 
 def _stop_all(operator: Operator, _args: dict[str, Any]) -> None:

@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 
+from kchaos.etcd.cluster.launch import with_short_log
 from kchaos.etcd.faults.target import SYMBOLS, Target
 from kchaos.etcd.faults.upgrade import BY, can_downgrade
 from kchaos.nemesis.arguments import Argument
@@ -233,6 +234,9 @@ class _Dealer:
                 args[one.name] = EARLY[one.name]
             else:
                 args[one.name] = self.choice(kind.klass, one)
+        if kind.name == "force-new-cluster" and all(step.do != kind.name for step in self.steps):
+            # Most runs have time for one, and etcd has overlooked a learner that only the survivor's snapshot names.
+            args["target"] = with_short_log(self.members)[0]
         return Step(do=kind.name, args=args, when=At(at_s), for_s=None if kind.name in BLOCKING else lasts_s)
 
 

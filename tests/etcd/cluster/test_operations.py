@@ -30,10 +30,10 @@ def step(name, target, **args):
     return Step(do=name, args={"target": target, **args}, when=At(1.0))
 
 
-def carry_out(cluster, *steps, **facts):
+def carry_out(cluster, *steps, rate=150, **facts):
     with cluster:
         scenario = Scenario(system="etcd", steps=steps, budget=Budget(chaos_s=1.0, settle_s=30.0))
-        run = driver.drive(cluster, scenario, driver.Load(clients=6, rate=150), facts=facts)
+        run = driver.drive(cluster, scenario, driver.Load(clients=6, rate=rate), facts=facts)
     assert_declared(run)
     result = result_of(run, command="", saved="", kinds=[one.do for one in steps])
     assert "starts-again" in html(result, run)
@@ -86,6 +86,16 @@ def test_a_promotion_that_only_raft_forgets_is_found_and_repaired():
     result, done = carry_out(ProcessCluster(3), *steps)
     assert [one.fingerprint for one in result.findings] == [fingerprint("KC417", "demoted-in-raft")], result.reasons
     assert done["force-new-cluster"]["promoted"] == 2
+
+
+@REAL
+@pytest.mark.soak
+@pytest.mark.needs("etcd-3.6.4")
+@pytest.mark.parametrize(("etcd", "causes"), [("etcd-3.6.4", ["extra-member"]), ("etcd", [])])
+def test_a_learner_that_outlives_a_forced_cluster_is_found_with_slow_clients(etcd, causes):
+    cluster = ProcessCluster(3, etcd, setup=Setup(short_logs=True))
+    result, _ = carry_out(cluster, step("force-new-cluster", "m1", with_learner="yes"), rate=5)
+    assert [one.fingerprint for one in result.findings] == [fingerprint("KC417", one) for one in causes], result.reasons
 
 
 def test_the_last_raft_configuration_is_read_from_the_log():

@@ -5,6 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kchaos.etcd.cluster.launch import with_short_log
 from kchaos.etcd.faults.catalog import catalog
 from kchaos.etcd_campaigns.real.schedule import OPERATION_S, applicable, random_schedule, required
 from kchaos.scenario import At
@@ -85,3 +86,11 @@ def test_every_default_run_removes_a_promoted_member_in_one_of_two_orders() -> N
         ("remove-promoted", "nothing"),
         ("remove-promoted", "another-rejoins"),
     }
+
+
+def test_the_first_forced_cluster_has_a_learner_and_a_survivor_that_takes_snapshots() -> None:
+    kinds = applicable(tuple(catalog()), 3)
+    schedules = (random_schedule(seed, kinds, MEMBERS[3], 600.0) for seed in range(20))
+    forced = [[step.args for step in steps if step.do == "force-new-cluster"] for steps in schedules]
+    assert all(one[0]["with_learner"] == "yes" and one[0]["target"] in with_short_log(MEMBERS[3]) for one in forced)
+    assert {one[1]["target"] for one in forced} >= set(MEMBERS[3])
