@@ -59,6 +59,7 @@ class Site:
         self.limits = limits
         self.config = Config(handler, ws="none", interface="asgi3", log_config=None, proxy_headers=False)
         self.state = ServerState()
+        self.closed = False
         self.held_bytes = 0
         self._uncollected_bytes = 0
         self._ready: deque[Connection] = deque()
@@ -145,8 +146,9 @@ class Connection(HttpToolsProtocol):
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in uvicorn
         """Note who has connected."""
         super().connection_made(transport)
-        if len(self.connections) > self.site.limits.connections + TOLD_TO_WAIT:
+        if self.site.closed or len(self.connections) > self.site.limits.connections + TOLD_TO_WAIT:
             transport.abort()
+            return
         transport.set_write_buffer_limits(_CONGESTED_BYTES)
         if self.site.recognise is not None and (chain := shown(transport.get_extra_info("ssl_object"))):
             self._peer = self.site.recognise(chain)

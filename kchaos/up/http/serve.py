@@ -35,6 +35,7 @@ class Server:
         """Stop listening, drop all connections, and wait until their handlers have ended."""
         self._timer.cancel()
         self._listener.close()
+        self.site.closed = True  # a client that is still in its handshake is not among the connections yet
         self.drop_connections()
         tasks = list(self.site.state.tasks)
         for task in tasks:

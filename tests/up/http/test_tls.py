@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import ssl
 import time
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 import yaml
@@ -14,8 +15,9 @@ from kchaos.models.security.authentication import Bearer, Unauthorized, of_certi
 from kchaos.pki.served import make_pki
 from kchaos.pki.verify import UNKNOWN
 from kchaos.up.http import tls as server_tls
+from kchaos.up.http.serve import new_loop
 from tests.pki.clients import tls
-from tests.up.http.served import MAPS, served
+from tests.up.http.served import MAPS, PATIENCE_S, read_all, served
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
@@ -76,6 +78,20 @@ def test_a_certificate_without_its_key_fails_in_the_handshake() -> None:
     up.write(up.read().replace(ssl.PEM_cert_to_DER_cert(own.pem[0]), wanted))
     with pytest.raises(ssl.SSLError, match="BAD_SIGNATURE"):
         server.do_handshake()
+
+
+@pytest.mark.parametrize("loop", [new_loop, asyncio.new_event_loop])
+def test_a_client_whose_handshake_ends_after_the_server_has_closed_is_not_served(loop, monkeypatch, caplog) -> None:
+    monkeypatch.setattr("tests.up.http.served.new_loop", loop)
+    pki = make_pki()
+    context = tls(pki.ca_cert, pki.admin)
+    with served(pki) as server, server.raw(b"") as slow:
+        server.ask("GET", MAPS, tls=context)  # so the earlier connection has been accepted too
+        asyncio.run_coroutine_threadsafe(server.server.close(), server.loop).result(PATIENCE_S)
+        with suppress(ConnectionError, ssl.SSLError), context.wrap_socket(slow, server_hostname="localhost") as late:
+            late.sendall(f"GET {MAPS} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n".encode())
+            assert read_all(late) == b""
+    assert len(server.backend.requests) == 1 and not caplog.records
 
 
 def test_a_python_that_hides_its_openssl_refuses_in_the_handshake(monkeypatch: pytest.MonkeyPatch) -> None:
