@@ -66,8 +66,8 @@ def comparable(answer: Any, me: int = 0) -> Any:
             return header, "a hash", bool(number)
         case api.StatusResponse(header):
             rest = replace(answer, db_size=0, db_size_in_use=0, leader=0, raft_index=0, raft_applied_index=0, errors=())
-            # For their first moments, 3.6 says 3.5.0 and 3.7 nothing. 3.7 also varies the spaces on purpose.
-            rest = replace(rest, storage_version=rest.storage_version[:2] or "3." * rest.version.startswith("3.7"))
+            rest = replace(rest, storage_version="")  # for its first seconds a member says 3.5.0, or nothing
+            # 3.7 varies the spaces on purpose.
             troubles = sorted(one.replace(str(header.member_id), "its own").split() for one in answer.errors)
             ordered = 0 < answer.db_size_in_use <= answer.db_size and 0 < answer.raft_applied_index <= answer.raft_index
             return rest, answer.leader == header.member_id, troubles, "sizes and indexes in order", ordered

@@ -19,7 +19,7 @@ from tests.etcd_differential import auth, harness, keys, leases, members, quorum
 from tests.etcd_differential.model import ModelSide
 from tests.etcd_differential.real import RealSide
 from tests.etcd_differential.side import differing
-from tests.etcd_differential.steps import comparable
+from tests.etcd_differential.steps import comparable, polls
 
 real = pytest.mark.needs(*PROGRAMS)
 KINDS = leases.KIND, auth.KIND, members.KIND, quota.KIND, quota.FULL
@@ -30,6 +30,17 @@ each_kind = pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.name)
 @each_kind
 def test_twenty_sequences(agree, kind):
     agree(kind, 20)
+
+
+@real
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_the_storage_version_becomes_that_of_the_model(name):
+    program, version = binaries.etcd(name)
+    with closing(Workspace(program, version)) as space, closing(RealSide(space)) as side:
+        with closing(ModelSide(version)) as model:
+            wanted = model.call(api.StatusRequest()).storage_version
+        assert any(side.call(api.StatusRequest()).storage_version == wanted for _ in polls(side))
+        assert bool(wanted) == (name == "etcd-3.6")
 
 
 @real
@@ -85,6 +96,8 @@ def test_twenty_replacements(agree):
 @real
 @pytest.mark.soak
 def test_a_skipped_check_is_found_and_shrunk(monkeypatch):
+    # Each smaller sequence costs a restart of etcd, and on a busy machine Hypothesis would give up after five minutes.
+    monkeypatch.setattr("hypothesis.internal.conjecture.engine.MAX_SHRINKING_SECONDS", 3600)
     monkeypatch.setattr(Rights, "nested_txn", lambda rights, request: None)
     _, steps = harness.run(auth.KIND, PROGRAMS[-1:], 20).mismatch.sequence
     # Shrinking may keep one step that takes a right away, instead of leaving that right out of the first grants.
