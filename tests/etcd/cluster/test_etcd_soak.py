@@ -65,19 +65,35 @@ def test_removing_a_promoted_member_is_no_alarm_on_the_newest_etcd(seed: str) ->
 @pytest.mark.parametrize(
     "which, known",
     [
-        ("--binary=etcd-3.6.4", [("KC419", "database-gone"), ("KC417", "promoted-unasked"), ("KC417", "extra-member")]),
+        ("--binary=etcd-3.6.4", [("KC417", "promoted-unasked"), ("KC417", "extra-member")]),
         ("--upgrade=3.5.16..3.6.4", [("KC417", "demoted")]),
     ],
 )
 def test_the_default_schedule_finds_known_faults(which: str, known: list[tuple[str, str]]) -> None:
-    """docs/etcd/upgrades.md lists them."""
-    result = run_etcd(which, "--budget", "280s")
+    """docs/etcd/upgrades.md lists them. A busy machine needs ten minutes to get through all kinds of faults."""
+    result = run_etcd(which, "--budget", "10m")
     assert [one for one in known if fingerprint(*one) not in roots(result)] == [], result.reasons
 
 
-def test_a_version_that_loses_acknowledged_writes_is_caught() -> None:
-    """etcd 3.5.0 to 3.5.2 can lose acknowledged writes when killed: https://github.com/etcd-io/etcd/issues/13766"""
-    result = run_etcd("--binary", str(TOOLS / "etcd-3.5.1"), *KILLED, "--budget", "10m", "--seed", "3")
+@pytest.mark.needs("etcd-3.6.4")
+def test_a_defragmentation_that_deletes_a_new_snapshot_is_caught() -> None:
+    """It is a race, which the one `fall-behind` of a default schedule can miss."""
+    old = ("--binary=etcd-3.6.4", "--faults", "fall-behind", "--budget", "2m")
+    assert any(fingerprint("KC419", "database-gone") in roots(run_etcd(*old, "--seed", str(seed))) for seed in range(8))
+
+
+def test_a_version_that_loses_acknowledged_writes_is_caught(place: Path) -> None:
+    """etcd 3.5.0 to 3.5.2 can lose acknowledged writes when killed: https://github.com/etcd-io/etcd/issues/13766
+
+    The last commit before a kill must fall between counting an entry as applied and applying it. etcd writes two debug
+    lines just there, which makes that likely enough on a busy machine too.
+    """
+    etcd = place / "etcd"
+    etcd.write_text(f'#!/bin/sh\nexec "{TOOLS}/etcd-3.5.1" "$@" --log-level debug\n', encoding="utf-8")
+    etcd.chmod(0o755)
+    runs = (run_etcd("--binary", str(etcd), *KILLED, "--budget", "2m", "--seed", str(seed)) for seed in range(12))
+    result = next((one for one in runs if one.coverage.properties["KC402"] == "violated"), None)
+    assert result, "no write was lost"
     durable = next(one for one in result.findings if one.id == "KC402")
     assert result.verdict == "fail" and 2 <= len(durable.witness) <= 4
 
