@@ -26,10 +26,10 @@ from tests.operators.test_command import _opened, _setup
 linux = pytest.mark.needs("netns")
 
 
-def _ended(folder, script):
+def _ended(folder, script, *, look_after="."):
     running = Command(["sh", "-c", script], str(folder)).start(Start(folder / "config", {}, folder / "log"))
     try:
-        while running.exit_code() is None:
+        while not (folder / look_after).exists() or running.exit_code() is None:
             time.sleep(0.01)
         running.exit_code()
     finally:
@@ -39,7 +39,9 @@ def _ended(folder, script):
 
 def test_a_flood_does_not_fill_the_disk_and_keeps_its_last_lines(tmp_path, monkeypatch):
     monkeypatch.setattr(process, "FLOOD_BYTES", 1000)
-    assert _ended(tmp_path, "seq 5000; sleep 0.1; echo end")[-2:] == ["5000", "end"]
+    # Its log is emptied while it runs and is silent: a line that is written in that moment would be lost.
+    script = "seq 5000; touch silent; while [ -s log ]; do sleep 0.01; done; echo end"
+    assert _ended(tmp_path, script, look_after="silent")[-2:] == ["5000", "end"]
     assert (tmp_path / "log").stat().st_size <= 1000
 
 

@@ -27,7 +27,10 @@ MARK = "KCHAOS_PROCESS"
 OUTPUT_BYTES, OUTPUT_LINES, LINE_CHARACTERS = 256 * 1024, 200, 2000
 RESCAN_S = 0.5
 FLOOD_BYTES, FLOOD_S = 16 * 1024 * 1024, 5.0
-"""A log is emptied at this size. A command that fills it so quickly does nothing that is worth waiting for."""
+"""A log is emptied at this size: its last lines are kept, but not those that are written in that moment.
+
+A command that fills it so quickly does nothing that is worth waiting for.
+"""
 _COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 _LISTENING = "0A"
 _SET_CHILD_SUBREAPER = 36
