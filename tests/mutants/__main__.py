@@ -31,7 +31,8 @@ the mutant. *Example* is the one that found it. *Steps* are counted after shrink
 RACING = """## Races
 
 These show only when a fault fires at the right event (`tests/engine/campaign/races/`). `--sweep triggers` finds them
-and shrinks them to at most eight steps; the plain sweep misses them.
+and shrinks them to at most eight steps; the plain sweep misses them. The one that KC202 catches is only a remark,
+since its outage takes several faults at once.
 """
 MECHANICAL = """## Mechanical
 
