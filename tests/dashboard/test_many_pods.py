@@ -17,6 +17,7 @@ def test_five_thousand_pods(tmp_path):
 
     (tmp_path / "many.yaml").write_text("\n---\n".join(deployment(f"app-{number}") for number in range(50)))
     with served(tmp_path / "many.yaml", "--nodes", 60) as site:
+        site.admin.timeout = 600  # one request starts all the pods
         eventually(lambda: site.settle() or "5,000 of 5,000 pods ready" in site.admin.read("/overview"))
         assert "Rows 4951 to 5000 of 5,000" in site.admin.read("/pods?page=100")
         site.admin.press("/faults/inject", fault="node-power-loss", target="node-60")

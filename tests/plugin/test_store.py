@@ -152,7 +152,8 @@ def test_lost_updates_are_found_shrunk_rerun_and_replayed(project: Project, test
     project.test(LOST_UPDATES, "conftest.py")
     project.test(test)
     failed = "*failed [123] of 3 reruns*"
-    project.run_apart().stdout.fnmatch_lines(["*KC41*", failed, "*histories and logs*"])
+    first = ".*(KC41|KC011 .* brought it back after its deletion)"  # by what the first blind write replaces
+    project.run_apart().stdout.re_match_lines([first, ".*failed [123] of 3 reruns", ".*histories and logs"])
     (saved,) = project.path.glob("kchaos-corpus/*/etcd/*.json")
     assert len(load(saved).steps) <= 2
     project.run_apart("--kchaos-replay", str(saved)).stdout.fnmatch_lines([failed])

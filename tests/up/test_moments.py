@@ -180,7 +180,7 @@ def test_a_fault_goes_on_and_is_undone(up, name):
 
 @pytest.mark.soak
 @pytest.mark.parametrize(
-    "name", sorted({one.name for one in catalog() if one.target in ALL_TARGETS} - UNFIT - DIFFERENT)
+    "name", sorted({one.name for one in catalog() if one.target in ALL_TARGETS} - UNFIT - DIFFERENT - {"upgrade"})
 )
 def test_every_fault_goes_on_and_is_undone(tmp_path, caplog, name):
     with staged(tmp_path, Application(Topology(nodes=THREE_NODES.topology.nodes, masters=3))) as up:

@@ -248,7 +248,7 @@ def test_by_keyboard_in_a_browser(site, page):
 
 NEED_MORE = (
     *("probe-flap", "scale", "run-job", "two-leaders", "apiserver-each", "masters-apart", "corrupt-claim"),
-    *("webhook-timeout", "webhook-refused", "load-spike", "load-day", "reapply"),
+    *("webhook-timeout", "webhook-refused", "load-spike", "load-day", "reapply", "upgrade", "dependency-away"),
 )
 """Than this cluster has, or than a target."""
 TYPED = {"workload": "Deployment/shop/web", "actor": "kubelet", "resource": "pods"}

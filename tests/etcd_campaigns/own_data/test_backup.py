@@ -59,7 +59,7 @@ def test_the_checksum_is_read_as_etcd_reads_it(saved, place):
 @pytest.mark.parametrize(
     ("etcd", "etcdutl"),
     [
-        pytest.param(etcd, etcdutl, marks=pytest.mark.needs(etcd))
+        pytest.param(etcd, etcdutl, marks=pytest.mark.needs(etcd, etcdutl))
         for etcd, etcdutl in (("etcd-3.5.21", "etcdutl-3.5.21"), ("etcd", "etcdutl"), ("etcd-3.7.5", "etcdutl-3.7.5"))
     ],
 )
@@ -67,7 +67,7 @@ def test_the_verdict_is_that_of_a_restore_by_hand(etcd, etcdutl, place, capfd):
     with made.member(tool(etcd)) as cluster:
         made.fill(cluster.endpoint("m1"))
         whole = (made.save(cluster, place / "saved") / "backup.db").read_bytes()
-    by_hand = (tool(etcd), tool(etcd).with_name(etcdutl), place / "file.db", place / "hand")
+    by_hand = (tool(etcd), tool(etcdutl), place / "file.db", place / "hand")
     for name, (damage, starts, unchecked) in made.DAMAGE.items():
         (place / "file.db").write_bytes(damage(whole))
         result = checked(capfd, place / "file.db")

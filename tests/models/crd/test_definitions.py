@@ -3,12 +3,13 @@
 from contextlib import suppress
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from kchaos.models.crd.definition import DefinitionStrategy
 from kchaos.models.crd.kinds import kind_of
 from kchaos.models.crd.strategy import CustomStrategy
+from kchaos.models.crd.structure import all_schemas
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.openapi.typed import DecodeError, decode_typed
 from tests.models.crd.definitions import (
@@ -143,7 +144,14 @@ SCHEMAS = st.recursive(
 )
 
 
+def has_an_unchecked_default(schema):
+    """Kubernetes checks none below additionalProperties (defaulting/validation.go), so reading may prune its fields."""
+    values = filter(None, (one.get("additionalProperties") for one in all_schemas(schema)))
+    return any("default" in one for value in values for one in all_schemas(value))
+
+
 @given(SCHEMAS, VALUES, VALUES)
+@example({"type": "object", "additionalProperties": {"type": "object", "default": {"a": None}}}, {"a": None}, None)
 def test_what_is_stored_reads_back_unchanged(schema, value, before):
     crd, errors = prepared(definition(version(schema)))
     if errors:
@@ -154,4 +162,4 @@ def test_what_is_stored_reads_back_unchanged(schema, value, before):
         new, old = (strategy.default(strategy.decode(widget(spec=one))[0]) for one in (value, before))
         strategy.validate_update(new, old, "")
         stored = strategy.to_stored(new)
-        assert strategy.from_stored(stored) == stored
+        assert strategy.from_stored(stored) == stored or has_an_unchecked_default(schema)

@@ -15,6 +15,8 @@ from tests.conftest import tool
 from tests.up.running import running
 
 SECONDS = int(os.environ.get("KCHAOS_SCHEMATHESIS_S", "300"))
+ROUNDS = 6
+"""At most. A busy machine needs several to get as many requests taken as an idle one."""
 ANSWER_WITHIN_S = 30
 GROWTH_MB = 60
 ALSO_IN_KUBERNETES = (
@@ -67,17 +69,22 @@ def test_generated_requests_break_nothing(tmp_path: Path) -> None:
             *("--exclude-path-regex", "/watch/", "--warnings", "off", "--no-color"),
         ]
         server, sizes_mb = psutil.Process(up.process.pid), []
-        with subprocess.Popen(command, cwd=tmp_path, env=env, stdout=written, stderr=written) as fuzzer:
-            try:
-                while fuzzer.poll() is None:
-                    assert len(sizes_mb) < SECONDS + 300, "Schemathesis does not end"
-                    sizes_mb.append(server.memory_info().rss / 1e6)
-                    time.sleep(1)
-            finally:
-                fuzzer.kill()
-    lines = [json.loads(line) for line in answers.read_text(encoding="utf-8").splitlines()]
-    failed = [one for one in lines if one["code"] == 500]
-    assert [one for one in failed if not any(part in one["answer"] for part in ALSO_IN_KUBERNETES)] == []
-    assert fuzzer.returncode == 0, output.read_text(encoding="utf-8")[-5000:]
-    assert sum(one["code"] < 300 for one in lines) > SECONDS / 10, "hardly any request was taken"
+        for _ in range(ROUNDS):
+            with subprocess.Popen(command, cwd=tmp_path, env=env, stdout=written, stderr=written) as fuzzer:
+                try:
+                    ends = len(sizes_mb) + SECONDS + 300
+                    while fuzzer.poll() is None:
+                        assert len(sizes_mb) < ends, "Schemathesis does not end"
+                        sizes_mb.append(server.memory_info().rss / 1e6)
+                        time.sleep(1)
+                finally:
+                    fuzzer.kill()
+            lines = [json.loads(line) for line in answers.read_text(encoding="utf-8").splitlines()]
+            failed = [one for one in lines if one["code"] == 500]
+            assert [one for one in failed if not any(part in one["answer"] for part in ALSO_IN_KUBERNETES)] == []
+            assert fuzzer.returncode == 0, output.read_text(encoding="utf-8")[-5000:]
+            if sum(one["code"] < 300 for one in lines) > SECONDS / 10:
+                break
+        else:
+            pytest.fail("hardly any request was taken")
     assert sizes_mb[-1] - sizes_mb[len(sizes_mb) // 3] < GROWTH_MB

@@ -32,7 +32,8 @@ def comparable(entry):
 @pytest.fixture(scope="module")
 def stages(tmp_path_factory):
     folder = tmp_path_factory.mktemp("webhooks")
-    with workspace("etcd") as space, serving(folder) as server, staged(folder, server, "--api-only") as (_, ours):
+    like_the_real = "--api-only", "--kubernetes", "1.34"
+    with workspace("etcd") as space, serving(folder) as server, staged(folder, server, *like_the_real) as (_, ours):
         etcd = Member(space, space.address("m1"))
         etcd.start()
         put(etcd, "ready")
