@@ -36,7 +36,7 @@ help:
 	@echo "make mutants-etcd the same for the simulated etcd, into docs/trust/etcd-mutants.md"
 	@echo "make screenshots retake docs/pictures (needs Chromium)"
 	@echo "make tools       install Chromium, kubectl, helm, etcd, Toxiproxy and Docker (Debian), and build the sample operators"
-	@echo "                 with ALSO='kube-apiserver kubernetes-1.37 coredns helm-3 helm-4 schemathesis operators' those too, for make soak"
+	@echo "                 with ALSO='kube-apiserver kubernetes-1.37 coredns helm-3 helm-4 oc schemathesis operators' those too, for make soak"
 	@echo "                 with ALSO='opensearch victoria-logs' two log stores, for make soak"
 	@echo "                 with ETCD='3.5.16 3.6.4' build those versions of etcd and etcdutl too"
 

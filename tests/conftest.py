@@ -53,7 +53,7 @@ SHOWN = "shown"
 """What a test records by this name is printed at the end, also if it passes."""
 ON_REQUEST = (
     *("helm-3", "helm-4", "kube-apiserver", "kube-controller-manager", "kubeadm"),
-    *("opensearch", "schemathesis", "victoria-logs"),
+    *("oc", "opensearch", "schemathesis", "victoria-logs"),
 )
 """These take too long to install for a plain `make tools`, so only soak tests may need them."""
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.6|etcd-X.Y.Z|etcdutl-X.Y.Z|toxiproxy|kube-apiserver|kubernetes-1.X|coredns|helm-3|helm-4`.
+# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.6|etcd-X.Y.Z|etcdutl-X.Y.Z|toxiproxy|kube-apiserver|kubernetes-1.X|coredns|helm-3|helm-4|oc`.
 # Says what it lacks, and exits 1, where it can't. Versions of etcd lie side by side; plain etcd is etcd-3.6.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -89,6 +89,11 @@ case "$1" in
     command -v micromamba >/dev/null || lacks "$1 (needs micromamba)"
     micromamba create -yq --no-deps -p "$work/env" -c conda-forge "kubernetes-helm=${1#helm-}" || lacks "$1 (micromamba failed)"
     put "$work/env/bin/helm" "$1"
+    ;;
+  oc)
+    command -v micromamba >/dev/null || lacks "oc (needs micromamba)"
+    micromamba create -yq --no-deps -p "$work/env" -c conda-forge openshift-cli=4.20 || lacks "oc (micromamba failed)"
+    put "$work/env/bin/oc" oc
     ;;
   *)
     echo "servers.sh: no server is called $1" >&2

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -193,7 +192,7 @@ def chart(name: str, objects: list[Obj]) -> str:
     return f"{name}/web"
 
 
-@pytest.mark.skipif(not (shutil.which("helm") and shutil.which("kubectl")), reason="needs helm and kubectl")
+@pytest.mark.needs("helm", "kubectl")
 @pytest.mark.parametrize("case", ["selector", "weight", "hook of a killed upgrade", "renamed claim"])
 def test_a_chart_gets_a_kustomization(case: str) -> None:
     rule, old, new, _ = CURED[case]
@@ -206,7 +205,7 @@ def test_a_chart_gets_a_kustomization(case: str) -> None:
     )
 
 
-@pytest.mark.skipif(not shutil.which("helm"), reason="needs helm")
+@pytest.mark.needs("helm")
 def test_what_a_chart_does_to_itself_is_left() -> None:
     drawn = settings("{{ randAlphaNum 12 }}", "Secret")
     change = run(chart("new", [labelled(app="web", v="v{{ .Chart.Version }}"), drawn]), "--fix")["change"]

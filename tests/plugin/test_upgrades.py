@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -166,7 +165,7 @@ def test_a_first_install_on_the_current_files(sim: SimulatedCluster) -> None:
     assert run_cli(command) == 0
 
 
-@pytest.mark.skipif(not shutil.which("helm"), reason="needs helm")
+@pytest.mark.needs("helm")
 def test_both_sides_of_a_chart_to_itself_are_current(sim: SimulatedCluster) -> None:
     write("chart/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n")
     write("chart/templates/web.yaml", app(label="v{{ .Chart.Version }} "))

@@ -1,7 +1,6 @@
 """Placeholders and OpenShift Templates."""
 
 import json
-import shutil
 import subprocess
 from typing import Any
 
@@ -88,7 +87,7 @@ def test_oc_drops_unknown_fields() -> None:
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(not shutil.which("oc"), reason="needs oc")
+@pytest.mark.needs("oc")
 def test_oc_gives_the_same_objects() -> None:
     printed = subprocess.check_output(["oc", "process", "--local", "-f", "-"], input=TEMPLATE.encode())
     assert list(process(yaml.safe_load(TEMPLATE))) == json.loads(printed)["items"]
