@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import cProfile
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -21,6 +22,7 @@ from kchaos.models.manifests.load import Loaded, Text, load
 from kchaos.models.needs.plan import stored
 from kchaos.scenario import Scenario, Step
 
+T = TypeVar("T")
 ROOT = Path(__file__).parent.parent
 SITUATIONS = ROOT / "fixtures" / "situations"
 GUESTBOOK = ROOT / "fixtures" / "applications" / "guestbook"
@@ -67,3 +69,9 @@ def ask(paths: Sequence[Path], **options: Any) -> RunOutput:
             **options,
         )
     )
+
+
+def count_calls(work: Callable[[], T]) -> tuple[T, int]:
+    """Return the result of some work and how many functions it called. Unlike its time, that is the same under load."""
+    profile = cProfile.Profile()
+    return profile.runcall(work), sum(one.callcount for one in profile.getstats())

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from kchaos.errors import InvalidScenario
+from kchaos.models.cluster.simulated import Cluster
 from tests.support import ask, loaded
 
 TEMPLATE = """{{metadata: {{labels: {{a: b}}}}, spec: {{{more}containers: [{{name: c, image: i{requests}}}]}}}}"""
@@ -24,13 +25,12 @@ def workload(kind: str, fields: str = "", more: str = "", requests: str = "", na
 
 
 def refused(text: str, folder: Path, **options: int) -> str:
-    """Return the error message, and assert that it comes quickly."""
+    """Return the error message, and assert that it comes before a cluster is started."""
     file = folder / "input.yaml"
     file.write_text(text, encoding="utf-8")
-    begun = time.monotonic()
-    with pytest.raises(InvalidScenario) as error:
+    started = AssertionError("a cluster was started")
+    with patch.object(Cluster, "__init__", side_effect=started), pytest.raises(InvalidScenario) as error:
         ask([file], **options)
-    assert time.monotonic() - begun < 5.0
     return str(error.value)
 
 

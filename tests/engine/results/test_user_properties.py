@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import sys
-import time
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
@@ -31,7 +30,7 @@ from kchaos.properties.user.expression import ExpressionPredicate, compiled
 from kchaos.properties.user.state import MARKS, SOURCES, State
 from kchaos.reports.matrix import table
 from kchaos.scenario import Scenario, Step, load
-from tests.support import GUESTBOOK, ROOT, step
+from tests.support import GUESTBOOK, ROOT, count_calls, step
 
 WEB = "default/frontend"
 HOLDS = f'workloads["{WEB}"].desired == 3'
@@ -419,7 +418,7 @@ def test_incremental_state_equals_rebuilt_state(steps: tuple[Step, ...]) -> None
 
 @pytest.mark.slow
 def test_cost_of_three_properties() -> None:
-    """Three properties cost far less than the run itself, measured as a ratio of CPU times."""
+    """Three properties cost far less than the run itself, counted in calls. `make bench ONLY=own` has the time."""
     system, booted = guestbook()
     declared = [
         Declared(id=f"A-{index}", title="a", form="always", says=source, for_s=900.0)
@@ -432,10 +431,8 @@ def test_cost_of_three_properties() -> None:
     )
     assert [one.id for one in with_own.properties] == [one.id for one in own] and with_own.digest == system.digest
     scenario = Scenario(steps=STEPS[0])
-    took = []
-    for which in (system, with_own, system, with_own):
-        began = time.process_time()
-        for _ in range(5):
-            run(which, booted, scenario)
-        took.append(time.process_time() - began)
-    assert min(took[1::2]) < 1.6 * min(took[::2])
+    for which in (system, with_own) * 3:  # the first three runs of each make a snapshot of its start
+        run(which, booted, scenario)
+    _, calls = count_calls(lambda: run(system, booted, scenario))
+    _, calls_with_own = count_calls(lambda: run(with_own, booted, scenario))
+    assert calls < calls_with_own < 1.3 * calls

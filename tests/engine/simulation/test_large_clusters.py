@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import cProfile
-from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -14,9 +12,8 @@ from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.models.cluster.machines import MAX_WITH_PROXIES
 from kchaos.models.node.topology import spread_over_zones
 from kchaos.scenario import Scenario
-from tests.support import Settings, step
+from tests.support import Settings, count_calls, step
 
-T = TypeVar("T")
 NODES = MAX_WITH_PROXIES + 1
 
 
@@ -43,17 +40,12 @@ def _system(nodes: int) -> System:
     return build(msgspec.to_builtins(spread_over_zones(nodes, 3)), inputs_of(objects, [], Settings(), "1.34"))
 
 
-def _counted(work: Callable[[], T]) -> tuple[T, int]:
-    profile = cProfile.Profile()
-    return profile.runcall(work), sum(one.callcount for one in profile.getstats())
-
-
 def _calls_per_node(nodes: int) -> tuple[float, float]:
     system = _system(nodes)
-    booted, to_boot = _counted(lambda: boot(system))
+    booted, to_boot = count_calls(lambda: boot(system))
     assert sum(booted.ready_before.values()) == 2 * nodes
     booted = booted._replace(services=())  # a change of a Service costs by the number of its pods
-    outcome, to_run = _counted(
+    outcome, to_run = count_calls(
         lambda: run(system, booted, Scenario(steps=(step("rollout", "Deployment/default/web"),)))
     )
     assert outcome.steps[0]["status"] == "bit"

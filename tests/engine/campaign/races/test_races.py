@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import time
 from collections.abc import Iterable
 
 import pytest
@@ -19,7 +18,6 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.scenario import Scenario, Step
 from tests.engine.campaign.races.planted import RACES, Race
 
-PATIENCE_S = 60.0
 TRIES = 25
 races = pytest.mark.parametrize("race", RACES, ids=[race.name for race in RACES])
 
@@ -79,10 +77,8 @@ def test_a_triggered_fault_shows_it(race: Race, monkeypatch: pytest.MonkeyPatch)
 @pytest.mark.soak
 @races
 def test_the_trigger_sweep_finds_it(race: Race, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It tries all faults, and needs less than a minute of CPU time."""
-    began = time.process_time()
+    """It is not told which faults to try. `find` fails if none shows the race."""
     find(race, monkeypatch, None)
-    assert time.process_time() - began < PATIENCE_S
 
 
 @pytest.mark.soak
