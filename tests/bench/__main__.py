@@ -7,8 +7,8 @@ import gc
 import json
 import platform
 import sys
+from functools import partial
 from pathlib import Path
-from statistics import mean
 
 from kchaos.harness.pools.workers import seldom_collect
 from kchaos.hints import did_you_mean
@@ -16,7 +16,7 @@ from tests.bench.beside_real import beside_real
 from tests.bench.command import APPLICATIONS
 from tests.bench.compare import FROM_OUTSIDE, compare
 from tests.bench.etcd import etcd_checkers, etcd_load, etcd_reporting, etcd_starts, on_etcd
-from tests.bench.figure import Figure, slowness
+from tests.bench.figure import Figure, Scaled, scaled
 from tests.bench.large import largest, many_nodes, real_cluster, ten_real_clusters
 from tests.bench.members import members
 from tests.bench.repository import many_applications
@@ -98,7 +98,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", help=f"any of {', '.join([*FROM_OUTSIDE, *MEASURES])}")
     parser.add_argument("--base", metavar="REV", help="run this commit and the working tree in turn, and print ratios")
-    parser.add_argument("--rounds", type=int, default=3, help="pairs of runs with --base (default: 3)")
+    parser.add_argument(
+        "--rounds", type=int, default=3, help="runs of a benchmark that falls short; with --base, pairs (default: 3)"
+    )
     parser.add_argument(
         "--applications",
         type=Path,
@@ -124,21 +126,20 @@ def main() -> int:
     applications = [one for one in applications if one not in missing]
     if options.base:
         return compare(ROOT, options.base, names, options.rounds, applications)
-    return against_targets(names, applications)
+    return against_targets(names, options.rounds, applications)
 
 
-def against_targets(names: list[str], applications: list[Path]) -> int:
-    figures: list[Figure] = []
+def against_targets(names: list[str], rounds: int, applications: list[Path]) -> int:
+    def measure(name: str) -> list[Figure]:
+        gc.collect()
+        return FROM_OUTSIDE[name](ROOT, applications).figures if name in FROM_OUTSIDE else MEASURES[name]()
+
+    figures: list[Scaled] = []
     seldom_collect()  # as the command line does
     sys.stdout.write("Times and rates are scaled by a reference that is measured before and after each.\n")
-    slower, taken = [slowness()], []
     for name in names:
-        gc.collect()
-        found = FROM_OUTSIDE[name](ROOT, applications).figures if name in FROM_OUTSIDE else MEASURES[name]()
-        slower.append(slowness())
-        for measured in found:
-            figures.append(figure := measured.relative(mean(slower[-2:])))
-            taken.append(measured.value)
+        for figure, measured in scaled(partial(measure, name), rounds):
+            figures.append(Scaled(figure, measured))
             sign = "≥" if figure.at_least else "≤"
             verdict = "ok" if figure.met else "FALLS SHORT"
             judged = "no target" if figure.target is None else f"{sign} {figure.target:<8g} {verdict}"
@@ -157,16 +158,16 @@ def against_targets(names: list[str], applications: list[Path]) -> int:
                         "target": f.target,
                         "unit": f.unit,
                         "met": f.met,
-                        "here": round(here, 4),
+                        "here": round(here.value, 4),
                     }
-                    for f, here in zip(figures, taken, strict=True)
+                    for f, here in figures
                 ],
             },
             indent=1,
         ),
         encoding="utf-8",
     )
-    return 0 if all(figure.met for figure in figures) else 1
+    return 0 if all(figure.met for figure, _ in figures) else 1
 
 
 if __name__ == "__main__":

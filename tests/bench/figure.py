@@ -5,7 +5,8 @@ from __future__ import annotations
 import heapq
 import json
 import time
-from statistics import median
+from collections.abc import Callable
+from statistics import mean, median
 from typing import NamedTuple
 
 REFERENCE_S = 0.3
@@ -50,3 +51,25 @@ def slowness() -> float:
             del table[heapq.heappop(queue)[1]]
         took_s.append(time.perf_counter() - began)
     return median(took_s) / REFERENCE_S
+
+
+class Scaled(NamedTuple):
+    """A figure for the computer of the targets, and as it was measured on this one."""
+
+    figure: Figure
+    measured: Figure
+
+
+def scaled(measure: Callable[[], list[Figure]], rounds: int, slower: Callable[[], float] = slowness) -> list[Scaled]:
+    """Run a benchmark between two references. If a figure falls short, return the medians of so many runs.
+
+    A shared machine's speed changes within seconds, so the references may not be true of one run.
+    """
+    references, runs = [slower()], []
+    for number in range(rounds):
+        found = measure()
+        references.append(slower())
+        runs.append([Scaled(one.relative(mean(references[-2:])), one) for one in found])
+        if number == 0 and all(one.figure.met for one in runs[0]):
+            break
+    return [sorted(same, key=lambda one: one.figure.value)[len(runs) // 2] for same in zip(*runs, strict=True)]
