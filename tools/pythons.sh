@@ -47,7 +47,8 @@ try() { # NAME PYTHON REQUIREMENT...
   time make PYTHON="$python" demo
   .venv/bin/python -m pip install --quiet --disable-pip-version-check --no-compile "$@"
   .venv/bin/python -m pip list --disable-pip-version-check
-  time .venv/bin/python -m pytest --noconftest "${TESTS[@]}"
+  # Under nohup or in the background these signals are ignored, and the tests of `kchaos up` send them.
+  time env --default-signal=INT,HUP .venv/bin/python -m pytest --noconftest "${TESTS[@]}"
   if [ "$name" = oldest ]; then time .venv/bin/python -m pytest -W ignore::DeprecationWarning "${OF_EXTRAS[@]}"; fi
 }
 
