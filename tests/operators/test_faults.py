@@ -17,6 +17,7 @@ from kchaos.operators.inputs.read import read_setup
 from kchaos.operators.trial import timeouts
 from kchaos.operators.trial.job import Job
 from kchaos.operators.trial.process import Command
+from kchaos.operators.trial.settle import Quiet
 
 pytestmark = pytest.mark.slow
 MANIFESTS = Path(operators.__file__).parent / "manifests" / "caches"
@@ -175,3 +176,17 @@ def _check_others(runs):
     lost = runs["node-loss"]
     node = _marks(lost, "fault")[0].data["text"].split()[0]
     assert node not in {pod["spec"]["nodeName"] for pod in lost.stages[1].state["pods"].values()}
+
+
+@pytest.mark.parametrize("polls", [(), ("0.5",)], ids=["watches", "polls"])
+def test_a_run_without_faults_gets_all_of_the_patience(polls, monkeypatch):
+    given, wait = set(), Quiet.wait
+
+    def noting(self, silence_s, is_right, patience_s):
+        given.add(patience_s)
+        return wait(self, silence_s, is_right, patience_s)
+
+    monkeypatch.setattr(Quiet, "wait", noting)
+    operations, runner = _runner("paced.py", "1", "0", "0", *polls)
+    asyncio.run(runner.run(Job(operations[:2], patience_s=120.0), _wait))
+    assert given == {120.0}

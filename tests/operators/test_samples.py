@@ -34,11 +34,11 @@ def command(name: str, fixed: bool) -> list[Any]:
     return [*start, "--fixed"] if fixed else start
 
 
-def kchaos(folder: Path, verb: str, *arguments: Any) -> dict[str, Any]:
+def kchaos(folder: Path, verb: str, *arguments: Any, codes: tuple[int, ...] = (0, 1)) -> dict[str, Any]:
     began, whole = time.monotonic(), [sys.executable, "-m", "kchaos", verb, "--json", *map(str, arguments)]
     done = subprocess.run(whole, cwd=folder, capture_output=True, encoding="utf-8", check=False)
     sys.stdout.write(f"{time.monotonic() - began:.0f} s: {' '.join(whole[2:])}\n{done.stderr}")
-    assert done.returncode in (0, 1), done.stdout + done.stderr
+    assert done.returncode in codes, done.stdout + done.stderr
     result: dict[str, Any] = json.loads(done.stdout)
     return result
 

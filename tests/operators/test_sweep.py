@@ -3,12 +3,18 @@
 import asyncio
 from types import SimpleNamespace
 
+import pytest
+
 from kchaos.history.operator.steps import START, Fault, Operation, Point
 from kchaos.history.operator.trace import Problem, Stage, Trace
 from kchaos.history.record import Mark
 from kchaos.operators.campaign.controls import Controls
+from kchaos.operators.campaign.findings import Findings
+from kchaos.operators.campaign.options import Options
+from kchaos.operators.campaign.outcome import CampaignOutcome
+from kchaos.operators.campaign.remarks import waits_of
 from kchaos.operators.campaign.scheduler import RunScheduler, together
-from kchaos.operators.campaign.sweep import ATTEMPTS, WAITERS, Sweep
+from kchaos.operators.campaign.sweep import ATTEMPTS, WAITERS, Sighting, Sweep
 from kchaos.operators.setup import Setup
 from kchaos.operators.trial.timeouts import Pace
 
@@ -108,3 +114,22 @@ def test_a_request_that_never_comes_is_said():
     seen = swept(1, None, strikes=False)
     assert (seen.ended, seen.runs) == (["not reached"], ATTEMPTS)
     assert seen.tried[0].text == "create number 0 of pods never came"
+
+
+def _found_without_faults(pause_s=0.0, waited_s=65.0):
+    trace = _trace("wrong", pause_s=pause_s)
+    trace.stages[-1].waited_s = waited_s
+    outcome = CampaignOutcome(Setup(name="a", command=("a",)), baseline=trace)
+    Findings(outcome, Options()).note_plain(Sighting(WRONG, (), trace))
+    return outcome
+
+
+@pytest.mark.parametrize(("pause_s", "patience_s"), [(0, 10), (60, 72)])
+def test_a_saved_case_outwaits_the_pauses_of_the_runs_without_faults(pause_s, patience_s):
+    assert [one.case.patience_s for one in _found_without_faults(pause_s).proofs] == [patience_s]
+
+
+@pytest.mark.parametrize(("waited_s", "advised"), [(65, True), (3, False)])
+def test_more_patience_is_advised_if_a_run_without_faults_has_used_it_up(waited_s, advised):
+    waits = waits_of(_found_without_faults(waited_s=waited_s), Pace((0.0,)), {}, {}, 65)
+    assert ("raise --patience" in " ".join(waits)) == advised

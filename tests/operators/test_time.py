@@ -10,6 +10,7 @@ from tests.support import ROOT
 
 pytestmark = pytest.mark.soak
 FILES = ROOT / "fixtures/operators/manifests/caches"
+RETRYING = Path(__file__).with_name("retrying.py")
 
 
 def crashes(folder, *paced):
@@ -33,6 +34,14 @@ def test_a_pause_is_learnt_and_the_write_after_it_is_a_crash_point(tmp_path):
 
 def test_a_write_after_a_long_pause_is_no_finding(tmp_path):
     crashes(tmp_path, 2, 0, 6.5)
+
+
+def test_a_handler_that_kopf_tries_again_after_a_minute_is_no_finding(tmp_path):
+    (tmp_path / "then.yaml").write_text("- delete: Cache/sessions\n", encoding="utf-8")
+    inputs = ["--crds", FILES / "crd.yaml", "--sample", FILES / "sample.yaml", "--then", "then.yaml"]
+    options = ["--ready", "jsonpath={.metadata.labels.state}=done", "--faults", "crash", "--budget", 1]
+    result = kchaos(tmp_path, "operator", *inputs, *options, "--", sys.executable, "-P", RETRYING, codes=(3,))
+    assert (blamed(result), result["runs"][0]["ended"]) == ([], "held")
 
 
 def test_a_controller_that_polls_is_waited_for_until_it_has_looked(tmp_path):

@@ -35,7 +35,9 @@ class Findings:
         self.sightings[root].append(sighting)
         if is_news := all(Severity(problem.severity).rank < rank for rank in earlier):
             operations = sighting.trace.operations[: length_of(sighting)]
-            case = case_of(self._outcome.setup, operations, sighting.faults, problem, pause_s)
+            assert self._outcome.baseline is not None
+            usual_s = [stage.longest_pause_s for stage in self._outcome.baseline.stages[1 : len(operations)]]
+            case = case_of(self._outcome.setup, operations, sighting.faults, problem, max([pause_s, *usual_s]))
             self.proofs[root] = Proof(problem, replace(case, jobs=self._options.jobs), sighting.trace)
             self._outcome.proofs = list(self.proofs.values())
         proof = self.proofs[root]

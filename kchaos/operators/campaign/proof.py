@@ -41,7 +41,7 @@ class _Trying(NamedTuple):
 
 
 def case_of(setup: Setup, operations: tuple[Operation, ...], faults: Faults, problem: Problem, pause_s: float) -> Case:
-    """Return the case for a problem. ``pause_s`` is the longest that the controller has taken to heal."""
+    """Return the case for a problem. ``pause_s`` is the longest that the controller has paused."""
     return Case(
         setup=replace(setup, operations=operations),
         faults=faults,

@@ -71,7 +71,8 @@ def waits_of(
             f"After {listed(kinds, 4)} it took up to {healed_s[kinds[0]]:.0f} s to reach the right state, "
             "by a back-off or a timer."
         )
-    if any(proof.waited_s and proof.problem.severity != "info" and proof.case.faults for proof in outcome.proofs):
+    waited = [proof for proof in outcome.proofs if proof.waited_s and proof.problem.severity != "info"]
+    if any(proof.case.faults or proof.waited_s >= patience_s for proof in waited):
         found.append(
             f"A wrong end state was given {patience_s:g} s to heal. If its back-off or resync is longer, "
             "raise --patience."

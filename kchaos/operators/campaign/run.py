@@ -35,7 +35,7 @@ from kchaos.operators.setup import Case, Setup
 from kchaos.operators.trial.job import Job
 from kchaos.operators.trial.process import Launcher
 from kchaos.operators.trial.refusals import check_operations, check_work
-from kchaos.operators.trial.timeouts import LEARNING_S, UNREADY_S
+from kchaos.operators.trial.timeouts import LEARNING_S
 from kchaos.properties.operator.declared import COMPARED
 
 T = TypeVar("T")
@@ -204,7 +204,7 @@ class _Campaign:
             self._finished(trace)
             for problem in {root_of(one): one for one in reversed(known.problems(trace))}.values():
                 waited_s = trace.stages[min(problem.operation, len(trace.stages) - 1)].waited_s
-                hasty = problem.id in COMPARED and waited_s < min(UNREADY_S, self._options.patience_s)
+                hasty = problem.id in COMPARED and waited_s < self._options.patience_s
                 if hasty and problem.may_heal and problem.severity != "info":
                     self._unsettled.append(Sighting(problem, (), trace))
                 else:

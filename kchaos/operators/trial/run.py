@@ -209,9 +209,7 @@ class _Trial:
         """Wait for a silence that is clearly longer than any that the controller has broken."""
         if self._is_polling():
             await self._quiet.wait(timeouts.LOOK_S, self._has_looked, self._job.patience_s)
-            return await self._quiet.wait(
-                timeouts.LOOK_S, self._is_right, min(timeouts.UNREADY_S, self._job.patience_s)
-            )
+            return await self._quiet.wait(timeouts.LOOK_S, self._is_right, self._job.patience_s)
         least_s = 0.0 if not index else timeouts.FIRST_LEARNING_S if index == 1 else timeouts.LEARNING_S
         if self._job.pace.never_pauses:
             least_s = 0.0
@@ -227,7 +225,7 @@ class _Trial:
             if wanted_s <= silence_s:
                 break
             silence_s = wanted_s
-            ending = await self._quiet.wait(silence_s, self._is_right, min(timeouts.UNREADY_S, self._job.patience_s))
+            ending = await self._quiet.wait(silence_s, self._is_right, self._job.patience_s)
         return ending
 
     def _reads_of_samples(self) -> list[Call]:

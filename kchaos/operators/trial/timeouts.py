@@ -18,8 +18,6 @@ LEARNING_S, FIRST_LEARNING_S, LONGEST_LEARNING_S = 2.2, 5.2, 30.0
 """The least silence while the right end state is not known, the same after the samples are created, and the most."""
 UNANSWERED_S = 11.0
 """Instead of the second, if the controller has not reacted to the last change: it may look again in ten seconds."""
-UNREADY_S = 40.0
-"""How long a run without faults waits for --ready, or for a deletion, while nothing changes."""
 LOOK_S = 1.0
 """How long a controller that polls may take from reading the samples to its first write."""
 DOUBT_S = 3.0
