@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 import urllib.error
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from http.client import HTTPException
-from typing import Any
+from typing import IO, Any
 
 from kchaos.errors import HarnessError
 from kchaos.etcd.cluster.endpoint import open_path
@@ -17,18 +18,25 @@ class NotNow(HarnessError):
     """A member refused a request or did not answer. It may succeed later."""
 
 
-def request(endpoint: str, path: str, body: Mapping[str, Any] | None, timeout_s: float = TIMEOUT_S) -> bytes:
-    """Return the answer to a POST, or to a GET if there is no body. Raises NotNow."""
+@contextmanager
+def stream(endpoint: str, path: str, body: Mapping[str, Any] | None, timeout_s: float) -> Iterator[IO[bytes]]:
+    """Open the answer to a POST, or to a GET if there is no body. The timeout is for each read. Raises NotNow."""
     data = None if body is None else json.dumps(body).encode()
     try:
         try:
             with open_path(endpoint, path, data, timeout_s) as response:
-                return bytes(response.read())
+                yield response
         except urllib.error.HTTPError as error:
             with error:
                 raise NotNow(f"{endpoint} refused /{path}: {json.load(error).get('message')}") from error
     except (OSError, HTTPException, ValueError) as error:
         raise NotNow(f"{endpoint} did not answer /{path}: {error}") from error
+
+
+def request(endpoint: str, path: str, body: Mapping[str, Any] | None, timeout_s: float = TIMEOUT_S) -> bytes:
+    """Return the whole answer of :func:`stream`."""
+    with stream(endpoint, path, body, timeout_s) as answer:
+        return answer.read()
 
 
 def ask(endpoint: str, path: str, timeout_s: float = TIMEOUT_S, **body: Any) -> Any:

@@ -6,10 +6,11 @@ See https://etcd.io/docs/v3.6/op-guide/maintenance/.
 from __future__ import annotations
 
 import base64
+import hashlib
 import json
 from typing import Any, NamedTuple
 
-from kchaos.etcd.client.gateway import NotNow, ask, request
+from kchaos.etcd.client.gateway import NotNow, ask, request, stream
 
 SLOW_S = 20.0
 """The timeout of calls that read the whole database."""
@@ -65,10 +66,16 @@ def alarm(endpoint: str, action: str = "GET", member_id: int = 0) -> list[int]:
 
 def backup(endpoint: str) -> bytes:
     """Return a member's database, as `etcdctl snapshot save` stores it."""
-    parts = [json.loads(line) for line in request(endpoint, "v3/maintenance/snapshot", {}, SLOW_S).splitlines()]
-    if not parts or "result" not in parts[-1]:
+    parts: list[bytes] = []
+    with stream(endpoint, "v3/maintenance/snapshot", {}, SLOW_S) as answer:
+        for line in answer:
+            parts.append(base64.b64decode(json.loads(line).get("result", {}).get("blob", "")))
+            if not parts[-1]:  # an error; or etcd's file was replaced meanwhile, and it sends empty parts for ever
+                break
+    whole = b"".join(parts)
+    if hashlib.sha256(memoryview(whole)[:-32]).digest() != whole[-32:]:  # the last part is the checksum
         raise NotNow(f"{endpoint} broke off its snapshot")
-    return b"".join(base64.b64decode(one["result"].get("blob", "")) for one in parts)
+    return whole
 
 
 def versions(endpoint: str) -> dict[str, Any]:
