@@ -138,7 +138,8 @@ def test_two_minutes_in_containers(sample):
         pytest.skip(f"there are no manifests at {MANIFESTS}")
     text = guestbook() if sample == "guestbook" else file.read_text(encoding="utf-8")
     result = run_on_etcd(text, 120, nodes=6, zones=3, backend="containers").result
-    assert (result.verdict, result.reasons) == ("pass", ())
+    said = "\n".join(f"{one.id} {one.summary}" for one in (*result.findings, *result.store.etcd.findings))
+    assert (result.verdict, result.reasons) == ("pass", ()), said
     assert result.store.faults_bit >= 12
     assert {*result.store.properties.values(), *result.store.etcd.coverage.properties.values()} == {"held"}
 
