@@ -7,6 +7,7 @@ entries of a node differ from the leases.
 
 from __future__ import annotations
 
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
@@ -66,12 +67,18 @@ class _Unready(UnderFaults):
         self._backends: dict[str, dict[str, None]] = {}
         self._since: dict[str, float] = {}
         """Pod -> since when it has been unready or deleted."""
+        self._fresh_s = 0.0
+        """Since when views have been fresh. On etcd, a busy machine makes them stale without a fault."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod}
 
     def marks(self) -> Marks:
-        return {**super().marks(), "asked": self._backends_changed}
+        return {**super().marks(), "asked": self._backends_changed, "views": self._views}
+
+    def _views(self, mark: Mark) -> Iterable[Violation]:
+        self._fresh_s = mark.t if mark.data["fresh"] else math.inf
+        return ()
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.type != "DELETED" and ready(entry.obj):
@@ -106,7 +113,7 @@ class _Unready(UnderFaults):
             refused = any(one["name"] in REFUSALS for one in self.faults)
             from_s = self.heal_s + (AFTER_REFUSALS_S if refused else AFTER_FAULTS_S)
         for pod in pods:
-            since = max(self._since.get(pod, t), from_s)
+            since = max(self._since.get(pod, t), from_s, self._fresh_s)
             if t - since > LATE_S:
                 text = f"sent requests to {pod} for {t - since:.0f} s after it was no longer ready"
                 yield Violation(t=t, object=f"Service/{service}", summary=text, root="unready endpoint")

@@ -50,6 +50,18 @@ def rules_that_follow_too_late(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC048", "unready endpoint")
+def rules_that_follow_too_late_once_views_are_fresh(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    history = _sent_to("web-0", "web-1")
+    history.put(pod("web-1", "node-1", False))
+    history.mark("views", fresh=False)
+    history.wait(15.0)
+    history.mark("views", fresh=True)
+    history.wait(11.0 if bad else 2.0)
+    history.mark("asked", service="shop/web", pods=["shop/web-0"])
+    return about(history.end(), "KC048")
+
+
+@CASES.bug("KC048", "unready endpoint")
 def requests_to_a_pod_that_is_gone(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     history = _sent_to("web-0", "web-1")
     history.remove(pod("web-1", "node-1", True))
