@@ -118,6 +118,7 @@
   commands: [rabbitmq-server]
   starts_as_root: true
   tools: [rabbitmqctl, rabbitmqadmin]
+  ports: [5672]
   data:
     paths: [/var/lib/rabbitmq, /bitnami/rabbitmq, /opt/bitnami/rabbitmq/.rabbitmq/mnesia]
     env: [RABBITMQ_MNESIA_BASE, RABBITMQ_DATA_DIR]

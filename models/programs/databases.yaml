@@ -62,6 +62,7 @@
   writes: {paths: [/var/run/mysqld, /tmp], unless: [socket, tmpdir]}
   commands: [mariadbd, mysqld, mysqld_safe, garbd]
   tools: [mariadb, mariadb-dump, mysql, mysqldump, mysqladmin]
+  ports: [3306]
   data:
     paths: [/var/lib/mysql, /bitnami/mariadb]
     env: [MARIADB_DATADIR, MARIADB_DATA_DIR]
@@ -114,6 +115,7 @@
   images: [redis, valkey, redis-sentinel, valkey-sentinel]
   role: ['\A.*(--sentinel|[ /](redis|valkey|start)-sentinel(\.sh)?) ', '^(REDIS|VALKEY)_SENTINEL_QUORUM=']
   commands: [redis-sentinel, valkey-sentinel, redis-server, valkey-server]
+  ports: [26379]
   data: {}
   replicates: true
   votes: true
@@ -124,6 +126,7 @@
   images: [redis, redisslave, valkey, keydb]
   commands: [redis-server, valkey-server, keydb-server]
   tools: [redis-cli, valkey-cli, redis-benchmark]
+  ports: [6379]
   starts_as_root: true
   data:
     paths: [/data, /bitnami/redis, /bitnami/valkey]
@@ -145,6 +148,7 @@
   source: https://github.com/docker-library/docs/blob/master/memcached/content.md
   images: [memcached]
   commands: [memcached]
+  ports: [11211]
   data: {}
   votes: false
   never_exits: true
@@ -154,6 +158,7 @@
   name: Elasticsearch
   source: https://github.com/elastic/dockerfiles/blob/8.15/elasticsearch/Dockerfile
   images: [elasticsearch]
+  ports: [9200, 9300]
   role_env: [node.roles, ELASTICSEARCH_NODE_ROLES, OPENSEARCH_NODE_ROLES]
   data: &index
     paths: [/usr/share/elasticsearch/data, /bitnami/elasticsearch]
@@ -188,6 +193,7 @@
   source: https://github.com/docker-library/cassandra/blob/master/4.1/Dockerfile
   images: [cassandra]
   tools: [cqlsh, nodetool]
+  ports: [9042]
   data:
     paths: [/var/lib/cassandra, /bitnami/cassandra, /cassandra_data]
     env: [CASSANDRA_DATA_DIR]

@@ -41,7 +41,8 @@ def is_official(program: Program, image: str) -> bool:
 def programs_in(image: str, ports: tuple[int, ...] = (), own: tuple[Program, ...] = ()) -> tuple[Program, ...]:
     """Return the entries that fit an image, the user's ``own`` first.
 
-    The container's ``ports`` identify images with a generic name: ``catalogue-db`` on port 3306 is MySQL.
+    The container's ``ports`` settle what the name leaves open: ``catalogue-db`` on port 3306 is MySQL, and
+    ``shop-mysql`` on port 8080 only uses it.
     """
     *above, last = _repository(image).split("/")
     words = re.findall(r"[^-_.]+", last)
@@ -56,8 +57,17 @@ def programs_in(image: str, ports: tuple[int, ...] = (), own: tuple[Program, ...
     if not found and words and not any(one in _CLIENT_PREFIXES.split() for one in words[:-1]):
         names = {words[-1], words[-1].rstrip("0123456789"), "-".join(words[-2:]), f"={'-'.join(words)}"}
         found = [one for one in known if not names.isdisjoint(one.images)]
-        found = found or [one for one in known if called_database and any(port in ports for port in one.ports)]
+        if called_database:
+            found = found or [one for one in known if any(port in ports for port in one.ports)]
+        elif len(words) > 1:
+            found = [one for one in found if not _listens_elsewhere(one, ports)]
     return tuple(found)
+
+
+def _listens_elsewhere(program: Program, ports: tuple[int, ...]) -> bool:
+    """Return whether a container names ports, and none is like a program's, as 5433 and 15432 are like 5432."""
+    distances = [(port - usual) % 10_000 for port in ports for usual in program.ports]
+    return min(distances, default=0) >= 10
 
 
 def _major(image: str) -> int | None:

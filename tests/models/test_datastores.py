@@ -76,6 +76,26 @@ def test_a_generically_named_database_is_recognised_by_its_port():
     assert not programs_in("acme/catalogue:0.3", (3306,))
 
 
+@pytest.mark.parametrize(
+    ("image", "ports", "name"),
+    [
+        ("supertokens/supertokens-postgresql", [3567], None),
+        ("zabbix/zabbix-server-mysql", [10051], None),
+        ("acme/python-redis", [8000], None),
+        ("acme/spring-kafka", [9090], None),
+        ("acme/orders-postgres", [], "PostgreSQL"),
+        ("acme/orders-postgres", [8008, 5433], "PostgreSQL"),
+        ("confluentinc/cp-zookeeper", [32181], "ZooKeeper"),
+        ("acme/orders-mysql-db", [8080], "MySQL"),
+        ("redis:7", [7000], "Redis"),
+        ("acme/cart-db", [6379], "Redis"),
+    ],
+)
+def test_an_application_named_after_its_database_is_told_by_its_ports(image, ports, name):
+    found = store(workload(image, ports=[{"containerPort": port} for port in ports]))
+    assert (found.program.name if found else None) == name
+
+
 def test_data_without_a_volume_is_in_the_container():
     """A Deployment of mongo without any volume: each pod begins empty, and a second one is a second database."""
     found = store(workload("mongo:7"))

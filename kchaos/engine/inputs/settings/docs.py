@@ -94,7 +94,7 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
         "role": "Regular expressions, of which one must be found in the settings for the entry to apply.",
         "commands": "File names of the commands that start it, in any image.",
         "tools": "Other commands of its image, such as clients. A container that runs one is not this program.",
-        "ports": "Ports that identify it in an image named like `orders-db`, or behind a script in another's image.",
+        "ports": "Ports that identify it in an image like `orders-db` or `shop-mysql`, or in another's image.",
         "data": "Where it keeps state of its own. If unset, it has none.",
         "replicates": "Whether several pods form one database.",
         "votes": "Whether it needs a majority of its members. `false`, or a match of `unless`, says that it does not.",
