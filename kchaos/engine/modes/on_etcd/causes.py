@@ -82,6 +82,14 @@ def _objects(finding: EtcdFinding) -> str:
     return f" (writes of {', '.join(names)})" if names else ""
 
 
+def _cause(violation: Violation, wrong: Sequence[Violation]) -> Violation | None:
+    """Return the wrong answer behind a violation. That to a write is recorded just after the write itself."""
+    same = [one for one in wrong if related(violation.object, one.object)]
+    after = [one for one in same if 0 <= one.t - violation.t <= 1.0]
+    before = [one for one in reversed(same) if 0 < violation.t - one.t <= EFFECT_S]
+    return next(iter(after or before), None)
+
+
 def with_causes(found: Sequence[Found], run: Run, etcd_run: Run, etcd: EtcdResult) -> list[Found]:
     """Return the violations with the store's side in their summaries, followed by those of etcd itself.
 
@@ -91,8 +99,7 @@ def with_causes(found: Sequence[Found], run: Run, etcd_run: Run, etcd: EtcdResul
     wrong = [one for prop, one in found if prop.id in STORE]
     told: list[Found] = []
     for prop, one in found:
-        recent = (other for other in reversed(wrong) if one.t - EFFECT_S <= other.t <= one.t + 1.0)
-        cause = None if prop.id in STORE else next((it for it in recent if related(one.object, it.object)), None)
+        cause = None if prop.id in STORE else _cause(one, wrong)
         summary = one.summary
         if cause is not None:
             summary += f", because of {cause.object.replace('/', ' ', 1)}: {cause.summary}"

@@ -29,5 +29,13 @@ def test_one_about_another_workload_or_long_ago_is_not():
     assert told(200, "db") == "runs twice"
 
 
+def test_a_later_wrong_answer_does_not_hide_the_cause():
+    times = {19: "earlier", 20.01: "its own", 20.5: "later"}
+    wrong = [(STALE[0], Violation(t=t, object="Pod/shop/db-0", summary=text)) for t, text in times.items()]
+    reused = CATALOG["KC011"], Violation(t=20, object="Pod/shop/db-0", summary="uid was used before")
+    found = with_causes([reused, *wrong], RUN, Run(Header(), [], ""), SimpleNamespace(findings=()))
+    assert "because of Pod shop/db-0: its own" in found[0][1].summary
+
+
 def test_every_finding_can_be_accepted():
     assert set(ON_ETCD) == {*ETCD, *(prop.id for prop in store.PROPERTIES)}
