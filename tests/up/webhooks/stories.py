@@ -42,7 +42,7 @@ def every_verb(stage):
 
 
 def subresources(stage):
-    stage.must("POST", f"{DEFAULT}/serviceaccounts", named("default"))
+    stage.quietly("POST", f"{DEFAULT}/serviceaccounts", named("default"))  # another story may have made it
     with both(stage, "pods/* deployments/* namespaces serviceaccounts/token selfsubjectaccessreviews services/proxy"):
         stage("POST", DEPLOYMENTS, deployment("web"))
         stage("PATCH", f"{DEPLOYMENTS}/web/scale", {"spec": {"replicas": 2}}, MERGE)
