@@ -110,14 +110,15 @@ def missing(needed: Iterable[str]) -> list[str]:
 
 def _on_request(name: str) -> str:
     if name in ON_REQUEST:
-        return f"ALSO={name}"
+        return "ALSO=kube-apiserver" if name.startswith("kube") else f"ALSO={name}"
     if name.startswith(("1.37/", "real-cluster/containerd-2")):
         return "ALSO=kubernetes-1.37"
     if name == "real-cluster/coredns":
         return "ALSO=coredns"
     if name.startswith(("dask-kubernetes-", "kuberay-")):
         return "ALSO=operators"
-    return f"ETCD={name.removeprefix('etcd-')}" if name.startswith("etcd-") and name.count(".") == 2 else ""
+    program, _, release = name.partition("-")
+    return f"ETCD={release}" if program in ("etcd", "etcdutl") and release.count(".") == 2 else ""
 
 
 @cache

@@ -1,4 +1,4 @@
-"""`make soak` goes on where its last part ended."""
+"""`make soak` goes on where its last part ended, and says how to install what it lacks."""
 
 import os
 import subprocess
@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from tests import conftest
 from tests.soak import UNFINISHED
 from tests.support import ROOT
 
@@ -23,7 +24,7 @@ def test_what_has_passed_does_not_run_again(tmp_path, workers):
 
     def part(*options):
         command = [sys.executable, "-m", "pytest", "-q", "-p", "tests.soak", "-n", workers, *options]
-        env = {**os.environ, "PYTHONPATH": str(ROOT)}
+        env = {**os.environ, "PYTHONPATH": str(ROOT), "PYTEST_ADDOPTS": ""}
         done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, encoding="utf-8", check=False)
         return done.returncode, done.stdout.splitlines()[-1].partition(" in ")[0]
 
@@ -32,3 +33,17 @@ def test_what_has_passed_does_not_run_again(tmp_path, workers):
     (tmp_path / "fixed").touch()
     assert part() == (0, "1 passed")
     assert part() == (0, "no tests ran")
+
+
+@pytest.mark.parametrize(
+    ("name", "how"),
+    [
+        ("kubeadm", "ALSO=kube-apiserver"),
+        ("kube-controller-manager", "ALSO=kube-apiserver"),
+        ("kuberay-1.4.0", "ALSO=operators"),
+        ("etcdutl-3.5.21", "ETCD=3.5.21"),
+    ],
+)
+def test_a_tool_that_comes_with_another_is_asked_for_by_that(monkeypatch, name, how):
+    monkeypatch.setattr(conftest, "tool", lambda _: None)
+    assert conftest.missing([name]) == [f"{name} (make tools {how})"]
