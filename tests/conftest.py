@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING
 import hypothesis
 import pytest
 
+from kchaos.etcd.cluster import resource_leases
 from kchaos.etcd.containers import images
 from kchaos.harness.pools.workers import seldom_collect
 from tests.leftovers import SESSION, leftovers
@@ -168,11 +169,16 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(trylast=True)  # pytest-xdist ends its workers before
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Fail the session if it left a process, container, network or folder of a real cluster behind."""
+    """Fail the session if it left a process, container, network or folder of a real cluster behind.
+
+    Processes and folders are then removed. Containers wait for the next run that uses Docker.
+    """
     began = session.config.stash.get(_BEGAN, None)
     if began is not None and (found := leftovers(os.environ[SESSION], began)):
         session.config.stash[_LEFT] = found
         session.exitstatus = pytest.ExitCode.TESTS_FAILED
+        # A command under test takes Ctrl-C for itself. Its worker then begins the next test, and is killed in it.
+        resource_leases.sweep()
 
 
 @pytest.hookimpl(tryfirst=True)  # before pytest chooses by mark
