@@ -89,7 +89,7 @@ def up_starts() -> list[Figure]:
             began = time.perf_counter()
             with running():
                 times_s.append(time.perf_counter() - began)
-    return [Figure("up: ready, with 3 nodes", statistics.median(times_s[1:]), 0.6, "s")]
+    return [Figure("up: ready, with 3 nodes", statistics.median(times_s[1:]), 0.5, "s")]
 
 
 def up_creates() -> list[Figure]:
