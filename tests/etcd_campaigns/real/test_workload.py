@@ -145,11 +145,13 @@ def complete(run: Run) -> None:
     began: dict[str, tuple[str, int]] = {}
     for mark in run.marks("watch"):
         began.setdefault(mark.data["watcher"], (mark.data["prefix"], mark.data["from_revision"]))
+    confirmed: dict[str, int] = {}
     for mark in run.marks("watch-created"):
-        prefix, first = began[mark.data["watcher"]]
-        began[mark.data["watcher"]] = prefix, first or mark.data["revision"] + 1
+        confirmed.setdefault(mark.data["watcher"], mark.data["revision"])
     for name, events in watched(run).items():
         prefix, first = began[name]
+        # A watch from now on may also get what is written before etcd confirms it.
+        first = first or min(confirmed[name] + 1, events[0][2])
         wanted = [
             event
             for revision in range(max(2, first), events[-1][2] + 1)
