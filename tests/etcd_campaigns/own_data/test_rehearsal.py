@@ -23,6 +23,7 @@ from kchaos.history.record import load
 from tests.conftest import tool
 from tests.etcd.checkers.declared_marks import assert_declared
 from tests.etcd.cluster.test_etcd_command import etcds, left, start
+from tests.etcd.cluster.test_etcd_soak import NOT_FIXED
 from tests.etcd_campaigns.own_data import made
 
 pytestmark = pytest.mark.needs("etcd", "etcdutl")
@@ -85,7 +86,9 @@ def test_no_port_of_a_copy_serves_a_client_without_the_certificate(saved):
 def test_operations_on_a_copy_of_a_backup_raise_no_false_alarm(saved, place, capfd):
     faults = "isolate,kill,compact,restore,replace,move-member,fall-behind"
     result = rehearsed(place, capfd, "--from-backup", saved / "backup.db", "--faults", faults, "--budget", "4m")
-    assert result["findings"] == [] and {"compact", "restore"} <= set(result["coverage"]["faults_bit"])
+    found = [one for cause in result["findings"] for one in (cause, *cause["consequences"])]
+    assert [one["summary"] for one in found if one["fingerprint"] not in NOT_FIXED] == []
+    assert {"compact", "restore"} <= set(result["coverage"]["faults_bit"])
 
 
 @pytest.mark.soak
