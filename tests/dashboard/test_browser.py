@@ -5,7 +5,6 @@ import re
 import pytest
 
 from tests.dashboard.site import FILES, served, violations
-from tests.up.client import eventually
 
 pytestmark = pytest.mark.needs("browser", "axe-core")
 HOSTILE = "<img src=x onerror=alert(1)>\"'&amp;{{7*7}}`a`?#"
@@ -59,11 +58,13 @@ def test_from_an_empty_cluster_to_a_lost_node_its_story_and_a_log(empty, page, h
     before = {one["metadata"]["name"] for one in empty.pods("default")}
     use("button", "Cut power of node-2")
     page.get_by_role("heading", name="Story").wait_for()
-    use("button", "Step 10 min", "#bar")
-    (new,) = eventually(lambda: {one["metadata"]["name"] for one in empty.pods("default")} - before)
-    page.locator("main").get_by_role("link", name=new).first.wait_for()
+    with page.expect_response("**/time/step"):  # it comes when the step has ended
+        use("button", "Step 10 min", "#bar")
+    (new,) = {one["metadata"]["name"] for one in empty.pods("default")} - before
+    followed = "main ol.told"  # the rows under "Now" name the pod too, but only while it starts
+    page.locator(followed).get_by_role("link", name=new).first.wait_for()
     assert "NotReady" in page.locator("main").inner_text()
-    use("link", new)
+    use("link", new, followed)
     use("link", re.compile("^Logs$"))
     page.get_by_role("group", name="Log").get_by_text("kchaos: ready").wait_for()
 
