@@ -100,6 +100,11 @@ def for_orphan(course: IndexedTrace, obj: Obj, owner: Obj, had_finalizer: bool =
     """Return the advice for an object that outlives its owner."""
     space = owner["metadata"].get("namespace")
     can_own = not space or space == obj["metadata"].get("namespace")
+    if had_finalizer and course.faults & STALE and course.made_after_removal(obj, owner):
+        return (
+            f"It was made when the {owner['kind']} was already gone, so the finalizer could not help. Before a create, "
+            f"read the {owner['kind']} from the API server, not a cache, and stop if it is gone or being deleted."
+        )
     if had_finalizer:
         order = "Add the finalizer before the first child is made, and remove it only when a fresh list shows no child."
         return order + (" An ownerReference in the create does that for you." if can_own else "")

@@ -123,6 +123,16 @@ class IndexedTrace:
         own = [one for one in self.commits if (one.actor, one.resource, one.key) == (ACTOR, table, key)]
         return next((one for one in reversed(own) if self.operation_of(one) <= operation), None)
 
+    def made_after_removal(self, obj: Obj, owner: Obj) -> bool:
+        """Return whether the controller created something when an owner was gone, and an object came with or after it.
+
+        The controller need not have made the object itself: a StatefulSet brings claims.
+        """
+        revisions = {(one.type, one.obj["metadata"]["uid"]): one.rv for one in self.commits}
+        gone = revisions.get(("DELETED", owner["metadata"]["uid"]), inf)
+        made = revisions.get(("ADDED", obj["metadata"]["uid"]), 0)
+        return any((one.actor, one.type) == (ACTOR, "ADDED") and gone < one.rv <= made for one in self.commits)
+
     def pod_using(self, deletion: Write) -> Write | None:
         """Return the creation of a pod that had not ended when the controller deleted its claim."""
         if (deletion.actor, deletion.resource) != (ACTOR, "persistentvolumeclaims") or not begins_deletion(deletion):

@@ -19,8 +19,12 @@ from tests.conftest import tool
 from tests.support import ROOT
 
 PLANTED = {"caches": "KC502", "sites": "KC501", "notices": "KC506", "pools": "KC502", "stores": "KC503"}
-ALSO = {"sites": {("KC501", "error"), ("KC511", "warning")}}
-"""Further harm of the same planted line, which is reported apart: sites skips its updates and repairs too."""
+ALSO = {"sites": {("KC501", "error"), ("KC511", "warning")}, "stores": {("KC506", "error"), ("KC506", "warning")}}
+"""Further harm of the same planted line, which is reported apart.
+
+sites skips its updates and repairs too. stores makes the StatefulSet of a deleted Store again, and so leaves a claim,
+if its cache of StatefulSets catches up before that of Stores. That is a warning if it comes in no repeat.
+"""
 IN_GO = ("pools", "stores")
 ALL = [pytest.param(name, marks=[pytest.mark.needs("sample-operators")] if name in IN_GO else []) for name in PLANTED]
 

@@ -161,6 +161,41 @@ def test_left_after_a_fault() -> None:
     assert "ownerReference" in found.advice
 
 
+@pytest.mark.parametrize(
+    ("made", "fault", "blames_cache"),
+    [
+        ("late", "stale-view", True),
+        ("by a late child", "old-list", True),
+        ("late", CRASH, False),
+        ("early", "stale-view", False),
+        ("by an early child", "old-list", False),
+    ],
+)
+def test_left_in_spite_of_a_finalizer(made: str, fault: str, blames_cache: bool) -> None:
+    """No finalizer helps against a create for an owner that only the cache still has."""
+
+    def play(run: Script) -> None:
+        run.operation("apply")
+        run.patch(*SAMPLE, metadata=FINALIZER)
+        run.create("secrets", "a")
+        run.operation("delete")
+        how = made if run.strike() else ""
+        if how != "early":
+            run.delete("secrets", "a")
+        run.patch(*SAMPLE, metadata={"finalizers": None})
+        if how == "late":
+            run.create("secrets", "a")
+        if how == "by a late child":
+            run.create("services", "a")
+            run.delete("services", "a", by="garbage-collector")
+        if how.endswith("child"):
+            run.create("secrets", "a", by="another-controller")
+
+    (found,) = problems(play, fault)
+    assert found.id == "KC506"
+    assert ("read the Cache from the API server" if blames_cache else "Add the finalizer before") in found.advice
+
+
 def test_a_finalizer_stays() -> None:
     """The advice follows from the request that has failed last."""
 
