@@ -86,20 +86,32 @@ class SeededProvider(PrimitiveProvider):
 
 
 @contextmanager
+def keeping_interrupts() -> Iterator[None]:
+    """Let Ctrl-C and SIGTERM through Hypothesis, which fails an assertion if they come while its engine starts."""
+    try:
+        yield
+    except AssertionError as error:
+        if isinstance(error.__context__, KeyboardInterrupt):
+            raise error.__context__ from None
+        raise
+
+
+@contextmanager
 def seeded(seed: str, **more: Any) -> Iterator[settings]:
     """Yield the settings with which Hypothesis only generates, and takes its choices from the stream of a seed."""
     AVAILABLE_PROVIDERS[BACKEND] = f"{__name__}.{SeededProvider.__name__}"
     token = _STREAM.set(random.Random(seed))
     try:
-        yield settings(
-            phases=(Phase.generate,),
-            database=None,
-            deadline=None,
-            derandomize=False,
-            backend=BACKEND,
-            suppress_health_check=list(HealthCheck),
-            **more,
-        )
+        with keeping_interrupts():
+            yield settings(
+                phases=(Phase.generate,),
+                database=None,
+                deadline=None,
+                derandomize=False,
+                backend=BACKEND,
+                suppress_health_check=list(HealthCheck),
+                **more,
+            )
     finally:
         _STREAM.reset(token)
 

@@ -7,18 +7,23 @@ import subprocess
 import sys
 from functools import cache
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
+from hypothesis import settings
+from hypothesis import strategies as st
 
 import kchaos.engine.campaign.rounds as campaigns
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.rounds import Example
 from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.modes.statemachine.searching import search_with
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import Listener, PartialResult, RunOutput, RunRequest
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.system.signals import Terminated
 from kchaos.models.manifests.load import Text
+from kchaos.nemesis.strategies import draw
 from kchaos.reports.headline import headline
 from tests.support import ROOT, SITUATIONS
 
@@ -49,6 +54,16 @@ def test_partial_result_is_kept_and_marked_interrupted(after: int, says: str, er
     assert answer.result.examples.interrupted and answer.result.examples.run == after
     assert answer.terminated == isinstance(error, Terminated)
     assert headline(answer.result).startswith(says)
+
+
+@pytest.mark.parametrize("error", [KeyboardInterrupt, Terminated])
+@pytest.mark.parametrize(
+    "search", [lambda: draw(st.integers(), 1, "a"), lambda: search_with(object, settings())], ids=["draw", "machine"]
+)
+def test_an_interrupt_while_hypothesis_starts_stays_one(search, error, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("hypothesis.core.ConjectureRunner", Mock(side_effect=error))
+    with pytest.raises(error):
+        search()
 
 
 TRYING = """

@@ -13,6 +13,7 @@ from hypothesis.stateful import run_state_machine_as_test
 from kchaos.engine.modes.statemachine.stores import Choice
 from kchaos.errors import HarnessError
 from kchaos.harness.pools.pool import Pool
+from kchaos.nemesis.strategies import keeping_interrupts
 from kchaos.scenario import Scenario
 
 if TYPE_CHECKING:
@@ -65,7 +66,8 @@ def size_of(scenario: Scenario) -> tuple[int, float]:
 def search_with(make: Callable[[], MachineBase], settings: hypothesis.settings) -> None:
     """Run the state machine with at least half of its steps. Hypothesis often stops too early to find anything."""
     least = settings.stateful_step_count // 2
-    run_state_machine_as_test(make, settings=settings, _min_steps=least)  # type: ignore[arg-type]  # any factory will do
+    with keeping_interrupts():
+        run_state_machine_as_test(make, settings=settings, _min_steps=least)  # type: ignore[arg-type]  # any factory will do
 
 
 def profile(machine: type[MachineBase], base: hypothesis.settings | None) -> hypothesis.settings:
