@@ -11,7 +11,7 @@ from functools import lru_cache
 import msgspec
 
 from kchaos.canonical import encode
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, get
 
 Labels = Mapping[str, str]
 Predicate = Callable[[Labels], bool]
@@ -44,6 +44,12 @@ def _compiled(text: bytes) -> Predicate:
 def from_map(labels: Labels) -> Predicate:
     """Compile the map selector of a Service or ReplicationController. An empty map selects nothing."""
     return _having(labels) if labels else _never
+
+
+def budget_selects(budget: Obj, namespace: str, labels: Labels) -> bool:
+    """Return whether a PDB covers such pods. A missing or null selector matches none, and an empty one all."""
+    here = get(budget, "metadata", "namespace", default="") == namespace
+    return here and compile_selector(get(budget, "spec", "selector"))(labels)
 
 
 def _having(wanted: Labels) -> Predicate:

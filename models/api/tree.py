@@ -106,6 +106,12 @@ def as_mapping(value: Any) -> Obj:
     return value if isinstance(value, dict) else {}
 
 
+def mappings(tree: Any, *path: str) -> list[Obj]:
+    """Return the mappings in a list of a manifest that may be invalid."""
+    found = get(tree, *path)
+    return [one for one in found if isinstance(one, dict)] if isinstance(found, list) else []
+
+
 def without_nulls(value: Any) -> Any:
     """Return a value without the null members of its maps, at any depth."""
     if isinstance(value, dict):

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import controller_of
 from kchaos.models.api.selectors import Predicate, compile_selector, from_map
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, as_mapping, get, mappings
 
 ROLLED = ("Deployment", "StatefulSet", "DaemonSet")
 """Kinds that replace their pods when their template changes."""
@@ -21,6 +21,23 @@ def pod_template(obj: Obj) -> Obj:
     """Return a workload's pod template, a Pod itself, and an empty mapping for other objects."""
     spec = get(obj, "spec", "jobTemplate", "spec") or obj.get("spec")
     return obj if obj["kind"] == "Pod" else get(spec, "template") or {}
+
+
+def pod_path(obj: Obj) -> tuple[str, ...]:
+    """Return where the pod spec of a Pod or workload is."""
+    if obj["kind"] == "CronJob":
+        return ("spec", "jobTemplate", "spec", "template", "spec")
+    return ("spec",) if obj["kind"] == "Pod" else ("spec", "template", "spec")
+
+
+def pod_spec(obj: Obj | None) -> Obj:
+    """Return the pod spec of a Pod or workload, and an empty mapping for anything else."""
+    return as_mapping(get(obj, *pod_path(obj))) if obj else {}
+
+
+def containers(obj: Obj | None) -> list[Obj]:
+    """Return the containers of a Pod or workload, without its init containers."""
+    return mappings(pod_spec(obj), "containers")
 
 
 def workload_id(pod: Obj, lookup: Callable[[str, str], Obj | None]) -> str:

@@ -9,6 +9,7 @@ from typing import Any
 
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj, as_mapping, get
+from kchaos.models.api.tree import mappings as mappings
 from kchaos.models.manifests.redact import hashed
 from kchaos.models.programs.catalogue import Fact, Program, built_in
 from kchaos.models.programs.images import programs_in
@@ -27,12 +28,6 @@ _LAUNCHER = re.compile(r"entrypoint|\b(run|start|launch|gosu|su-exec|su)\b")
 _WRAPPER = re.compile(r"(ba|da|a)?sh|exec|env|then|else|do|if|until|while|tini|dumb-init|numactl|nohup|.*entrypoint")
 """A word that is followed by another command."""
 _COMMENT = re.compile(r"(?m)^[ \t]*(#|//).*")
-
-
-def mappings(tree: Any, *path: str) -> list[Obj]:
-    """Return the mappings in a list of a manifest that may be invalid."""
-    found = get(tree, *path)
-    return [one for one in found if isinstance(one, dict)] if isinstance(found, list) else []
 
 
 def words_of(tree: Any, *keys: str) -> list[str]:
