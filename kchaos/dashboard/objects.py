@@ -13,7 +13,6 @@ from kchaos.dashboard.tables import (
     Cell,
     Table,
     columns,
-    containers_of,
     link,
     link_by_reference,
     ordered,
@@ -26,7 +25,7 @@ from kchaos.models.api.pods import labels, uid
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, drop, get, put
-from kchaos.models.api.workloads import ROLLED, SCALED
+from kchaos.models.api.workloads import ROLLED, SCALED, containers
 from kchaos.models.security.node import references
 from kchaos.models.served.timestamps import to_real
 from kchaos.models.tables.cells import items
@@ -238,7 +237,7 @@ def _buttons(visit: Visit, one: Summary) -> Values:
     evicts = viewer.may("list", "pods") and viewer.may("create", "pods", subresource="eviction")
     return {
         "scales": kind in SCALED and viewer.may("patch", table, namespace, name, "scale"),
-        "rolled": containers_of(one.obj) if kind in ROLLED and patches else [],
+        "rolled": containers(one.obj) if kind in ROLLED and patches else [],
         "cordons": table == "nodes" and patches,
         "drains": table == "nodes" and patches and evicts,
         "drain": visit.kept(Drains).said(visit, name) if table == "nodes" and evicts else "",

@@ -6,12 +6,11 @@ import time
 
 from kchaos.dashboard.drains import Drains
 from kchaos.dashboard.page import Action, Done, Refused, Visit
-from kchaos.dashboard.tables import containers_of
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.times import micro
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.workloads import ROLLED, SCALED
+from kchaos.models.api.workloads import ROLLED, SCALED, containers
 from kchaos.models.faults.targets import RESTARTED
 
 
@@ -45,7 +44,7 @@ async def _set_image(visit: Visit) -> Done:
     container = {"name": visit.query.get("container", ""), "image": visit.query.get("image", "").strip()}
     table = visit.query.get("table", "")
     workload = visit.viewer.get(table, visit.query.get("key", "")) if table in map(plural_of, ROLLED) else None
-    if workload is not None and container["name"] not in (one["name"] for one in containers_of(workload)):
+    if workload is not None and container["name"] not in (one["name"] for one in containers(workload)):
         raise Refused(f"It has no container {container['name']} now.")  # the patch would add one
     name = await _patch(visit, ROLLED, {"spec": {"template": {"spec": {"containers": [container]}}}})
     return Done(f"{name} now asks for {container['image']}.")

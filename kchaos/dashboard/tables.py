@@ -10,6 +10,7 @@ from kchaos.dashboard.page import Visit, object_address
 from kchaos.dashboard.summaries import WORKLOADS, Summaries, Summary
 from kchaos.dashboard.viewer import Viewer
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import containers
 from kchaos.models.tables.cells import NONE, age
 from kchaos.models.tables.table import as_table
 
@@ -21,7 +22,6 @@ _COLUMNS = {
     "nodes": ("Internal-IP", "Version", "Age"),
     "events": ("Reason", "Message", "Count", "Last Seen"),
 }
-_CONTAINERS = (("spec", "template", "spec"), ("spec", "jobTemplate", "spec", "template", "spec"))
 
 
 class Cell(NamedTuple):
@@ -113,11 +113,6 @@ def columns(visit: Visit, table: str, obj: Obj, wide: bool) -> dict[str, Cell]:
     return found
 
 
-def containers_of(workload: Obj) -> list[Obj]:
-    """Return the containers of a workload's template."""
-    return next((found for path in _CONTAINERS if (found := get(workload, *path, "containers"))), [])
-
-
 def _row(visit: Visit, one: Summary, with_namespace: bool) -> dict[str, Cell]:
     obj, viewer = one.obj, visit.viewer
     namespace, _, name = one.key.rpartition("/")
@@ -133,7 +128,7 @@ def _row(visit: Visit, one: Summary, with_namespace: bool) -> dict[str, Cell]:
     if one.state.mark:
         row["Type" if one.table == "events" else "Status"] = Cell(one.state.words, mark=one.state.mark)
     if one.table in WORKLOADS:
-        images = ", ".join(container.get("image", "") for container in containers_of(obj))
+        images = ", ".join(container.get("image", "") for container in containers(obj))
         return row | {"Images": Cell(images, wraps=True), "Age": Cell(age(obj, visit.live.wall_s()))}
     if one.table == "nodes":
         row["Zone"] = Cell(get(obj, "metadata", "labels", ZONE, default=""))

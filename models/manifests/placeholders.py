@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 
 from kchaos.models.api.tree import Obj, get, put
+from kchaos.models.api.workloads import pod_path
 from kchaos.models.manifests.text import row_at
 
 _PLACEHOLDER = re.compile(r"\{\{.*?\}\}|\$\{[A-Za-z_][^}]*\}|\$\([A-Z_]+\)|@[A-Z_]{3,}@|<[A-Z_-]{3,}>")
@@ -24,7 +25,7 @@ def placeholder(text: str) -> str:
 
 def images_in(obj: Obj) -> Iterator[tuple[str, str]]:
     """Yield (path, image) of all containers of an object."""
-    base = _pod_spec(obj)
+    base = pod_path(obj)
     for group in ("initContainers", "containers"):
         found = get(obj, *base, group, default=())
         for index, container in enumerate(found if isinstance(found, list) else ()):
@@ -35,7 +36,7 @@ def images_in(obj: Obj) -> Iterator[tuple[str, str]]:
 
 def with_image_placeholders(obj: Obj) -> Obj:
     """Give a placeholder to containers of which none has an image, as those for `kubectl set image`."""
-    path = (*_pod_spec(obj), "containers")
+    path = (*pod_path(obj), "containers")
     found = get(obj, *path)
     if (
         "." in obj["apiVersion"]
@@ -44,8 +45,3 @@ def with_image_placeholders(obj: Obj) -> Obj:
     ):
         return obj
     return put(obj, [{**one, "image": "${IMAGE}"} for one in found], *path)
-
-
-def _pod_spec(obj: Obj) -> tuple[str, ...]:
-    paths = {"Pod": ("spec",), "CronJob": ("spec", "jobTemplate", "spec", "template", "spec")}
-    return paths.get(obj["kind"], ("spec", "template", "spec"))

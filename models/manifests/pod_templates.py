@@ -6,7 +6,8 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from kchaos.models.api.request import Identity
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, get, mappings
+from kchaos.models.api.workloads import pod_path, pod_spec
 from kchaos.models.manifests.loaded import Manifest
 
 CLAIM = "PersistentVolumeClaim"
@@ -62,24 +63,15 @@ class Need(NamedTuple):
 def pods_of(objects: Iterable[tuple[Obj, Manifest | None]]) -> Iterator[Pods]:
     """Yield every Pod and pod template."""
     for obj, manifest in objects:
-        space = get(obj, "metadata", "namespace", default="")
-        if obj["kind"] == "Pod":
-            yield Pods(
-                obj, manifest, "spec", space, get(obj, "metadata", "labels", default={}), get(obj, "spec", default={})
-            )
-            continue
-        path = "spec.jobTemplate.spec.template" if obj["kind"] == "CronJob" else "spec.template"
-        template = get(obj, *path.split("."))
-        if isinstance(template, dict) and isinstance(template.get("spec"), dict):
-            yield Pods(
-                obj, manifest, path + ".spec", space, get(template, "metadata", "labels", default={}), template["spec"]
-            )
+        path, space = pod_path(obj), get(obj, "metadata", "namespace", default="")
+        if obj["kind"] == "Pod" or isinstance(get(obj, *path), dict):
+            labels = get(obj, *path[:-1], "metadata", "labels", default={})
+            yield Pods(obj, manifest, ".".join(path), space, labels, pod_spec(obj))
 
 
 def ports_of(container: Obj) -> list[Obj]:
     """Return the ports that a container declares."""
-    found = container.get("ports")
-    return [one for one in found if isinstance(one, dict)] if isinstance(found, list) else []
+    return mappings(container, "ports")
 
 
 def serving_ports(pods: Pods) -> Iterator[Obj]:

@@ -15,7 +15,7 @@ from kchaos.models.manifests.redact import SECRET_NAME
 from kchaos.models.needs.addresses import MIGRATES, Address, address, words
 from kchaos.models.needs.graph import OUTSIDE, Basis, Edge
 from kchaos.models.needs.services import Services
-from kchaos.models.needs.settings import Given, Line, Stored, is_script
+from kchaos.models.needs.settings import Given, Line, Stored
 from kchaos.models.programs.catalogue import Needed, NeededTo
 from kchaos.models.programs.containers import mappings
 
@@ -169,8 +169,7 @@ class PodNeeds:
                 continue
             lines = list(given.variables.values())
             lines += () if init else given.command(f"container {spec.get('name')}", "command", "args")
-            files = [line for name, text in given.files() if not is_script(name, text) for line in given.lines(text)]
-            calls = [*self._calls(pods, lines), *self._calls(pods, files, in_file=True)]
+            calls = [*self._calls(pods, lines), *self._calls(pods, given.files(), in_file=True)]
             for call in calls:
                 telemetry = _TELEMETRY.search(f"{call.address.key} {call.target.rpartition('/')[2]}")
                 fitting = (fact.to for fact in known if re.search(fact.setting, call.address.key, re.IGNORECASE))

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import yaml
 
+from kchaos.models.api.container_settings import files_of, variables_of
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.loaded import Manifest
@@ -23,7 +24,7 @@ from kchaos.models.manifests.variables import unmasked
 from kchaos.models.needs.addresses import CONTEXT
 from kchaos.models.needs.graph import Evidence
 from kchaos.models.needs.services import UNKNOWN
-from kchaos.models.programs.containers import MAX_FILE, mappings
+from kchaos.models.programs.containers import MAX_FILE
 
 MAX_VALUE = 4000
 """A longer value is not put into another, where it could grow without end."""
@@ -119,36 +120,25 @@ class Given:
         return found
 
     def _variables(self) -> Iterator[tuple[str, Text]]:
-        kinds, space = (("ConfigMap", "configMap"), ("Secret", "secret")), self._pods.space
-        for source in mappings(self.spec, "envFrom"):
-            for kind, field in kinds:
-                for key, text in self._stored.entries(kind, space, get(source, f"{field}Ref", "name")).items():
-                    yield f"{source.get('prefix') or ''}{key}", text
-        for index, variable in enumerate(mappings(self.spec, "env")):
-            name, at = str(variable.get("name")), f"{self._path}.env[{index}].value"
-            value = self._manifest.text(at) if "valueFrom" not in variable else UNKNOWN
-            if get(variable, "valueFrom", "fieldRef", "fieldPath") == "metadata.namespace":
-                value = space
-            text = Text(value, self._manifest, at, f"variable {name}", SECRET_NAME.search(name) is not None)
-            for kind, field in kinds:
-                ref = get(variable, "valueFrom", f"{field}KeyRef")
-                if found := self._stored.entries(kind, space, get(ref, "name")).get(str(get(ref, "key"))):
-                    text = found._replace(origin="")  # it was picked, so it is not just on a list
-            yield name, text
+        for name, entry, index, item in variables_of(self.spec, self._entries):
+            if entry:
+                yield name, entry._replace(origin="") if item else entry  # one that is picked is not just on a list
+                continue
+            at = f"{self._path}.env[{index}].value"
+            value = self._manifest.text(at) if "valueFrom" not in item else UNKNOWN
+            if get(item, "valueFrom", "fieldRef", "fieldPath") == "metadata.namespace":
+                value = self._pods.space
+            yield name, Text(value, self._manifest, at, f"variable {name}", SECRET_NAME.search(name) is not None)
 
-    def files(self) -> Iterator[tuple[str, Text]]:
-        """Yield the names and texts of its files from ConfigMaps and Secrets."""
-        volumes = {one.get("name"): one for one in mappings(self._pods.spec, "volumes")}
-        for mount in mappings(self.spec, "volumeMounts"):
-            volume = volumes.get(mount.get("name"))
-            for source in (volume, *mappings(volume, "projected", "sources")):
-                for kind, ref in (("ConfigMap", get(source, "configMap")), ("Secret", get(source, "secret"))):
-                    items = {one.get("key"): one.get("path") for one in mappings(ref, "items")}
-                    entries = self._stored.entries(kind, self._pods.space, get(ref, "secretName") or get(ref, "name"))
-                    for key, text in entries.items():
-                        name = items.get(key) if items else key
-                        if name and mount.get("subPath") in (None, "", name):
-                            yield str(mount.get("mountPath") if mount.get("subPath") else name).split("/")[-1], text
+    def _entries(self, kind: str, name: str) -> dict[str, Text]:
+        return self._stored.entries(kind, self._pods.space, name)
+
+    def files(self) -> list[Line]:
+        """Return the lines of its files from ConfigMaps and Secrets, except for scripts."""
+        return [line for name, text in self._mounted() if not is_script(name, text) for line in self.lines(text)]
+
+    def _mounted(self) -> Iterator[tuple[str, Text]]:
+        return files_of(self.spec, self._pods.spec, self._entries)
 
     def command(self, what: str, *fields: str) -> list[Line]:
         """Return the lines of a command in some fields, such as ``args``, and those of the scripts that it names."""
@@ -163,7 +153,7 @@ class Given:
                     some = [some[0]._replace(earlier=earlier)]
                     earlier = f"{earlier}{some[0].value} "[-CONTEXT:]
                 lines += some
-        scripts = {name: text for name, text in self.files() if is_script(name, text)} if lines else {}
+        scripts = {name: text for name, text in self._mounted() if is_script(name, text)} if lines else {}
         for line in lines if scripts else ():  # grows, since a script may name another
             for name in re.findall(r"[\w.-]+", line.value):
                 lines += self.lines(scripts.pop(name)._replace(origin="")) if name in scripts else ()

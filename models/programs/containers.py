@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
+from kchaos.models.api.container_settings import files_of, variables_of
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj, as_mapping, get
 from kchaos.models.api.tree import mappings as mappings
@@ -74,14 +75,13 @@ class Container:
     def env(self) -> dict[str, str]:
         """Return its variables."""
         found: dict[str, str] = {}
-        for one in mappings(self.spec, "envFrom"):
-            for key, value in self._configs.get(str(get(one, "configMapRef", "name")), {}).items():
-                found[f"{one.get('prefix') or ''}{key}"] = str(value)
-        for one in mappings(self.spec, "env"):
-            name, key = (str(get(one, "valueFrom", "configMapKeyRef", part)) for part in ("name", "key"))
-            given = self._configs.get(name, {}).get(key, HIDDEN) if "valueFrom" in one else one.get("value") or ""
-            found[str(one.get("name"))] = str(given)
-        return {name: " ".join(value.split()) for name, value in found.items()}
+        for name, entry, _, item in variables_of(self.spec, self._entries):
+            written = HIDDEN if "valueFrom" in item else item.get("value") or ""
+            found[name] = " ".join(str(written if entry is None else entry).split())
+        return found
+
+    def _entries(self, kind: str, name: str) -> Mapping[str, str]:
+        return self._configs.get(name, {}) if kind == "ConfigMap" else {}
 
     @cached_property
     def files(self) -> str:
@@ -95,16 +95,9 @@ class Container:
 
     def _mounted(self) -> Iterator[tuple[str, str]]:
         """Yield the names and texts of files. Init containers often copy the settings into place."""
-        volumes = {str(one.get("name")): one for one in mappings(self.pod, "volumes")}
         before = [one for one in mappings(self.pod, "initContainers") if not one.get("restartPolicy")]
-        for mount in (mount for one in (self.spec, *before) for mount in mappings(one, "volumeMounts")):
-            volume = volumes.get(str(mount.get("name")))
-            for source in (volume, *mappings(volume, "projected", "sources")):
-                items = {str(one.get("key")): one.get("path") for one in mappings(source, "configMap", "items")}
-                for key, text in self._configs.get(str(get(source, "configMap", "name")), {}).items():
-                    name = items.get(key) if items else key
-                    if name and mount.get("subPath") in (None, "", name):
-                        yield str(name), str(text)
+        for one in (self.spec, *before):
+            yield from ((name, str(text)) for name, text in files_of(one, self.pod, self._entries))
 
     @cached_property
     def settings(self) -> str:

@@ -14,12 +14,12 @@ from kchaos.engine.environment.volume_claims import (
     generated_claims,
     is_from_topology,
     near_claim,
-    pod_spec,
     topology_lists,
     wanted_class,
 )
 from kchaos.models.api.storage_classes import DEFAULT_CLASS, assumed_class
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.apiserver.admission import ASSUMED, SYSTEM_PRIORITIES, newest_default_class
 
 
@@ -66,7 +66,7 @@ def _priority_classes(everything: Sequence[Obj]) -> Iterator[Obj]:
     names = {one["metadata"].get("name") for one in everything if one["kind"] == "PriorityClass"} | set(
         SYSTEM_PRIORITIES
     )
-    wanted = dict.fromkeys(pod_spec(one)[1].get("priorityClassName") for one in everything)
+    wanted = dict.fromkeys(pod_spec(one).get("priorityClassName") for one in everything)
     for name in wanted:
         if isinstance(name, str) and name and name not in names:
             yield {
@@ -92,7 +92,7 @@ def _claims(everything: Sequence[Obj]) -> Iterator[Obj]:
     generated = generated_claims(everything)
     users: dict[tuple[str, str], int] = {}
     for one in everything:
-        space, (_, spec) = one["metadata"].get("namespace", "default"), pod_spec(one)
+        space, spec = one["metadata"].get("namespace", "default"), pod_spec(one)
         templates = [get(claim, "metadata", "name") for claim in get(one, "spec", "volumeClaimTemplates", default=())]
         for volume in get(spec, "volumes", default=()):
             name = get(volume, "persistentVolumeClaim", "claimName")

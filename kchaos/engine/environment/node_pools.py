@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.environment.volume_claims import pod_spec
 from kchaos.models.api.ids import label
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.api.validation.names import dns_subdomain
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.controllers.volumes_decide import HOSTNAME, ZONE
 from kchaos.models.node.topology import NodeSpec, default_labels, zone_name
 from kchaos.models.scheduler.nodefilters import node_terms, tolerates
@@ -100,7 +100,7 @@ def _selection(obj: Obj) -> tuple[dict[str, str], list[Obj]]:
     """Return an object's nodeSelector and its required node affinity terms, of which one must match."""
     if obj["kind"] == "PersistentVolume":
         return {}, get(obj, "spec", "nodeAffinity", "required", "nodeSelectorTerms", default=[])
-    spec = pod_spec(obj)[1]
+    spec = pod_spec(obj)
     terms = get(
         spec,
         "affinity",

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from kchaos.hints import closest
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_path, pod_spec
 from kchaos.models.controllers.volumes_decide import BETA_CLASS
 
 FROM_TOPOLOGY = "kchaos.io/shown"
@@ -31,7 +32,7 @@ def claims_in(obj: Obj) -> Iterator[tuple[str, Obj]]:
         get(obj, "spec", "volumeClaimTemplates", default=()) if obj["kind"] == "StatefulSet" else ()
     ):
         yield f"spec.volumeClaimTemplates[{index}].", claim
-    path, spec = pod_spec(obj)
+    path, spec = ".".join(pod_path(obj)), pod_spec(obj)
     for index, volume in enumerate(get(spec, "volumes", default=())):
         if isinstance(claim := get(volume, "ephemeral", "volumeClaimTemplate"), dict):
             yield f"{path}.volumes[{index}].ephemeral.volumeClaimTemplate.", claim
@@ -41,13 +42,6 @@ def wanted_class(claim: Obj) -> str | None:
     """Return the class that a claim requests. None means the default class, and "" means no class."""
     found = get(claim, "metadata", "annotations", default={}).get(BETA_CLASS, get(claim, "spec", "storageClassName"))
     return found if isinstance(found, str) else None
-
-
-def pod_spec(obj: Obj) -> tuple[str, Obj]:
-    """Return (path, pod spec) of a Pod or workload. The spec is empty for other objects."""
-    path = {"Pod": "spec", "CronJob": "spec.jobTemplate.spec.template.spec"}.get(obj["kind"], "spec.template.spec")
-    found = get(obj, *path.split("."))
-    return path, found if isinstance(found, dict) else {}
 
 
 def generated_claims(objects: Iterable[Obj]) -> re.Pattern[str]:

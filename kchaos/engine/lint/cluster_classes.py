@@ -6,12 +6,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.engine.environment.static_volumes import StaticClaim, VolumeIndex, static_claims, why_unbound
-from kchaos.engine.environment.volume_claims import claims_in, pod_spec, topology_lists, wanted_class
+from kchaos.engine.environment.volume_claims import claims_in, topology_lists, wanted_class
 from kchaos.engine.simulation.boot import Boot
 from kchaos.hints import closest
 from kchaos.models.api.pods import annotations_of, name, uid
 from kchaos.models.api.storage_classes import ASSUMED_DOMAIN, volume_type_of_class
 from kchaos.models.api.tree import Obj, drop, get
+from kchaos.models.api.workloads import pod_path, pod_spec
 from kchaos.models.apiserver.admission import ASSUMED
 from kchaos.models.controllers.volumes_decide import BIND_COMPLETED, BOUND_BY_CONTROLLER, claim_key, claims_of
 from kchaos.models.manifests.load import Manifest
@@ -69,7 +70,7 @@ def _class_refs(manifests: Iterable[Manifest]) -> Iterator[ClassRef]:
         for path, claim in claims_in(one.obj):
             if (name := wanted_class(claim)) and not get(claim, "spec", "volumeName"):
                 yield ClassRef("StorageClass", name, one, f"{path}spec.storageClassName")
-        path, spec = pod_spec(one.obj)
+        path, spec = ".".join(pod_path(one.obj)), pod_spec(one.obj)
         fields = [("PriorityClass", f"{path}.priorityClassName", spec.get("priorityClassName"))]
         fields += [("RuntimeClass", f"{path}.runtimeClassName", spec.get("runtimeClassName"))]
         if one.obj["kind"] == "Ingress":

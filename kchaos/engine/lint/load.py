@@ -9,7 +9,7 @@ from kchaos.engine.inputs.settings.load import call_path
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.hints import did_you_mean
-from kchaos.models.api.tree import get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.autoscaling.autoscalers import autoscaler, metric_names
 from kchaos.models.entrance.routing import controller_workloads, hosts
@@ -94,7 +94,7 @@ def _how_to_state(metric: str) -> str:
 
 def _least_latency_s(target: Target) -> float:
     """Return how long the costliest sort of request takes in an idle pod."""
-    spec = get(target.obj, "spec", "template", "spec") or get(target.obj, "spec", default={})
+    spec = pod_spec(target.obj)
     cores = size_of(spec, None).cores if spec.get("containers") and not target.resized else math.inf
     return max(one.cpu_per_request_s / cores - CFS_PERIOD_S for one in target.costs.values())
 

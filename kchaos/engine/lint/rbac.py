@@ -13,6 +13,7 @@ from kchaos.hints import closest
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.security.bootstrap import bootstrap_objects
@@ -193,9 +194,7 @@ def _secrets(bindings: Iterable[Manifest], files: Known, everything: Iterable[Ob
     """Yield one note on the pods' service accounts that may do everything or read every Secret."""
     used: dict[tuple[str, str], None] = {}
     for obj in everything:
-        path = ("spec",) if obj["kind"] == "Pod" else ("spec", "jobTemplate", "spec", "template", "spec")
-        spec = get(obj, *(path if obj["kind"] in ("Pod", "CronJob") else ("spec", "template", "spec")))
-        if isinstance(spec, dict):
+        if spec := pod_spec(obj):
             used[
                 (
                     given_namespace(obj) or "default",

@@ -6,13 +6,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache, cached_property
 from typing import NamedTuple
 
-from kchaos.engine.environment.volume_claims import pod_spec
 from kchaos.engine.simulation.boot import WORKLOAD_KINDS
 from kchaos.models.api.ids import given_name, given_namespace, object_id
 from kchaos.models.api.request import Identity
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.security.attributes import Attributes
@@ -183,7 +183,7 @@ class Policy:
         for obj in self.objects:
             if obj["kind"] in WORKLOAD_KINDS and by_kind(obj["apiVersion"], obj["kind"]) is not None:
                 if get(obj, "status", "phase") not in ("Succeeded", "Failed"):
-                    found.append(Workload(obj, pod_spec(obj)[1]))
+                    found.append(Workload(obj, pod_spec(obj)))
             elif isinstance(account := get(obj, "spec", "serviceAccountName"), str) and given_namespace(obj):
                 found.append(Workload(obj, {"serviceAccountName": account}))
         return found
