@@ -26,14 +26,15 @@ from kchaos.engine.lint.webhooks import (
 )
 from kchaos.engine.simulation.boot import Boot
 from kchaos.hints import closest
-from kchaos.models.api.ids import given_namespace, object_id
-from kchaos.models.api.selectors import compile_selector, from_map
+from kchaos.models.api.ids import given_name, given_namespace, object_id
+from kchaos.models.api.selectors import budget_selects, compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.manifests.custom_resources import pod_creator, simulated_as
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.operated import GATE
+from kchaos.models.manifests.pod_templates import pods_of
 from kchaos.models.needs.graph import Edge
 
 _SCALES = "only the minimum and maximum are enforced, unless kchaos.yaml states the load"
@@ -113,28 +114,10 @@ def _unapplied_policies(booted: Boot, by_id: dict[str, Manifest]) -> Iterator[No
 
 def _templates(objects: Iterable[Obj]) -> list[tuple[str, dict[str, str], str]]:
     out = []
-    for obj in objects:
-        space = get(obj, "metadata", "namespace", default="")
-        if obj["kind"] == "Pod":
-            out.append(
-                (space, get(obj, "metadata", "labels", default={}), f"Pod {get(obj, 'metadata', 'name', default='')}")
-            )
-            continue
-        if obj["kind"] == "StatefulSet":
-            out += _numbered(obj, space)
-        template = (
-            get(obj, "spec", "jobTemplate", "spec", "template")
-            if obj["kind"] == "CronJob"
-            else get(obj, "spec", "template")
-        )
-        if isinstance(template, dict):
-            out.append(
-                (
-                    space,
-                    get(template, "metadata", "labels", default={}),
-                    f"{obj['kind']} {obj['metadata'].get('name', '')}",
-                )
-            )
+    for pods in pods_of((obj, None) for obj in objects):
+        if pods.owner["kind"] == "StatefulSet":
+            out += _numbered(pods.owner, pods.space)
+        out.append((pods.space, pods.labels, pods.display_name))
     return out
 
 
@@ -203,7 +186,8 @@ def _selectors(
     refused: set[str],
 ) -> Iterator[Note]:
     """Report selectors that match nothing. If ``others`` may supply the pods, only a likely typo is a finding."""
-    manifests = list(manifests)
+    manifests = [one for one in manifests if f"{one.obj['kind']}/{one.obj['metadata'].get('name')}" not in refused]
+    budgets = [one.obj for one in manifests if one.obj["kind"] == "PodDisruptionBudget"]
     endpoints = {
         (get(m.obj, "metadata", "namespace", default=""), m.obj["metadata"].get("name"))
         for m in manifests
@@ -212,8 +196,6 @@ def _selectors(
     for one in manifests:
         kind, meta = one.obj["kind"], one.obj["metadata"]
         space = meta.get("namespace", "")
-        if f"{kind}/{meta.get('name')}" in refused:
-            continue
         if kind == "Service":
             selector = get(one.obj, "spec", "selector")
             if not selector or get(one.obj, "spec", "type") == "ExternalName" or (space, meta.get("name")) in endpoints:
@@ -221,6 +203,10 @@ def _selectors(
             fits = from_map(selector)
         elif kind == "PodDisruptionBudget":
             selector = get(one.obj, "spec", "selector")
+            if selector is None:
+                text = f"{kind} {given_name(one.obj)} has no selector, so it selects no pod: it protects nothing"
+                hint = "add a selector with the labels of its pods; remove the budget if they have another"
+                yield one.note("KC310", "warning", "spec", text, hint)
             if selector is None or not (selector.get("matchLabels") or selector.get("matchExpressions")):
                 continue
             fits = compile_selector(selector)
@@ -234,14 +220,12 @@ def _selectors(
             (f"{owner} in namespace {where or 'default'}" for where, labels, owner in templates if fits(labels)), ""
         )
         pairs: dict[str, str] = selector if kind == "Service" else selector.get("matchLabels") or {}
-        near, typo = _near(pairs, space, templates)
+        near, typo = _near(pairs, space, templates, budgets if kind == "PodDisruptionBudget" else ())
         who = others.explain(space, pairs.values())
         if elsewhere:
             hint = f"{elsewhere} has these labels: put both in one namespace"
         else:
             hint = near or "check the labels of the pod template; if nothing else creates such pods, remove it"
-        if kind == "PodDisruptionBudget" and near and not elsewhere and _has_budget(near, space, templates, manifests):
-            hint = f"{near}. But those pods have a budget already, and a second one blocks every drain: remove it"
         if _is_a_later_pod(pairs, space, templates):
             yield one.note("KC311", "info", field, f"{what}: it is for a pod that more replicas would add")
         elif who and not typo and not elsewhere:
@@ -263,15 +247,6 @@ def _is_a_later_pod(selector: dict[str, str], space: str, templates: list[tuple[
     return any(where == space and first != selector and from_map(first)(labels) for where, labels, _ in templates)
 
 
-def _has_budget(
-    near: str, space: str, templates: list[tuple[str, dict[str, str], str]], manifests: list[Manifest]
-) -> bool:
-    """Return whether a PDB selects the workload that :func:`_near` has described."""
-    labels = next(labels for where, labels, owner in templates if where == space and near.startswith(f"{owner} has"))
-    budgets = (one.obj for one in manifests if one.id.startswith(f"PodDisruptionBudget/{space}/"))
-    return any(from_map(pairs)(labels) for one in budgets if (pairs := get(one, "spec", "selector", "matchLabels")))
-
-
 def _unread(loaded: Loaded) -> bool:
     """Return whether the input that could not be read may contain workloads."""
     return any(
@@ -281,9 +256,11 @@ def _unread(loaded: Loaded) -> bool:
     )
 
 
-def _near(selector: dict[str, str], space: str, templates: list[tuple[str, dict[str, str], str]]) -> tuple[str, bool]:
-    """Describe a workload that matches all selector labels but one, and return whether that one looks like a typo."""
-    first = ""
+def _near(
+    selector: dict[str, str], space: str, templates: list[tuple[str, dict[str, str], str]], budgets: Sequence[Obj]
+) -> tuple[str, bool]:
+    """Advise on the likeliest workload that has all selector labels but one, and return whether that is a typo."""
+    found = []
     for where, labels, owner in templates:
         if where != space:
             continue
@@ -292,10 +269,18 @@ def _near(selector: dict[str, str], space: str, templates: list[tuple[str, dict[
             have = f"{off[0]}: {labels[off[0]]}" if off[0] in labels else f"no label {off[0]}"
             keys = closest(off[0], [key for key, value in labels.items() if value == selector[off[0]]], cutoff=0.75)
             text = f"{owner} has {have}, the selector requires {off[0]}: {selector[off[0]]}"
-            if keys or _alike(selector[off[0]], labels.get(off[0], "")):
-                return text, True
-            first = first or text
-    return first, False
+            wanted, value = selector[off[0]], labels.get(keys or off[0], "")
+            typo, covered = (
+                bool(keys) or _alike(wanted, value),
+                any(budget_selects(one, space, labels) for one in budgets),
+            )
+            if covered:
+                text += ". But those pods have a budget already, and a second one blocks every drain: remove it"
+            elif typo:
+                text += ": correct the selector"
+            likeness = difflib.SequenceMatcher(None, wanted, value).ratio()
+            found.append(((sorted(wanted) == sorted(value), not covered, likeness) if typo else (), text, typo))
+    return max(found, key=lambda one: one[0])[1:] if found else ("", False)
 
 
 def _alike(one: str, other: str) -> bool:
