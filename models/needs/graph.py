@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Literal, get_args
 
 import msgspec
+from msgspec.structs import asdict, replace
 
 from kchaos.models.programs.catalogue import NeededTo
 
@@ -23,6 +24,16 @@ class Evidence(msgspec.Struct, frozen=True):
     line: int
 
 
+class OtherPort(msgspec.Struct, frozen=True):
+    """A further port of an edge's target, with the fields of :class:`Edge` that differ by port."""
+
+    port: int
+    basis: Basis
+    evidence: tuple[Evidence, ...]
+    container: str
+    probe: str
+
+
 class Edge(msgspec.Struct, frozen=True):
     """A workload, route or webhook needs a Service or something outside, each by its id."""
 
@@ -37,6 +48,13 @@ class Edge(msgspec.Struct, frozen=True):
     probe: str = ""
     address: str = ""
     """Of a route: its host and path, or else its own name."""
+    hosts: tuple[str, ...] = ()
+    """Of a route: all hosts that lead to the target."""
+    other_ports: tuple[OtherPort, ...] = ()
+
+    def by_port(self) -> list[Edge]:
+        """Return an edge for each port, its own first."""
+        return [self, *(replace(self, other_ports=(), **asdict(one)) for one in self.other_ports)]
 
     @property
     def outside(self) -> bool:
@@ -72,13 +90,18 @@ def merged(edges: Iterable[Edge]) -> list[Edge]:
     """Return one edge for each source, target and purpose. What is needed to answer is not optional too."""
     alike: dict[tuple[str, str, str], list[Edge]] = {}
     for edge in edges:
-        alike.setdefault((edge.source, edge.target, edge.to), []).append(edge)
+        alike.setdefault((edge.source, edge.target, edge.to), []).extend(edge.by_port())
     found = []
     for (source, target, to), some in alike.items():
         if to != "optional" or (source, target, "answer") not in alike:
             some.sort(key=lambda edge: get_args(Basis).index(edge.basis))
             evidence = tuple(dict.fromkeys(one for edge in some for one in edge.evidence))
-            found.append(msgspec.structs.replace(some[0], evidence=evidence))
+            hosts = tuple(dict.fromkeys(one for edge in some for one in edge.hosts))
+            ports: dict[int, OtherPort] = {}
+            for one in some:
+                if one.port and one.port != some[0].port:
+                    ports.setdefault(one.port, OtherPort(one.port, one.basis, one.evidence, one.container, one.probe))
+            found.append(replace(some[0], evidence=evidence, hosts=hosts, other_ports=tuple(ports.values())))
     return found
 
 

@@ -8,13 +8,13 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from kchaos.models.api.ids import object_id
+from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.pod_templates import Pods
 from kchaos.models.manifests.redact import SECRET_NAME
 from kchaos.models.needs.addresses import MIGRATES, Address, address, words
 from kchaos.models.needs.graph import OUTSIDE, Basis, Edge
-from kchaos.models.needs.services import Services
+from kchaos.models.needs.services import UNKNOWN, Services
 from kchaos.models.needs.settings import Given, Line, Stored
 from kchaos.models.programs.catalogue import Needed, NeededTo
 from kchaos.models.programs.containers import mappings
@@ -39,7 +39,13 @@ _MAY_GO_ON = re.compile(
 )
 _IGNORED = re.compile(r"(\|\||;) *(true|:|exit 0)\W*$")
 _GOES_ON = re.compile(r"(?<![&>])&(?![&>])|\bexec ")
-_DATABASE = re.compile(r"(?i)db|database|sql|pg|postgres|mongo")
+_DATABASE = re.compile(r"(?i)(?<![a-z])(db|pg)|db(?![a-z])|jdbc|database|sql|postgres|mongo")
+_BLOCKS = re.compile(
+    r"\b(until|while(?! +(read|IFS|getopts)))\b|wait[-_ ]?(for|on|4x)|\bwait\b|pg_isready|nc -\w*z|dockerize"
+)
+_JOB = re.compile(r"\bjobs?(?:-\w+)?[ /]([\w.-]*\w)")
+_LINK = re.compile(r"(?i)(?<![a-z])(link|docs?(?![a-z])|help|logo|icon)")
+_DEFAULT_PORTS = {"http": "80", "https": "443"}
 _TELEMETRY = re.compile(
     r"(?i)otel|otlp|opentelemetry|jaeger|zipkin|trac(e|ing)|statsd|collector|telemetry|instana|datadog|newrelic"
     r"|sentry_dsn|pushgateway|pyroscope|fluent|logstash|\bapm|_apm|smtp|metrics_export"
@@ -47,10 +53,11 @@ _TELEMETRY = re.compile(
 _MAKES_CERTIFICATES = re.compile(r"cert-?gen|cfssl|openssl")
 _NOT_CALLED = re.compile(
     r"(?i)public|origin|callback|redirect|cors|allow|advertis|no_proxy|listen|bind|trusted|whitelist|audience"
-    r"|server_name|\bsans?\b|dns_?names?|common_?name|\becho\b|runbook|documentation|description|xmlns|schema"
+    r"|server_name|\bsans?\b|dns[_-]?names?|common_?name|\becho\b|runbook|documentation|description|xmlns|schema"
 )
 _MAY_BE_ITS_OWN = re.compile(
     r"(?i)ext(ernal|_)|(?<!data)base|root|site|issuer|domain|front|home|self|(web|app|server)_?url|^host|^(\w+)_\3_url"
+    r"|virtual"
 )
 _LOCAL = re.compile(
     r"localhost(\..*)?|(0|127|169\.254)\..*|kubernetes(\.default.*)?|[\d.]{,6}|true|false|none|null|do|then"
@@ -89,6 +96,55 @@ class PodNeeds:
             for probe, to in () if init else PROBES.items():
                 for edge in self._of_probe(pods, given, probe, to):
                     yield replace(edge, container=name, probe=probe.removesuffix("Probe"))
+
+    def awaited(self, pods: Pods) -> Iterator[str]:
+        """Yield the ids of the Services and Jobs without which a deployer seems to wait for these pods in vain.
+
+        That takes a loop or a tool that waits, or a Job that migrates a database.
+        """
+        batch = pods.owner["kind"] == "Job"
+        for path, spec in pods.containers():
+            given = Given(pods, path, spec, self._stored)
+            if not batch and not _is_init(path, spec):
+                held = "readinessProbe" in spec or pods.owner["kind"] == "Pod"
+                edges = self._of_command(pods, given, False) if held and _BLOCKS.search(str(spec)) else ()
+                yield from (edge.target for edge in edges if edge.basis == "proved")
+                continue
+            lines = given.command("", "command", "args")
+            whole = " ".join(line.value for line in lines)
+            if _BLOCKS.search(f"{whole} {spec.get('image')}"):
+                yield from (call.target for call in self._calls(pods, _of_a_wait(given, lines)))
+                yield from (f"Job/{pods.space}/{name}" for name in _JOB.findall(whole))
+            if batch and MIGRATES.search(f"{given_name(pods.owner)} {whole}"):
+                calls = self._calls(pods, [*lines, *given.variables.values(), *given.files()])
+                yield from (one.target for one in calls if _DATABASE.search(f"{one.address.key} {one.address.scheme}"))
+
+    def lookups(self, pods: Pods, routes: Sequence[Edge]) -> Iterator[str]:
+        """Yield the names of the settings that hold a DNS name, even one that makes no need, as ``$(POD).cache``."""
+        for path, spec in pods.containers():
+            if _MAKES_CERTIFICATES.search(f"{spec.get('name')} {spec.get('image')}"):
+                continue
+            given = Given(pods, path, spec, self._stored)
+            lines = [*given.variables.values(), *given.command(f"container {spec.get('name')}", "command", "args")]
+            for index, line in enumerate([*lines, *given.files()]):
+                for found in filter(None, (_called(word, line) for word in _words(pods, line))):
+                    in_file, key = index >= len(lines), found.key.rpartition(" ")[2]
+                    host = found.host.replace(UNKNOWN, "x") if "." in found.host else found.host
+                    doubtful = in_file and not ((found.named or found.port) and (found.scheme or "." in host))
+                    no_name = host.replace(".", "").isdecimal() or _LINK.search(found.key)
+                    if (
+                        not no_name
+                        and _is_outside(found._replace(host=host), doubtful)
+                        and not self._leads_back(pods, found, routes)
+                    ):
+                        option = key if key.startswith("--") and not line.secret else ""
+                        yield line.key if index < len(given.variables) else option or line.text.what
+
+    def _leads_back(self, pods: Pods, found: Address, routes: Sequence[Edge]) -> bool:
+        """Return whether an address is that of a route to these same pods, or a link to any route of the files."""
+        behind = [self._services.behind.get(one.target, ()) for one in routes if found.host in one.hosts]
+        own = any(object_id(pods.owner) in some or _LINK.search(found.key) for some in behind)
+        return own and found.port in (None, 80, 443) and not _OF_A_STORE.fullmatch(found.scheme)
 
     def _of_probe(self, pods: Pods, given: Given, probe: str, to: NeededTo) -> Iterator[Edge]:
         what = f"{probe} of {given.spec.get('name')}"
@@ -140,12 +196,14 @@ class PodNeeds:
         else:
             self.peers.append(self._edge(pods, call, "optional", "inferred"))
 
-    def suggested(self, workloads: Sequence[tuple[Pods, dict[str, tuple[Needed, ...]]]]) -> Iterator[Edge]:
+    def suggested(
+        self, workloads: Sequence[tuple[Pods, dict[str, tuple[Needed, ...]]]], routes: Sequence[Edge] = ()
+    ) -> Iterator[Edge]:
         """Yield what all other addresses suggest. Each workload comes with the catalogue's facts, by container."""
         groups: dict[frozenset[str], list[tuple[str, list[Edge]]]] = {}
         for pods, facts in workloads:
             by_origin: dict[str, list[Edge]] = {}
-            for origin, edge in self._settings(pods, facts):
+            for origin, edge in self._settings(pods, facts, routes):
                 by_origin.setdefault(origin, []).append(edge)
             for origin, edges in by_origin.items():
                 groups.setdefault(frozenset(edge.target for edge in edges), []).append((origin, edges))
@@ -160,7 +218,9 @@ class PodNeeds:
                 elif self._services.headless(edge.target):
                     self.peers.append(replace(edge, to="optional"))
 
-    def _settings(self, pods: Pods, facts: dict[str, tuple[Needed, ...]]) -> Iterator[tuple[str, Edge]]:
+    def _settings(
+        self, pods: Pods, facts: dict[str, tuple[Needed, ...]], routes: Sequence[Edge]
+    ) -> Iterator[tuple[str, Edge]]:
         for path, spec in pods.containers():
             given, known = Given(pods, path, spec, self._stored), facts.get(spec.get("name", ""), ())
             init, about = _is_init(path, spec), f"{spec.get('name')} {str(spec.get('image')).rpartition('/')[2]}"
@@ -171,26 +231,35 @@ class PodNeeds:
             lines += () if init else given.command(f"container {spec.get('name')}", "command", "args")
             calls = [*self._calls(pods, lines), *self._calls(pods, given.files(), in_file=True)]
             for call in calls:
+                if call.target.startswith(OUTSIDE) and self._leads_back(pods, call.address, routes):
+                    continue
                 telemetry = _TELEMETRY.search(f"{call.address.key} {call.target.rpartition('/')[2]}")
                 fitting = (fact.to for fact in known if re.search(fact.setting, call.address.key, re.IGNORECASE))
                 to = next(fitting, "optional" if telemetry and not _TELEMETRY.search(about) else "answer")
-                yield call.line.text.origin, self._edge(pods, call, to, "inferred")
+                yield call.line.text.origin, self._edge(pods, self._with_port(call, given), to, "inferred")
             for fact in known:
                 target = self._services.resolve(fact.default, pods.space)[0]
                 if target and not any(re.search(fact.setting, one.address.key, re.IGNORECASE) for one in calls):
                     image = given.field("image", f"the default of the image of {spec.get('name')}").evidence()
                     yield "", Edge(object_id(pods.owner), target, fact.to, "inferred", (image,))
 
+    def _with_port(self, call: _Call, given: Given) -> _Call:
+        """Add the port that ``DB_PORT`` beside ``DB_HOST`` or else the scheme implies, if the Service has it."""
+        beside = given.variables.get(re.sub(r"(?<=.)HOST(_?NAME)?$", "", call.line.key) + "PORT")
+        port = beside.value if beside else _DEFAULT_PORTS.get(call.address.scheme)
+        if f"{call.address.host}:" in call.line.value or call.address.port:
+            return call
+        known = (one for one in self._services.ports(call.target) if str(one) == port)
+        return call._replace(address=call.address._replace(port=next(known, None)))
+
     def _calls(self, pods: Pods, lines: Iterable[Line], in_file: bool = False) -> Iterator[_Call]:
-        aliases = [name for one in mappings(pods.spec, "hostAliases") for name in one.get("hostnames") or ()]
         for line in lines:
-            for word in (one for one in words(line.value) if one["host"] not in aliases):
+            for word in _words(pods, line):
                 target, whole, pod_of = self._services.resolve(word["host"], pods.space)
                 misplaced = word["port"] and self._services.has_somewhere(word["host"], int(word["port"]))
                 if in_file and not (target or misplaced or ".svc" in word["host"] or "://" in line.value):
                     continue
-                found = address(word, line.key, line.earlier)
-                if found is None or _NOT_CALLED.search(found.key) or found.scheme in _NO_SERVER:
+                if (found := _called(word, line)) is None:
                     continue
                 at = line._replace(secret=True) if SECRET_NAME.search(found.key) else line
                 if target and self._is_meant(found, target, line):
@@ -201,15 +270,38 @@ class PodNeeds:
     def _is_meant(self, found: Address, service: str, line: Line) -> bool:
         """Return whether a word is more than the name of a Service by chance, as in ``DB_TYPE=mysql``."""
         whole_value = found.host == line.value and re.search(r"(?i)(service|svc)$", found.key)
-        on_its_port = found.port in self._services.ports(service)
+        on_its_port = found.port in self._services.ports(service) or (found.port and service in self._services.gone)
         return bool(found.scheme or found.named or on_its_port or ".svc" in found.host or whole_value)
 
     def _is_own(self, pods: Pods, call: _Call) -> bool:
         return object_id(pods.owner) in ((call.pod_of,) if call.pod_of else self._services.behind.get(call.target, ()))
 
     def _edge(self, pods: Pods, call: _Call, to: NeededTo, basis: Basis) -> Edge:
-        port = None if call.line.secret or call.pod_of else call.address.port
+        hidden = call.line.secret and call.address.port not in self._services.ports(call.target)
+        port = None if hidden or call.pod_of else call.address.port
         return Edge(object_id(pods.owner), call.target, to, basis, (call.line.evidence(),), port)
+
+
+def _of_a_wait(given: Given, lines: Sequence[Line]) -> list[Line]:
+    """Return the lines of a script that may be part of its wait, and the variables that they use."""
+    some = [
+        one
+        for one in lines
+        if len(lines) <= SHORT or any(how.search(one.earlier + one.value) for how in (_BLOCKS, _CONNECTS))
+    ]
+    written = {word for one in some for word in re.findall(r"\w+", one.text.value.splitlines()[one.number])}
+    written.update(re.findall(r"""(?:environ|[gG]etenv|\.env)(?:\.get)?\W+(\w+)""", _whole(lines)))
+    return [*some, *(one for name, one in given.variables.items() if name in written)]
+
+
+def _words(pods: Pods, line: Line) -> Iterator[re.Match[str]]:
+    aliases = [name for one in mappings(pods.spec, "hostAliases") for name in one.get("hostnames") or ()]
+    return (one for one in words(line.value) if one["host"] not in aliases)
+
+
+def _called(word: re.Match[str], line: Line) -> Address | None:
+    found = address(word, line.key, line.earlier)
+    return None if found is None or _NOT_CALLED.search(found.key) or found.scheme in _NO_SERVER else found
 
 
 def _is_init(path: str, container: Obj) -> bool:

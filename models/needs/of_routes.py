@@ -55,19 +55,23 @@ def route_needs(manifests: Iterable[Manifest], services: Services, namespace: st
                 evidence = Evidence("a webhook" if "clientConfig" in path else "a backend", place.file, place.line)
                 target = services.resolve(host, own)[0] or OUTSIDE + host
                 address = "" if kind.startswith(_OF_THE_CLUSTER) else _address(above) or named(source)
-                yield Edge(source, target, to, "proved", (evidence,), address=address)
+                yield Edge(source, target, to, "proved", (evidence,), address=address, hosts=_hosts(above))
+
+
+def _hosts(trail: list[Any]) -> tuple[str, ...]:
+    """Return the hosts of a route, from what lies on the way to a backend."""
+    names = (name for text in _texts(trail, _HOSTS) for name in re.findall(r"Host\(`([^`]+)`", text) or [text])
+    return tuple(name for name in names if re.fullmatch(r"[\w*.-]*\w", name))
 
 
 def _address(trail: list[Any]) -> str:
-    """Return the first host and path of a route, from what lies on the way to a backend."""
-    host, path = (
-        next((text for one in trail for field in fields for _, (*_, text) in _find(field, "", (one,)) if text), "")
-        for fields in (_HOSTS, _PATHS)
-    )
-    if found := re.search(r"Host\(`([^`]+)`", str(host)):
-        host = found[1]
-    plain = re.fullmatch(r"[\w*.-]*\w", str(host))
-    return f"{host}{str(path).partition('(')[0].rstrip('/*')}" if plain else ""
+    """Return the first host and path of a route."""
+    hosts, path = _hosts(trail), next(_texts(trail, _PATHS), "")
+    return hosts[0] + path.partition("(")[0].rstrip("/*") if hosts else ""
+
+
+def _texts(trail: list[Any], fields: Iterable[list[str]]) -> Iterator[str]:
+    return (str(text) for one in trail for field in fields for _, (*_, text) in _find(field, "", (one,)) if text)
 
 
 def _find(steps: list[str], path: str, trail: tuple[Any, ...]) -> Iterator[tuple[str, tuple[Any, ...]]]:

@@ -54,8 +54,9 @@ def stored(graph: Graph) -> dict[str, Any]:
     """Return what a graph adds to a scenario's inputs. Routes are among the entrances."""
     edges = tuple(
         Need(one.source, one.target, one.to, one.basis, one.evidence[0].what, one.port, one.container, one.probe)
-        for one in graph.edges
-        if one.to != "optional" and not one.address
+        for edge in graph.edges
+        for one in edge.by_port()
+        if one.to != "optional" and not one.address and (one is edge or one.basis == "proved")
     )
     if not edges and not any(one.address for one in graph.edges):
         return {}

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from kchaos.models.api.ids import given_name, given_namespace, object_id
-from kchaos.models.api.tree import as_mapping, get
+from kchaos.models.api.tree import Obj, as_mapping, get
 from kchaos.models.manifests.loaded import Manifest
 from kchaos.models.manifests.operated import role_labels
 from kchaos.models.manifests.pod_templates import Pods
@@ -29,10 +29,12 @@ class Resolved(NamedTuple):
 
 
 class Services:
-    """``objects`` and ``behind`` are by the id of the Service."""
+    """``objects`` and ``behind`` are by the id of the Service. Of those that are ``gone``, only the id is known."""
 
-    def __init__(self, manifests: Sequence[Manifest], workloads: Sequence[Pods]) -> None:
-        self.objects = {one.id: one.obj for one in manifests if one.obj["kind"] == "Service"}
+    def __init__(self, manifests: Sequence[Manifest], workloads: Sequence[Pods], gone: Sequence[str] = ()) -> None:
+        self.gone = gone
+        self.objects: dict[str, Obj] = {ident: {"spec": {"clusterIP": "None"}} for ident in gone}
+        self.objects |= {one.id: one.obj for one in manifests if one.obj["kind"] == "Service"}
         self._spaces = {given_namespace(one.obj) for one in manifests}
         self._anywhere = {one.id for one in manifests if one.id in self.objects and not one.text("metadata.namespace")}
         """Those that go into whichever namespace they are installed in."""
@@ -78,4 +80,4 @@ class Services:
 
     def ports(self, ident: str) -> list[int]:
         """Return the ports of a Service."""
-        return [one["port"] for one in mappings(self.objects[ident], "spec", "ports") if "port" in one]
+        return [one["port"] for one in mappings(self.objects.get(ident), "spec", "ports") if "port" in one]

@@ -70,7 +70,7 @@ class Needs:
             for containers in [running(pods.spec, configs.get(pods.space, {}), own)]
         ]
         found = list(route_needs([*self._manifests, *custom], self.services, namespace))
-        found += self.of_pods.suggested(with_facts)
+        found += self.of_pods.suggested(with_facts, tuple(found))
         optional = {(edge.source, edge.target) for edge in found if edge.to == "optional"}
         strangers: dict[str, None] = {}
         for call in observed:
@@ -130,7 +130,7 @@ class Needs:
                 kept.append(edge)
         for edge in (edge for stated in self._stated.values() for edge in stated):
             like = seen.get((edge.source, edge.target, edge.to), edge)
-            kept.append(replace(edge, port=like.port, container=like.container, probe=like.probe))
+            kept.append(replace(like, basis=edge.basis, evidence=edge.evidence))
         return merged(kept)
 
     def _uncalled(self, edges: Sequence[Edge]) -> tuple[str, ...]:

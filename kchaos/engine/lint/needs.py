@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
 
 from kchaos.engine.inputs.needs import ReadNeeds
 from kchaos.engine.lint.unanswered import unanswered
@@ -42,7 +43,7 @@ def need_notes(loaded: Loaded, needs: ReadNeeds) -> Iterator[Note]:
         yield from (
             _missing(edge, services, without, uncalled, operated)
             if edge.outside
-            else _unreachable(edge, pods, services)
+            else islice((note for one in edge.by_port() for note in _unreachable(one, pods, services)), 1)
         )
         behind = [workloads[one] for one in services.behind.get(edge.target, ()) if one in workloads]
         if behind and pods not in behind and (why := unanswered(pods, services.objects[edge.target], behind, objects)):

@@ -10,7 +10,6 @@ import difflib
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.lint.dns_lookups import lookups
 from kchaos.models.api.ids import given_namespace, object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
@@ -18,7 +17,10 @@ from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.pod_templates import Pods, pods_of, serving_ports
 from kchaos.models.needs.graph import Edge
+from kchaos.models.needs.of_pods import PodNeeds
 from kchaos.models.needs.plan import title
+from kchaos.models.needs.services import Services
+from kchaos.models.needs.settings import Stored
 from kchaos.models.network import cilium
 from kchaos.models.network.admits import (
     ADDS_ONLY,
@@ -101,7 +103,7 @@ def policy_notes(
     bound = [one for one in world.pods if one.manifest is not None and not one.spec.get("hostNetwork")]
     callers = [(one, calls.get(object_id(one.owner), [])) for one in bound]
     yield from _missing_labels(world)
-    yield from _blocked_dns(world, callers)
+    yield from _blocked_dns(world, callers, PodNeeds(Services(manifests, bound), Stored(manifests)), edges)
     for pods, named in callers:
         yield from _consumer(world, pods, named, closed)
         yield from _to_other_namespaces(world, pods, edges)
@@ -300,13 +302,16 @@ def _missing_label_note(world: _World, policy: Obj, label: tuple[str, str], dns:
     )
 
 
-def _blocked_dns(world: _World, callers: Sequence[tuple[Pods, list[Edge]]]) -> Iterator[Note]:
+def _blocked_dns(
+    world: _World, callers: Sequence[tuple[Pods, list[Edge]]], reader: PodNeeds, edges: Sequence[Edge]
+) -> Iterator[Note]:
     """Report policies that block DNS for pods that look up names, in one note for all such pods."""
     found: dict[str, tuple[list[Obj], dict[str, None], dict[str, None]]] = {}
     for pods, named in callers:
-        names = [one.target.rpartition("/")[2] for one in named] or [source for source, _ in lookups(pods)]
-        policies = _dns_blockers(world, pods) if names else []
-        if policies and not any(_dns_rule_lacks_label(world, one) for one in policies):
+        policies = _dns_blockers(world, pods)
+        if not policies or any(_dns_rule_lacks_label(world, one) for one in policies):
+            continue
+        if names := [one.target.rpartition("/")[2] for one in named] or list(reader.lookups(pods, edges)):
             _, who, what = found.setdefault(",".join(map(object_id, policies)), (policies, {}, {}))
             who[pods.display_name] = None
             what.update(dict.fromkeys(names))
@@ -334,7 +339,7 @@ def _dns_rule_lacks_label(world: _World, policy: Obj) -> bool:
 
 def _consumer(world: _World, pods: Pods, named: list[Edge], closed: Mapping[str, None]) -> Iterator[Note]:
     reported = dict(closed)  # a closed Service has its own note
-    for edge in (one for one in named if one.to != "optional"):
+    for edge in (each for one in named if one.to != "optional" for each in one.by_port()):
         key, where = edge.target.partition("/")[2], edge.evidence[0]
         if key not in reported and (blocked := _blocked(world, pods, world.services[key], edge.port)):
             reported[key] = None

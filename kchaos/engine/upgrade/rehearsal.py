@@ -103,7 +103,7 @@ _NOT_OURS = (("KC319", "info"), ("KC303", "error"), ("KC305", "error"))
 
 def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provided: Collection[str]) -> Rehearsed:
     """Install into an empty cluster in the deployer's order, if it has one."""
-    version = version_of_files(whole, request.upgrade, provided)
+    version = version_of_files(whole, request.upgrade, provided, prunes=False)
     in_templates = {one.id for one in whole.manifests if "/templates/" in one.input}
     defines = any(definition_of(obj, version) in in_templates for obj in version.objects.values())
     if not defines and all(len(phases(one, "install")) == 1 and not one.after for one in version.releases):
@@ -111,7 +111,7 @@ def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provid
     # A rendered chart does not show whether a definition came from crds/, which helm installs first.
     first = [one.id for one in whole.manifests if one.obj["kind"] == DEFINITION and one.id not in in_templates]
     if first and any(release.tool.helm for release in version.releases):
-        version = version_of_files(whole, request.upgrade, {*provided, *first})
+        version = version_of_files(whole, request.upgrade, {*provided, *first}, prunes=False)
     others = [one.obj for one in prepared.loaded.manifests if one.id in provided]
     context = [obj for obj in (*prepared.system.context, *others) if object_id(obj) not in version.objects]
     inputs = inputs_of(
@@ -130,7 +130,8 @@ def _to_itself(request: RunRequest, new: Prepared, whole: Loaded, provided: Coll
     if request.upgrade.render is None or not any(text.sources for text in charts_in(request.texts)):
         return Rehearsed()
     rendered = as_upgrade(request, whole, request.texts, next_version=True, booted=new.booted)
-    before, after = (version_of_files(side, request.upgrade, provided) for side in (whole, rendered.loaded))
+    prunes = _ids(whole) != _ids(rendered.loaded)
+    before, after = (version_of_files(side, request.upgrade, provided, (), prunes) for side in (whole, rendered.loaded))
     if before == after and all(len(phases(release, "upgrade")) == 1 for release in after.releases):
         return Rehearsed(notes=rendered.notes)
     variants = Variants(new.system, new.booted, request.seed)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import get_args
@@ -11,24 +10,30 @@ from msgspec.structs import replace
 
 from kchaos.canonical import digest
 from kchaos.engine.request import UpgradeOptions
-from kchaos.models.api.ids import given_name
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK, phases
 from kchaos.models.deploy.release import DEFINITION, DEPLOYERS, Release, Version, Way, annotation, is_served
 from kchaos.models.manifests.loaded import Loaded, Manifest
-from kchaos.models.manifests.pod_templates import Pods, pods_of
+from kchaos.models.manifests.pod_templates import pods_of
 from kchaos.models.manifests.source import Deployed
-from kchaos.models.needs.addresses import MIGRATES
-
-_WAITS = re.compile(r"\b(until|while)\b|wait[-_ ]?(for|on)|\bwait\b|pg_isready|nc -\w*z|dockerize")
-_OF_A_HOST = re.compile(r"(?i)host|addr|url|uri|endpoint|server|service|dsn|broker")
+from kchaos.models.needs.of_pods import PodNeeds
+from kchaos.models.needs.services import Services
+from kchaos.models.needs.settings import Stored
 
 
 def version_of_files(
-    loaded: Loaded, options: UpgradeOptions, provided: Collection[str] = (), services: Iterable[str] = ()
+    loaded: Loaded,
+    options: UpgradeOptions,
+    provided: Collection[str] = (),
+    services: Sequence[str] = (),
+    prunes: bool = True,
 ) -> Version:
-    """Return what was loaded with all hooks, but for ``provided``. ``services`` are those of the other version."""
+    """Return what was loaded with all hooks, but for ``provided``. ``services`` are those of the other version.
+
+    Who calls which Service matters only if the step ``prunes`` something.
+    """
     groups: dict[Deployed | None, list[Manifest]] = {}
     manifests = [one for one in (*loaded.manifests, *loaded.custom) if one.id not in provided]
     for one in manifests:
@@ -36,17 +41,18 @@ def version_of_files(
     releases = [_release(by, some, options, list(filter(None, groups))) for by, some in groups.items()]
     if len(releases) == 1:
         releases = [replace(releases[0], name="", after=())]  # whatever its folder is called
-    known = [*services, *(one.id for one in manifests if one.obj["kind"] in ("Service", "Job"))]
-    calls, waits = {}, {}
-    for pods in pods_of((one.obj, one) for one in manifests):
-        found = list(_named(pods, [ident for ident in known if ident.split("/")[1] == pods.space]))
-        ident = pods.manifest.id if pods.manifest else ""
-        calls[ident] = tuple(dict.fromkeys(name for name, _ in found))
-        waits[ident] = tuple(dict.fromkeys(name for name, awaited in found if awaited and name not in services))
+    known = {one.id for one in manifests if one.obj["kind"] in ("Service", "Job")}
+    workloads = {object_id(pods.owner): pods for pods in pods_of((one.obj, one) for one in manifests)}
+    reader = PodNeeds(Services(manifests, list(workloads.values()), services), Stored(loaded.manifests))
+    waits = calls = [(ident, one) for ident, pods in workloads.items() for one in reader.awaited(pods)]
+    if prunes:
+        edges = [edge for pods in workloads.values() for edge in reader.waits(pods)]
+        edges += reader.suggested([(pods, {}) for pods in workloads.values()])
+        calls = [*waits, *((edge.source, edge.target) for edge in (*edges, *reader.peers))]
     return Version(
         releases=tuple(releases),
-        calls={ident: names for ident, names in calls.items() if names},
-        waits={ident: names for ident, names in waits.items() if names},
+        calls=_by_workload(calls, {*known, *services}),
+        waits=_by_workload(waits, known),
         provided=tuple(sorted(provided)),
     )
 
@@ -126,42 +132,9 @@ def _without_bulk(obj: Obj) -> Obj:
     return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": meta, "spec": spec}
 
 
-def _named(pods: Pods, known: Sequence[str]) -> Iterator[tuple[str, bool]]:
-    """Yield the Services and Jobs that containers name, and whether the pod seems to wait for them.
-
-    It does if an init container or a Job has a loop or a tool that waits, or if a Job migrates a database.
-    """
-    manifest, batch = pods.manifest, pods.owner["kind"] == "Job"
-    assert manifest is not None
-    for path, container in pods.containers():
-        words = [str(word) for part in ("command", "args") for word in container.get(part) or ()]
-        command = " ".join(words)
-        variables = {
-            str(variable.get("name")): manifest.text(f"{path}.env[{index}].value")
-            for index, variable in enumerate(container.get("env") or ())
-        }
-        loops = (batch or ".initContainers" in path) and _WAITS.search(f"{command} {container.get('image')}")
-        migrates = batch and MIGRATES.search(f"{given_name(pods.owner)} {command}")
-        words_in = set(re.findall(r"[\w-]+", " ".join([command, *variables.values()])))
-        for ident in (one for one in known if one.rpartition("/")[2].partition(".")[0] in words_in):
-            name = re.escape(ident.rpartition("/")[2])
-            if ident.startswith("Job/"):
-                if loops and ident != manifest.id and re.search(rf"\bjobs?(-\w+)?[ /]{name}(?![\w-])", command):
-                    yield ident, True
-                continue
-            host = re.compile(rf"(?<![\w.-]){name}(\.{re.escape(pods.space)}(\.svc[\w.]*)?)?(?![\w.-])")
-            named = [key for key, text in variables.items() if host.search(text) and _is_address(key, text, name)]
-            in_command = re.search(
-                rf"(//|-h |host[= ]|nslookup |-\w*z\w* (-\w+ )*){host.pattern}|{host.pattern}:\d", command
-            )
-            if named or in_command:
-                used = in_command or any(key in command for key in named)
-                of_database = migrates and any(re.search(r"(?i)db|database|sql|pg|mongo", key) for key in named)
-                yield ident, bool((loops and used) or of_database)
-
-
-def _is_address(variable: str, text: str, name: str) -> bool:
-    bare = _OF_A_HOST.search(variable) and "NAME" not in variable.upper().replace("HOSTNAME", "")
-    return bool(
-        re.search(rf"(//|@){name}|{name}[\w.]*:\d|{name}\.[\w-]+\.svc", text) or (bare and re.match(name, text))
-    )
+def _by_workload(pairs: Iterable[tuple[str, str]], known: Collection[str]) -> dict[str, tuple[str, ...]]:
+    found: dict[str, tuple[str, ...]] = {}
+    for workload, target in dict.fromkeys(pairs):
+        if target in known and target != workload:
+            found[workload] = (*found.get(workload, ()), target)
+    return found
