@@ -57,6 +57,8 @@ class Operated(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     operators: tuple[str, ...] = ()
     runs: Runs = Runs()
     advice: tuple[Advice, ...] = ()
+    fixed: tuple[tuple[str, str, Any], ...] = ()
+    """What cannot change while it runs: its description, what to do instead, and its value."""
 
     def advice_on(self, rule: str, faults: Iterable[str]) -> list[Advice]:
         """Return the advice that fits a finding, the best first."""

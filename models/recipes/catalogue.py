@@ -31,6 +31,7 @@ class Recipe(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     if_: str = msgspec.field(name="if", default="true")
     harmless: str = ""
     checks: list[dict[str, Any]] = []
+    fixed: list[dict[str, Any]] = []
     uses: list[str] = []
     replaces: list[str] = []
     makes: list[dict[str, Any]] = []

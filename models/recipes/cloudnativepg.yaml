@@ -192,7 +192,8 @@
     - rules: [KC202]
       faults: [zone-power-loss]
       $if: not required or spec.affinity.topologyKey != 'topology.kubernetes.io/zone'
-      say: "set `affinity: {podAntiAffinityType: required, topologyKey: topology.kubernetes.io/zone}`"
+      say: "set `affinity: {podAntiAffinityType: required, topologyKey: topology.kubernetes.io/zone}`;
+        a replica whose disk is in the zone of another must then be made anew"
     - $if: not required
       rules: [KC329]
       say: "set `affinity: {podAntiAffinityType: required}`"

@@ -141,7 +141,8 @@
         keep the node sets of a role in different zones and on different nodes: see the affinity
         and nodeSelector in each
         `podTemplate`, or set `zoneAwareness`
-    - {rules: [KC213], say: "remove the volume elasticsearch-data from its podTemplate: ECK then makes a claim"}
+    - {rules: [KC213], say: "rename the node set, and remove the volume elasticsearch-data from its podTemplate:
+        ECK then moves the data to new pods with claims"}
 
 - name: ECK
   for: kibana.k8s.elastic.co/Kibana

@@ -110,6 +110,7 @@
       rules: [KC205, KC216]
       level: warning
       say: "let the load balancer notice first: `shutdown: {healthCheckFailureDelay: 15s,
-        minDrainDuration: 25s}` in the EnvoyProxy"
-      fix: [{field: $(proxy.spec.shutdown.healthCheckFailureDelay), to: 15s},
-        {field: $(proxy.spec.shutdown.minDrainDuration), to: 25s}]
+        minDrainDuration: 25s}` in the EnvoyProxy (since Envoy Gateway 1.9)"
+      $let: {new: '$(not operator[0].spec.template.spec.containers[0].image | find(":v(0|1[.][0-8])[.]"))'}
+      fix: [{$if: new, field: $(proxy.spec.shutdown.healthCheckFailureDelay), to: 15s},
+        {$if: new, field: $(proxy.spec.shutdown.minDrainDuration), to: 25s}]

@@ -8,7 +8,7 @@ from fnmatch import fnmatchcase
 from typing import Any, NamedTuple, TypeVar
 
 import msgspec
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from kchaos.errors import InvalidScenario
 from kchaos.hints import closest
@@ -181,11 +181,13 @@ class Making:
         obj = {"apiVersion": served.api_version, **obj, "metadata": meta}
         if "creates" in runs.operator and self._operators:
             obj = merged(obj, {"spec": {"template": {"spec": {"schedulingGates": [{"name": GATE}]}}}})
+        fixed = self._renderer.items(self._recipe.fixed if pod_template(obj) else [], self._scope, "fixed")
         about = Operated(
             resource=f"{self._resource.obj['kind']}/{self._space}/{given_name(self._resource.obj)}",
             recipe=self._recipe.title,
             operators=tuple(one.id for one in self._operators),
             runs=runs,
+            fixed=tuple(astuple(_as(Check, one.value, where))[:3] for where, one in fixed),
             advice=tuple(replace(one, about=()) for one in advice if not one.about or meta["name"] in one.about),
         )
         label = self._recipe.revision_label

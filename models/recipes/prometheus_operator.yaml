@@ -132,7 +132,7 @@
       say: "set `replicas: 2`: each is a full copy. Or set the allowed downtime in kchaos.yaml (outage_s)"
       fix: [{field: $(spec.replicas), to: 2}]
     - rules: [KC213]
-      say: set `storage.volumeClaimTemplate`; the operator then replaces all pods at once
+      say: set `storage.volumeClaimTemplate`. Copy the existing data out first, as all pods are replaced at once
       fix: [{field: $(spec.storage), to: {volumeClaimTemplate: {spec: {resources: {requests: {storage: 10Gi}}}}}}]
     - rules: [KC205]
       level: info

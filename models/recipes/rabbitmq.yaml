@@ -12,6 +12,7 @@
     plugin_ports:
       {rabbitmq_mqtt: 1883, rabbitmq_web_mqtt: 15675, rabbitmq_stomp: 61613, rabbitmq_web_stomp: 15674,
         rabbitmq_stream: 5552}
+  fixed: [{say: the storage, at: "$('persistent' if kept else 'ephemeral')", hint: move to a new cluster}]
   makes:
     - kind: StatefulSet
       metadata: {name: $(name)-server}
@@ -99,5 +100,5 @@
       say: "set `replicas: 3`, and use quorum queues$(': of two nodes, each pauses without the other' if replicas == 2
         else '')"
       fix: [{field: $(spec.replicas), to: 3}]
-    - {rules: [KC213], say: "give `persistence.storage` a size"}
+    - {rules: [KC213], say: "move to a new cluster whose `persistence.storage` has a size: this one can't get disks"}
     - {rules: [KC205], level: info, say: "nothing, if clients reconnect. A restart ends their connections"}

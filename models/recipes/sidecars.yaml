@@ -92,4 +92,4 @@
         `config.alpha.linkerd.io/proxy-wait-before-exit-seconds`, above the application's own preStop sleep
     - $if: not native
       rules: [KC336]
-      say: "annotate its pods with `config.linkerd.io/proxy-enable-native-sidecar: \"true\"`"
+      say: "annotate its pods with `config.linkerd.io/proxy-enable-native-sidecar: \"true\"` (since Linkerd 2.20)"

@@ -56,6 +56,14 @@
       at: $(spec.kafka.config)
       say: Strimzi refuses a $(key) above the number of brokers, $(brokers)
       hint: lower it, or add brokers
+  fixed:  # documentation/assemblies/deploying/assembly-kraft-mode.adoc
+    - $if: not spec.zookeeper
+      $let: {voters: [{$for: it in pools, $if: "it.size and 'controller' in it.roles", n: $(it.size) in $(it.name)}]}
+      say: the controllers
+      at: $(voters | join(' and ', attribute='n'))
+      hint: keep these pools as they are, and add brokers in a pool of their own. Other controllers need a new cluster
+    - {$for: pool in pools, say: the type of storage of $(pool.name), at: $(pool.spec.storage.type),
+       hint: "for other storage, move the partitions to a new pool of brokers; controllers need a new cluster"}
   makes:
     - $for: pool in pools
       $let:
@@ -67,7 +75,7 @@
       kind: StatefulSet  # for bare pods of the same names
       metadata: {name: $(name)-$(pool.name)}
       spec:
-        replicas: $(count(pool.spec.replicas))
+        replicas: $(pool.size + 0)  # a sum has no origin, so --fix does not scale the pool
         ordinals: {start: "$(sizes[:index] | sum(attribute='all'))"}
         serviceName: $(name)-kafka-brokers
         podManagementPolicy: Parallel
@@ -214,17 +222,20 @@
       about: [$(name)-$(pool.name)]
       say: >-
         a write with acks=all needs $(in_sync) copies in sync, and none is to spare: run more brokers than
-        min.insync.replicas, and set default.replication.factor above it
+        min.insync.replicas (add them in a pool without controllers), and give the topics more copies than that
     - $for: pool in pools
       $if: ('controller' in pool.roles and controllers < 3) or brokers == pool.size == 1
       rules: [KC202, KC214, KC240]
       about: [$(name)-$(pool.name)]
-      say: "run three controllers and three brokers (`replicas: 3` for $(pool.name)), and replicate the topics"
+      say: >-
+        $('three controllers need a new cluster, as Strimzi cannot scale them: create one and copy the topics to it'
+        if 'controller' in pool.roles else 'set `replicas: 3` for ' + pool.name + ', and replicate the topics')
     - {rules: [KC210], level: info, say: "raise `zookeeper.livenessProbe.initialDelaySeconds`",
         about: [$(name)-zookeeper]}
     - rules: [KC214]
       say: >-
         keep the node pools in different zones and on different nodes: see `affinity` and `topologySpreadConstraints` in
         the `template.pod` of each
-    - {rules: [KC213], say: "set `storage: {type: persistent-claim, size: …}`"}
+    - {rules: [KC213], say: "Strimzi can't change the type of storage: move the partitions to a new pool of brokers with
+        `storage: {type: persistent-claim, size: …}`. Controllers and ZooKeeper need a new cluster"}
     - {rules: [KC205], level: info, say: "nothing: Kafka's clients try another broker"}

@@ -15,6 +15,7 @@ from kchaos.models.api.ids import label, object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
 from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.operated import operated
 from kchaos.models.manifests.stand_ins import StandIns
 
 _FIXED = ("volumeClaimTemplates", "serviceName", "podManagementPolicy")
@@ -58,6 +59,17 @@ def changed_resources(old: Loaded, new: Loaded) -> Iterator[str]:
                 f"of the change of {label(one.obj)}, only what it does to the pod template and the number of pods is "
                 "rehearsed: its operator may restart pods for other settings, or refuse it"
             )
+
+
+def unsupported_changes(old: Loaded, new: Loaded) -> Iterator[Note]:
+    """Yield an error for each change of a value that a recipe calls fixed."""
+    before, after = ([(one, made) for one in side.manifests if (made := operated(one.obj))] for side in (old, new))
+    values = {(made.resource, what): value for _, made in before for what, _, value in made.fixed}
+    for one, made in after:
+        for what, hint, value in made.fixed:
+            if (was := values.pop((made.resource, what), value)) != value:
+                text = f"the operator of {label(one.written.obj)} can't change {what} from {was} to {value}"
+                yield one.written.note("KC350", "error", "", text, hint, made.resource)
 
 
 def with_hooks(request: RunRequest, texts: Sequence[Text], loaded: Loaded) -> Loaded:

@@ -42,5 +42,5 @@ def test_every_recipe_has_a_source_and_a_sample():
     assert {file.stem for file in Path(recipes.__file__).parent.glob("*.yaml")} == {*SAMPLES, "made"}
     for one in built_in():
         assert one.source and (one.versions or one.marks == "kchaos.io/made-for")
-        for key in ("let", "checks", "makes", "injects", "advice"):
+        for key in ("let", "checks", "fixed", "makes", "injects", "advice"):
             check_syntax(getattr(one, key), key)

@@ -47,7 +47,7 @@ def _checked(entry: Any, where: str, node: Any) -> WrittenRecipe:
         if recipe.injects and recipe.for_ != PODS:
             raise BadRecipe("injects", "only pods can get a sidecar", f"write for: {PODS}")
         re.compile(recipe.operator)
-        for key in ("let", "if", "checks", "uses", "replaces", "makes", "injects", "advice"):
+        for key in ("let", "if", "checks", "fixed", "uses", "replaces", "makes", "injects", "advice"):
             check_syntax(entry.get(key), key)
     except re.error as error:
         at = at_field(where, node, "operator")
