@@ -214,6 +214,7 @@ def _summary(found: _Database, partial: bool) -> str:
     where = f"{path} is on the emptyDir {one.volume}" if one.volume else f"{path} is not on a volume"
     if one.beside is not None:
         where = f"it writes to {path}, but the volume {one.beside[0]} is mounted at {one.beside[1]}"
+    where += " (that directory is a guess)" * one.guessed
     if partial:
         return f"a member of {name} starts empty {_when(found)}, and has to copy all data from the others: {where}"
     if replicas > 1 and not one.single:
@@ -223,7 +224,8 @@ def _summary(found: _Database, partial: bool) -> str:
         )
     parts = f"; its {replicas} pods are {replicas} databases, each with a part of the data" if replicas > 1 else ""
     crash = ", lost node or crash" if one.lasts is Lifetime.CONTAINER else " or lost node"
-    return f"{name} loses all its data with each {_drain(found)}, update, scale-down{crash}: {where}{parts}"
+    what = "a part of" if path in one.data.also else "all"
+    return f"{name} loses {what} its data with each {_drain(found)}, update, scale-down{crash}: {where}{parts}"
 
 
 K8S = "https://kubernetes.io/docs/"

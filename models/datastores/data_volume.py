@@ -22,7 +22,6 @@ class Plan(NamedTuple):
     - ``group``: the ``fsGroup`` needed for write access; 0 for none.
     - ``template``: the claim belongs in the volumeClaimTemplates of a StatefulSet.
     - ``instead``: it replaces an ephemeral volume of the same name.
-    - ``moved``: a persistent volume exists but is mounted elsewhere, so only the mount changes.
     - ``hostname``: the fixed hostname that the pod needs to find its directory again.
     """
 
@@ -33,36 +32,34 @@ class Plan(NamedTuple):
     group: int = 0
     template: bool = False
     instead: bool = False
-    moved: bool = False
     hostname: str = ""
 
 
-def plan(obj: Obj, store: Store) -> Plan:
-    """Return the changes that make one container's data survive the loss of its pod."""
+def plans(obj: Obj, store: Store) -> list[Plan]:
+    """Return a plan for each directory that needs a volume."""
+    found = [plan(obj, store)]
+    for path, volume in store.also:
+        found.append(plan(obj, store._replace(path=path, volume=volume), tuple(one.volume for one in found)))
+    return list({one.volume: one for one in found}.values())  # an emptyDir may hold several
+
+
+def plan(obj: Obj, store: Store, planned: tuple[str, ...] = ()) -> Plan:
+    """Return the changes that make one directory survive the loss of its pod. ``planned`` are other new volumes."""
     data, spec = store.data, pod_spec(obj)
-    declared = (
-        data.image_volume if store.path == data.image_volume or store.path.startswith(f"{data.image_volume}/") else ""
-    )
-    mount = declared or store.path
-    if store.beside is not None:
-        has_sub_path = any(one.get("subPath") for one in _mounts(spec) if one.get("name") == store.beside[0])
-        return Plan("", store.beside[0], mount, "" if has_sub_path else _beneath(store, mount), moved=True)
-    taken = [str(one.get("name")) for one in spec.get("volumes") or ()]
+    mount = data.image_volume if data.image_volume and store.path.startswith(f"{data.image_volume}/") else store.path
+    taken = [*planned, *(str(one.get("name")) for one in (*(spec.get("volumes") or ()), *_mounts(spec)))]
     uses = [str(one["mountPath"]) for one in _mounts(spec) if one.get("name") == store.volume]
     instead = len(set(uses)) == 1  # an emptyDir that also holds other things is kept
-    volume = (
-        store.volume
-        if instead
-        else next((one for one in (*NAMES, f"{store.container}-data") if one not in taken), f"{store.container}-kept")
-    )
+    volume = next((one for one in (*NAMES, f"{store.container}-data") if one not in taken), f"{store.container}-kept")
     if instead:
-        mount = uses[0]
+        volume, mount = store.volume, uses[0]
     has_sub_path = instead and any(one.get("subPath") for one in _mounts(spec) if one.get("name") == volume)
-    beneath = "" if has_sub_path else _beneath(store, mount)
+    beneath = "data" if store.needs_empty and not has_sub_path and mount.rstrip("/") == store.path else ""
     name = str(get(obj, "metadata", "name", default="data"))
     member = obj.get("kind") == "StatefulSet"
     hostname = name if data.needs_hostname and not member and "hostname" not in spec else ""
-    return Plan(f"{name}-data", volume, mount, beneath, _group(spec, store), member, instead, hostname=hostname)
+    claim = f"{name}-{volume if store.path in data.also else 'data'}"
+    return Plan(claim, volume, mount, beneath, _group(spec, store), member, instead, hostname=hostname)
 
 
 def _group(spec: Obj, store: Store) -> int:
@@ -82,10 +79,6 @@ def _mounts(spec: Obj) -> list[Obj]:
     return [mount for one in some for mount in one.get("volumeMounts") or ()]
 
 
-def _beneath(store: Store, mount: str) -> str:
-    return "data" if store.needs_empty and mount.rstrip("/") == store.path else ""
-
-
 def needs_statefulset(obj: Obj, store: Store) -> bool:
     """Return whether the pods are members of one database that would all share a single claim."""
     return obj.get("kind") != "StatefulSet" and not store.single
@@ -93,47 +86,43 @@ def needs_statefulset(obj: Obj, store: Store) -> bool:
 
 def volume_advice(obj: Obj, store: Store) -> str:
     """Return the plan as advice, including the cost of making the change."""
+    paths = " and ".join([store.path, *dict(store.also)])
+    if store.beside is not None:
+        return (
+            f"copy the data out of {paths} first, as any change replaces the pod. Then check what the volume "
+            f"{store.beside[0]} holds, mount it or a new claim at {plan(obj, store).mount}, and restore the data"
+        )
     if store.guessed:
         alone = get(obj, "spec", "replicas", default=1) == 1
         claim = "a PersistentVolumeClaim" + (" with a subPath" if store.needs_empty else "")
         return (
-            f"check that its data is in {store.path} (this is a guess; programs in kchaos.yaml settles it) and "
+            f"check that its data is in {paths} (this is a guess; programs in kchaos.yaml settles it) and "
             f"that the image ships none there. Then copy it out, and mount {claim} there"
             + (_single_writer_advice(obj) if alone else ", one for each pod")
         )
     if needs_statefulset(obj, store):
         return (
-            f"run it as a StatefulSet, with {store.path} on a volume from volumeClaimTemplates: "
-            "each member needs its own disk and name"
+            f"run it as a StatefulSet, with {paths} on a volume from volumeClaimTemplates: "
+            "each member needs its own disk and name. Copy the existing data out first"
         )
-    found = plan(obj, store)
+    found, *more = plans(obj, store)
     where = f"at {found.mount} in container {store.container}"
     where += f" with `subPath: {found.beneath}`, as a new disk is not empty" if found.beneath else ""
-    if found.moved:
-        return f"mount the volume {found.volume} {where}. Dump the data first: the change itself replaces the pod"
-    size, mounted = f"(ReadWriteOnce, {SIZE} to begin with)", f"mounted {where}"
-    group = (
-        f", and `fsGroup: {found.group}` in the pod's securityContext, so that it can write there"
-        if found.group
-        else ""
-    )
-    if found.template:
-        instead = f" in place of the volume {found.volume}" if found.instead else ""
-        return (
-            f"add `{found.volume}` {size} to volumeClaimTemplates{instead}, {mounted}{group}. "
-            "An existing StatefulSet rejects this change: dump the data, delete the StatefulSet, apply it again "
-            "and restore the dump"
-        )
+    where += "".join(f", and another at {one.mount}" for one in more)
+    if found.group:
+        where += f", and `fsGroup: {found.group}` in the pod's securityContext, so that it can write there"
+    if found.hostname:
+        where += f", and `hostname: {found.hostname}` in the pod's spec: its folder is named after the host"
+    size = f"(ReadWriteOnce, {SIZE} to begin with)"
     instead = f" in place of the volume {found.volume}" if found.instead else ""
-    host = (
-        f", and `hostname: {found.hostname}` in the pod's spec: its folder is named after the host"
-        if found.hostname
-        else ""
-    )
+    if found.template:
+        return (
+            f"add `{found.volume}` {size} to volumeClaimTemplates{instead}, mounted {where}. An existing StatefulSet "
+            "rejects this change: copy the data out first, delete the StatefulSet, apply it again and restore the data"
+        )
     return (
-        f"add a PersistentVolumeClaim {found.claim} {size}{instead}, "
-        f"{mounted}{group}{host}{_single_writer_advice(obj)}. Dump the data first:"
-        " the change itself replaces the pod"
+        f"add a PersistentVolumeClaim {found.claim} {size}{instead}, mounted {where}{_single_writer_advice(obj)}. "
+        "Copy the existing data out first: the change itself replaces the pod"
     )
 
 

@@ -11,11 +11,13 @@ from collections.abc import Mapping, Sequence
 from enum import IntEnum
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.redact import hashed
-from kchaos.models.programs.catalogue import Data, Program
+from kchaos.models.programs.catalogue import Data, Program, built_in
 from kchaos.models.programs.containers import HIDDEN, Configs, Container, holds, mappings, running
-from kchaos.models.programs.images import is_named
+from kchaos.models.programs.images import is_named, major_version, with_vendor
 
 UNKNOWN = Program(name="unknown software")
 """The program of a container that only looks as if it kept data."""
@@ -51,8 +53,11 @@ class Store(NamedTuple):
     - ``beside``: (volume, mount path) of a persistent volume that is meant for the data but is mounted elsewhere.
     - ``single``: two pods would be two separate databases.
     - ``votes``: it is a database member that only votes.
-    - ``guessed``: the image or the command is not the program's own, so it may write elsewhere.
+    - ``guessed``: neither the files nor the catalogue settle where this image writes.
     - ``needs_empty``: the program refuses a directory that holds ``lost+found``, as a new disk does.
+    - ``data``: what the catalogue says about the data in this image.
+    - ``also``: (path, volume) of further directories that it needs, and that are lost with the pod.
+    - ``refused``: the image does not start with a mount at ``path``.
     """
 
     program: Program
@@ -67,11 +72,9 @@ class Store(NamedTuple):
     votes: bool = False
     guessed: bool = False
     needs_empty: bool = False
-
-    @property
-    def data(self) -> Data:
-        """Return what the catalogue says about the program's data."""
-        return self.program.data or Data()
+    data: Data = Data()
+    also: tuple[tuple[str, str], ...] = ()
+    refused: bool = False
 
     @property
     def plain_files(self) -> bool:
@@ -94,6 +97,9 @@ _OTHER_USE = re.compile(r"(?i)backup|dump|archive|snapshot|initdb|plugin|conf|ce
 """Marks a volume or directory that is meant for something else than the data."""
 _SETTINGS = re.compile(r"conf|\.(cnf|cfg|ini|properties|ya?ml|toml|hcl)\b")
 _DATA_NAME = re.compile(r"(?i)(^|[-_/.])(data(dir|base)?|db|storage|keys)$")
+_DIRECTORY = re.compile(r"(?i)(data(base|.?log)?|db|stor(ag)?e|engine|mnesia|work).?(dir|path|folder)|director\w+.data")
+"""The name of a setting that may move the data."""
+_LAYOUT = ("paths", "also", "refuses_mount", "image_volume", "group", "needs_empty_directory")
 _ENGINES = ("sqlite", "sqlite3", "badger", "bolt", "boltdb", "bbolt", "leveldb", "rocksdb")
 _EMBEDDED = re.compile(rf"""(?im)[=:] *["']?({"|".join(_ENGINES)})(["':]| *$| -)|--({"|".join(_ENGINES)})\b|\.sqlite""")
 _DATABASE_FILE = re.compile(r"""(?:[=\s"']|sqlite3?:/*|file:/*)(/\w[\w./-]*)/[\w.-]+\.(?:db|sqlite3?)(?![\w.])""")
@@ -116,7 +122,7 @@ def stores(
     for claim in get(obj, "spec", "volumeClaimTemplates", default=()) or ():
         volumes[str(get(claim, "metadata", "name"))] = {"persistentVolumeClaim": {}}
     containers = running(spec, configs or {}, own)
-    found = [kept for one in containers if (kept := _store(obj, one, volumes))]
+    found = [kept for one in containers if (kept := _store(obj, one, volumes, configs or {}))]
     if unknown and not found and obj.get("kind") != "DaemonSet":
         others = (one for one in containers if not one.program and not one.in_image)
         found = [kept for one in others if (kept := _unknown_store(obj, one, volumes))]
@@ -137,32 +143,64 @@ def pod_spec(obj: Obj) -> Obj:
     return found if isinstance(found, dict) else {}
 
 
-def _store(obj: Obj, container: Container, volumes: Mapping[str, Obj]) -> Store | None:
+def _layout(program: Program, data: Data, image: str) -> tuple[Data, bool, bool]:
+    """Return the facts for an image, whether its vendor is known, and whether its directory is."""
+    name, version = with_vendor(image), major_version(image)
+    for one in data.layouts:
+        if re.fullmatch(one.image, name) or re.fullmatch(one.image, name.partition(":")[0]):
+            return replace(data, **{key: getattr(one, key) for key in _LAYOUT}), True, len(one.paths) == 1
+    paths = [one.replace("{major}", str(version or program.since)) for one in data.paths]
+    paths.sort(key=lambda one: "bitnami" in image and not one.startswith("/bitnami"))
+    own = not any((one.images, one.data) == (program.images, data) for one in built_in())
+    known = is_named(program, image) if own else name.partition(":")[0] in program.images
+    if "bitnami" in image or not known:
+        data = replace(data, also=(), refuses_mount="")
+    settled = known and bool(version or not data.refuses_mount)
+    return replace(data, paths=tuple(paths[:1] if settled and not own else paths)), known, settled
+
+
+def _store(obj: Obj, container: Container, volumes: Mapping[str, Obj], configs: Configs) -> Store | None:
     program, image = container.program, container.image
-    if program is None or (data := program.data) is None:
+    if program is None or program.data is None:
         return None
+    data, known, usual = _layout(program, program.data, image)
     settings, mounts = container.settings, _writable_mounts(container, volumes)
     persistent = [at for at, name in mounts.items() if _lifetime(volumes.get(name)) > Lifetime.POD]
     stated = _stated_path(container, data, persistent)
     in_files = [_clean(one.partition(",")[0]) for one in container.in_files(data.options) if one.startswith("/")]
-    usual = sorted(data.paths, key=lambda one: "bitnami" in image and not one.startswith("/bitnami"))
-    places = [stated] if stated else [*in_files, *usual] or [""]
+    others = _directory_settings(container, data)
+    refused = data.refuses_mount in mounts and program in built_in() and not container.spec.get("command")
+    refused = refused and (stated in data.paths[:1] or not (stated or others))
+    places = [data.refuses_mount] if refused else [stated] if stated else [*in_files, *data.paths] or [""]
     declared = data.image_volume if program in container.in_image else ""
     path = max(places, key=lambda place: _storage_of(declared, mounts, volumes, place)[0])
     lasts, volume = _storage_of(declared, mounts, volumes, path)
     scripted = bool(container.spec.get("command")) and not container.runs(program.commands)
+    configured = scripted or _has_own_settings(container, data)
     worth, beside = _worth(data, settings), None
-    meant = [at for at in persistent if not _OTHER_USE.search(f"{at} {mounts[at]}")]
+    meant = [at for at in persistent if at not in data.also and not _OTHER_USE.search(f"{at} {mounts[at]}")]
     if lasts <= Lifetime.POD and persistent and worth:
-        if not stated and (
-            scripted or _has_own_settings(container) or not is_named(program, image) or "bitnami" in image
-        ):
-            volume = mounts[(meant or persistent)[0]]  # it may store data anywhere: trust the mount
+        values = [*container.words, *container.env.values()]
+        trusted = [at for at in persistent if _mentions(values if at in meant else others, at)]
+        if configured or not (known or is_named(program, image)) or "bitnami" in image:
+            trusted += meant or persistent  # it may store data anywhere
+        elif not known or any(not one.startswith("/") for one in others):
+            trusted += meant
+        if trusted and not stated:
+            volume = mounts[trusted[0]]
             lasts = _lifetime(volumes.get(volume))
         elif meant:
             worth, beside = Importance.DATA, (mounts[meant[0]], meant[0])  # the volume shows that the data matters
     first_word = re.split(r"[-_.:@]", image.rpartition("/")[2])[0]
-    custom = not is_named(program, image) and not is_named(program, first_word)
+    custom = not known and not is_named(program, image) and not is_named(program, first_word)
+    readable = any(str(get(one, "configMap", "name")) in configs for one in volumes.values())
+    unread = scripted or others or (configured and data.options and not readable)
+    imported = (beside or refused) and any("secretRef" in one for one in mappings(container.spec, "envFrom"))
+    usual = (usual and not imported and bool(volume or not unread)) or (lasts is Lifetime.PERSISTENT and not refused)
+    moved = bool(data.also and (configured or {*map(_clean, others)} - {stated, *data.also}))
+    further = [(one, *_storage_of(declared, mounts, volumes, one)) for one in data.also if not moved]
+    if (lost := [one for one in further if one[1] <= Lifetime.POD]) and lasts > Lifetime.POD:
+        path, lasts, volume = lost.pop(0)
     return Store(
         program,
         container.name,
@@ -174,9 +212,24 @@ def _store(obj: Obj, container: Container, volumes: Mapping[str, Obj]) -> Store 
         beside,
         _single(obj, holds(program.replicates, settings)),
         votes=holds(program.arbiter, settings),
-        guessed=custom or (scripted and not (stated or volume)),
+        guessed=custom or not (stated or path in in_files or usual or not worth) or (moved and lasts <= Lifetime.POD),
         needs_empty=holds(data.needs_empty_directory, settings) and "bitnami" not in image,
+        data=data,
+        also=tuple((at, name) for at, _, name in lost),
+        refused=refused,
     )
+
+
+def _directory_settings(container: Container, data: Data) -> list[str]:
+    """Return the values of the variables and options that may set a data directory, judging by their names."""
+    pairs = [*container.env.items(), *re.findall(r" -+([\w.-]+)[= ]([/$.]\S*)", f" {' '.join(container.words)}")]
+    return [value for name, value in pairs if value and (name in data.env or _DIRECTORY.search(name))]
+
+
+def _mentions(values: Sequence[str], mount: str) -> bool:
+    """Return whether any value, or its hash, names a mount or a path in it."""
+    hashes = {hashed(mount + below) for below in _SUBDIRECTORIES}
+    return any(one in hashes or re.search(rf"(?<![\w.-]){re.escape(mount)}(?![\w.-])", one) for one in values)
 
 
 def _unknown_store(obj: Obj, container: Container, volumes: Mapping[str, Obj]) -> Store | None:
@@ -225,9 +278,10 @@ def _writable_mounts(container: Container, volumes: Mapping[str, Obj]) -> dict[s
     }
 
 
-def _has_own_settings(container: Container) -> bool:
+def _has_own_settings(container: Container, data: Data) -> bool:
     """Return whether a file may set the data directory."""
-    mounts = (f"{one.get('name')} {one.get('mountPath')}" for one in mappings(container.spec, "volumeMounts"))
+    given = (one for one in mappings(container.spec, "volumeMounts") if one.get("mountPath") not in data.also)
+    mounts = (f"{one.get('name')} {one.get('mountPath')}" for one in given)
     return any(_SETTINGS.search(one) or " /etc/" in one for one in (*container.words, *mounts) if "initdb" not in one)
 
 

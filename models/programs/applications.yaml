@@ -1,16 +1,17 @@
 - name: Gitea
   source: https://github.com/go-gitea/gitea/blob/main/Dockerfile
-  images: [gitea, forgejo]
-  data: {paths: [/data, /var/lib/gitea], image_volume: /data}
+  images: [gitea, forgejo, gitea/gitea, docker.gitea.com/gitea, forgejo/forgejo]
+  data: {paths: [/data, /var/lib/gitea], image_volume: /data,
+         layouts: [{image: '.*(gitea|forgejo)[.\w]*/.*rootless', paths: [/var/lib/gitea], group: 1000}]}
 
 - name: Jenkins
   source: https://github.com/jenkinsci/docker/blob/master/README.md
-  images: [jenkins]
+  images: [jenkins, jenkins/jenkins]
   data: {paths: [/var/jenkins_home, /bitnami/jenkins], env: [JENKINS_HOME], image_volume: /var/jenkins_home, group: 1000}
 
 - name: Docker Registry
   source: https://github.com/distribution/distribution-library-image/blob/master/Dockerfile
-  images: [=registry, =harbor-registry]
+  images: [=registry, =harbor-registry, library/registry]
   data:
     paths: [/var/lib/registry, /storage]
     env: [REGISTRY_STORAGE_FILESYSTEM_ROOTDIRECTORY]
@@ -21,18 +22,18 @@
 
 - name: Nexus Repository
   source: https://github.com/sonatype/docker-nexus3/blob/main/Dockerfile
-  images: [nexus3]
+  images: [nexus3, sonatype/nexus3]
   data: {paths: [/nexus-data], image_volume: /nexus-data, group: 200}
 
 - name: Vaultwarden
   source: https://github.com/dani-garcia/vaultwarden/blob/main/docker/Dockerfile.debian
-  images: [vaultwarden]
+  images: [vaultwarden, vaultwarden/server, dani-garcia/vaultwarden]
   data: {paths: [/data], image_volume: /data}
 
 - name: Uptime Kuma
   source: https://github.com/louislam/uptime-kuma/blob/master/compose.yaml
-  images: [uptime-kuma]
-  data: {paths: [/app/data]}
+  images: [uptime-kuma, louislam/uptime-kuma]
+  data: {paths: [/app/data], env: [DATA_DIR]}
 
 - name: Keycloak
   source: https://github.com/bitnami/charts/blob/main/bitnami/keycloak/README.md
@@ -67,7 +68,7 @@
 
 - name: Meilisearch
   source: https://github.com/meilisearch/meilisearch/blob/main/Dockerfile
-  images: [meilisearch]
+  images: [meilisearch, getmeili/meilisearch]
   data: {paths: [/meili_data], env: [MEILI_DB_PATH], options: [--db-path]}
 
 - name: Postfix
@@ -77,6 +78,6 @@
 
 - name: Nextcloud
   source: https://github.com/nextcloud/docker/blob/master/README.md
-  images: [=nextcloud]
+  images: [=nextcloud, library/nextcloud]
   listens: 80
   data: {paths: [/var/www/html], env: [NEXTCLOUD_DATA_DIR], image_volume: /var/www/html, unless: ['\A.*cron']}

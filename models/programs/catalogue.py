@@ -30,6 +30,10 @@ class Data(Fact, frozen=True, kw_only=True):
     """Where a program keeps its state. Without ``paths``, or if the fact does not hold, that is in memory."""
 
     paths: tuple[str, ...] = ()
+    also: tuple[str, ...] = ()
+    refuses_mount: str = ""
+    layouts: tuple[Data, ...] = ()
+    image: str = ""
     env: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
     image_volume: str = ""

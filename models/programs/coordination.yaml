@@ -1,6 +1,6 @@
 - name: etcd
   source: https://github.com/etcd-io/etcd/blob/main/Dockerfile-release.amd64
-  images: [etcd]
+  images: [etcd, bitnami/etcd]
   commands: [etcd]
   tools: [etcdctl, etcdutl]
   data:
@@ -23,12 +23,16 @@
 
 - name: ZooKeeper
   source: https://github.com/31z4/zookeeper-docker/blob/master/3.9.3/Dockerfile
-  images: [zookeeper]
+  images: [zookeeper, library/zookeeper, bitnami/zookeeper]
   commands: [zkServer, zookeeper-server-start, start-zookeeper]
   tools: [zkCli]
   ports: [2181]
+  role_env: [ZOO_DATA_LOG_DIR]
   data:
     paths: [/data, /bitnami/zookeeper, /var/lib/zookeeper]
+    also: [/datalog]
+    layouts: [{image: confluentinc/cp-zookeeper, paths: [/var/lib/zookeeper/data], also: [/var/lib/zookeeper/log],
+               group: 1000, source: 'https://github.com/confluentinc/kafka-images/tree/01863faf/zookeeper'}]
     env: [ZOO_DATA_DIR]
     options: [--data_dir, dataDir]
     image_volume: /data
@@ -41,7 +45,7 @@
 
 - name: Consul
   source: https://github.com/hashicorp/docker-consul/blob/master/0.X/Dockerfile
-  images: [consul]
+  images: [consul, library/consul, hashicorp/consul]
   commands: [consul]
   data:
     paths: [/consul/data, /bitnami/consul]
@@ -91,7 +95,7 @@
 
 - name: Kafka
   source: https://github.com/apache/kafka/blob/trunk/docker/jvm/Dockerfile
-  images: [kafka]
+  images: [kafka, confluentinc/cp-kafka, bitnami/kafka, strimzi/kafka]
   needs: [{to: start, setting: zookeeper.connect, source: 'https://github.com/strimzi/strimzi-kafka-operator/issues/3111'}]
   commands: [kafka-server-start]
   tools: [connect-distributed, connect-standalone, connect-mirror-maker, kafka-mirror-maker, kafka-topics,
@@ -99,7 +103,10 @@
   ports: [9092, 9093]
   role_env: [KAFKA_PROCESS_ROLES, KAFKA_CFG_PROCESS_ROLES]
   data:
-    paths: [/tmp/kraft-combined-logs, /var/lib/kafka/data, /bitnami/kafka, /kafka]
+    source: https://github.com/confluentinc/kafka-images/blob/master/kafka/include/etc/confluent/docker/configure
+    paths: [/var/lib/kafka/data, /tmp/kraft-combined-logs, /bitnami/kafka, /kafka]
+    layouts: [{image: apache/kafka, paths: [/tmp/kafka-logs, /tmp/kraft-combined-logs], group: 1000,
+               needs_empty_directory: true, source: 'https://github.com/confluentinc/cp-docker-images/issues/653'}]
     env: [KAFKA_LOG_DIRS, KAFKA_LOG_DIR, KAFKA_CFG_LOG_DIRS]
     options: [log.dirs, log.dir]
     group: 1000
@@ -114,7 +121,7 @@
 
 - name: RabbitMQ
   source: https://github.com/docker-library/rabbitmq/blob/master/4.0/ubuntu/Dockerfile
-  images: [rabbitmq]
+  images: [rabbitmq, library/rabbitmq]
   commands: [rabbitmq-server]
   starts_as_root: true
   tools: [rabbitmqctl, rabbitmqadmin]
@@ -156,7 +163,7 @@
 
 - name: Mosquitto
   source: https://github.com/docker-library/docs/blob/master/eclipse-mosquitto/content.md
-  images: [mosquitto]
+  images: [mosquitto, library/eclipse-mosquitto]
   commands: [mosquitto]
   tools: [mosquitto_sub, mosquitto_pub]
   data:

@@ -2,14 +2,21 @@
   name: PostgreSQL
   source: https://github.com/docker-library/postgres/blob/master/18/bookworm/Dockerfile
   since: 18
-  images: [postgres, postgresql, postgis, timescaledb, pgvector, spilo]
+  images: [postgres, postgresql, postgis, timescaledb, pgvector, spilo, library/postgres, postgis/postgis,
+           pgvector/pgvector, timescale/timescaledb, bitnami/postgresql]
   commands: [postgres, patroni]
   tools: [psql, pg_dump, pg_dumpall, pg_restore, pg_basebackup, pg_isready, pg_receivewal]
   ports: [5432]
   starts_as_root: true
   writes: {paths: [/var/run/postgresql], unless: [unix_socket_directories]}
   data: &postgres-data
-    paths: [/var/lib/postgresql/18/docker, /var/lib/postgresql/data, /bitnami/postgresql, /home/postgres/pgdata]
+    paths: ['/var/lib/postgresql/{major}/docker', /var/lib/postgresql/data, /bitnami/postgresql, /home/postgres/pgdata]
+    refuses_mount: /var/lib/postgresql/data  # docker-entrypoint.sh beside the source
+    layouts:
+      - {image: timescale/timescaledb-ha, paths: [/home/postgres/pgdata], group: 1000,
+         source: 'https://github.com/timescale/timescaledb-docker-ha/blob/master/Dockerfile'}
+      - {image: '(rhel\d+|rhscl|sclorg|centos)/postgresql-\d.*', paths: [/var/lib/pgsql/data], group: 26,
+         source: 'https://github.com/sclorg/postgresql-container/blob/master/16/Dockerfile.rhel9'}
     env: [PGDATA, POSTGRESQL_DATA_DIR]
     options: [-D, data_directory]
     read_once: [POSTGRES_PASSWORD, POSTGRES_USER, POSTGRES_POSTGRES_PASSWORD, POSTGRESQL_PASSWORD]
@@ -28,10 +35,11 @@
     <<: *postgres-data
     paths: [/var/lib/postgresql/data, /bitnami/postgresql, /home/postgres/pgdata]
     image_volume: /var/lib/postgresql/data
+    refuses_mount: ''
 
 - name: MySQL
   source: https://github.com/docker-library/mysql/blob/master/8.0/Dockerfile.oracle
-  images: [mysql, percona, pxc, xtradb]
+  images: [mysql, percona, pxc, xtradb, library/mysql, bitnami/mysql, mysql/mysql-server]
   commands: [mysqld, mysqld_safe]
   tools: [mysql, mysqldump, mysqladmin, mysqlrouter, mysqlsh, xtrabackup]
   ports: [3306]
@@ -57,7 +65,7 @@
 
 - name: MariaDB
   source: https://github.com/MariaDB/mariadb-docker/blob/master/11.4/Dockerfile
-  images: [mariadb]
+  images: [mariadb, library/mariadb, bitnami/mariadb]
   starts_as_root: true
   writes: {paths: [/var/run/mysqld, /tmp], unless: [socket, tmpdir]}
   commands: [mariadbd, mysqld, mysqld_safe, garbd]
@@ -65,6 +73,8 @@
   ports: [3306]
   data:
     paths: [/var/lib/mysql, /bitnami/mariadb]
+    layouts: [{image: linuxserver/mariadb, paths: [/config/databases], image_volume: /config,
+               source: 'https://github.com/linuxserver/docker-mariadb/blob/master/Dockerfile'}]
     env: [MARIADB_DATADIR, MARIADB_DATA_DIR]
     read_once: [MARIADB_PASSWORD, MARIADB_ROOT_PASSWORD, MARIADB_USER, MYSQL_PASSWORD, MYSQL_ROOT_PASSWORD, MYSQL_USER]
     options: [datadir]
@@ -82,7 +92,7 @@
 
 - name: MongoDB
   source: https://github.com/docker-library/mongo/blob/master/7.0/Dockerfile
-  images: [mongo, mongodb]
+  images: [mongo, mongodb, library/mongo, bitnami/mongodb]
   commands: [mongod]
   tools: [mongo, mongos, mongosh, mongodump, mongorestore, mongoimport]
   ports: [27017]
@@ -123,7 +133,7 @@
 
 - name: Redis
   source: https://github.com/redis/docker-library-redis/blob/master/7.2/debian/Dockerfile
-  images: [redis, redisslave, valkey, keydb]
+  images: [redis, redisslave, valkey, keydb, library/redis, bitnami/redis, valkey/valkey]
   commands: [redis-server, valkey-server, keydb-server]
   tools: [redis-cli, valkey-cli, redis-benchmark]
   ports: [6379]
@@ -157,7 +167,7 @@
 - &elasticsearch
   name: Elasticsearch
   source: https://github.com/elastic/dockerfiles/blob/8.15/elasticsearch/Dockerfile
-  images: [elasticsearch]
+  images: [elasticsearch, library/elasticsearch, elasticsearch/elasticsearch, elasticsearch/elasticsearch-oss]
   ports: [9200, 9300]
   role_env: [node.roles, ELASTICSEARCH_NODE_ROLES, OPENSEARCH_NODE_ROLES]
   data: &index
@@ -186,12 +196,12 @@
 - <<: *elasticsearch
   name: OpenSearch
   source: https://github.com/opensearch-project/opensearch-build/blob/main/docker/release/dockerfiles/opensearch.al2023.dockerfile
-  images: [opensearch]
+  images: [opensearch, opensearchproject/opensearch]
   data: {<<: *index, paths: [/usr/share/opensearch/data, /bitnami/opensearch]}
 
 - name: Cassandra
   source: https://github.com/docker-library/cassandra/blob/master/4.1/Dockerfile
-  images: [cassandra]
+  images: [cassandra, library/cassandra]
   tools: [cqlsh, nodetool]
   ports: [9042]
   data:
@@ -205,7 +215,7 @@
 
 - name: CockroachDB
   source: https://github.com/cockroachdb/cockroach/blob/master/build/deploy/Dockerfile
-  images: [cockroach, cockroachdb]
+  images: [cockroach, cockroachdb, cockroachdb/cockroach]
   commands: [cockroach]
   data:
     paths: [/cockroach/cockroach-data, /bitnami/cockroach]
@@ -221,7 +231,7 @@
 
 - name: ClickHouse
   source: https://github.com/ClickHouse/ClickHouse/blob/master/docker/server/README.md
-  images: [clickhouse]
+  images: [clickhouse, clickhouse/clickhouse-server]
   tools: [clickhouse-client, clickhouse-keeper]
   data: {paths: [/var/lib/clickhouse, /bitnami/clickhouse]}
   replicates: {when: [CLICKHOUSE_SHARD_ID, KEEPER]}
@@ -231,29 +241,29 @@
 
 - name: Neo4j
   source: https://github.com/neo4j/docker-neo4j/blob/master/README.md
-  images: [neo4j]
+  images: [neo4j, library/neo4j]
   data: {paths: [/data, /bitnami/neo4j], image_volume: /data}
 
 - name: CouchDB
   source: https://github.com/apache/couchdb-docker/blob/main/3.3.3/Dockerfile
-  images: [couchdb]
+  images: [couchdb, library/couchdb]
   data: {paths: [/opt/couchdb/data, /bitnami/couchdb], image_volume: /opt/couchdb/data}
   replicates: {when: [ERL_FLAGS, NODENAME]}
 
 - name: RethinkDB
   source: https://github.com/docker-library/docs/blob/master/rethinkdb/content.md
-  images: [rethinkdb]
+  images: [rethinkdb, library/rethinkdb]
   data: {paths: [/data]}
   replicates: {when: [--join]}
 
 - name: Qdrant
   source: https://github.com/qdrant/qdrant-helm/blob/main/charts/qdrant/templates/statefulset.yaml
-  images: [=qdrant]
+  images: [=qdrant, qdrant/qdrant]
   data: {paths: [/qdrant/storage]}
 
 - name: MinIO
   source: https://github.com/minio/minio/blob/master/Dockerfile.release
-  images: [minio]
+  images: [minio, minio/minio]
   commands: [minio]
   tools: [mc]
   data: {paths: [/data, /bitnami/minio, /export], options: [server], image_volume: /data, unless: ['\A.* gateway ']}
@@ -264,6 +274,6 @@
 
 - name: OpenLDAP
   source: https://github.com/osixia/docker-openldap/blob/master/image/Dockerfile
-  images: [openldap, ldap]
-  data: {paths: [/var/lib/ldap, /bitnami/openldap]}
+  images: [openldap, ldap, osixia/openldap]
+  data: {paths: [/var/lib/ldap, /bitnami/openldap], also: [/etc/ldap/slapd.d]}
   replicates: {when: [LDAP_REPLICATION]}

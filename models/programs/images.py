@@ -9,7 +9,7 @@ from kchaos.models.programs.catalogue import Program, built_in
 
 _VARIANT_SUFFIXES = """
 db database server standalone single cluster ha galera repmgr primary secondary master slave replica leader
-follower node oss ce ee community enterprise management stack alpine debian ubuntu centos ubi rhel linux
+follower node oss ce ee community enterprise management stack alpine debian ubuntu centos ubi rhel linux c8s c9s c10s
 bookworm bullseye slim amd arm x86 custom image docker ssl tls lts stable latest v pg jammy focal distroless
 """
 """Suffixes that name a variant of the same program. Any other suffix (exporter, operator, ui) is another program."""
@@ -18,7 +18,7 @@ app api client web example sample boot worker consumer producer for to with wait
 migration migrations test seed exporter plugin connect prometheus
 """
 """Prefixes of images that only use the program (``hello-app-redis``, ``wait-for-postgres``)."""
-_LIBRARY = ("", "library", "docker.io")
+_LIBRARY = re.compile(r"|library|amd64|arm64v8|(.*[-.])?(docker.?(hub|io)|mirror|proxy)([-.].*)?")
 _GENERIC_NAMES = ("server", "db", "database", "standalone")
 
 
@@ -34,7 +34,13 @@ def is_named(program: Program, image: str) -> bool:
 
 def is_official(program: Program, image: str) -> bool:
     """Return whether an image is Docker's official one of a program, also from a mirror."""
-    return is_named(program, image) and _repository(image).rpartition("/")[0].rpartition("/")[2] in _LIBRARY
+    return is_named(program, image) and with_vendor(image).startswith("library/")
+
+
+def with_vendor(image: str) -> str:
+    """Return ``vendor/name:tag``, whatever the registry. The vendor of Docker's official images is ``library``."""
+    vendor, name = f"/{image.partition('@')[0]}".split("/")[-2:]
+    return f"{'library' if _LIBRARY.fullmatch(vendor) else vendor.replace('bitnamilegacy', 'bitnami')}/{name}"
 
 
 @lru_cache(maxsize=1024)
@@ -51,7 +57,7 @@ def programs_in(image: str, ports: tuple[int, ...] = (), own: tuple[Program, ...
     called_database = bool(words) and words[-1] in ("db", "database")
     while len(words) > 1 and (words[-1].rstrip("0123456789") in _VARIANT_SUFFIXES.split() or words[-1].isdecimal()):
         words.pop()
-    version = _major(image)
+    version = major_version(image)
     known = [one for one in (*own, *built_in()) if version is None or version >= one.since]
     found = [one for one in known if is_named(one, image)]
     if not found and words and not any(one in _CLIENT_PREFIXES.split() for one in words[:-1]):
@@ -70,7 +76,7 @@ def _listens_elsewhere(program: Program, ports: tuple[int, ...]) -> bool:
     return min(distances, default=0) >= 10
 
 
-def _major(image: str) -> int | None:
+def major_version(image: str) -> int | None:
     """Return the major version in an image's tag. For ``2.14-pg15`` it is the PostgreSQL version."""
     tag = image.partition("@")[0].rpartition("/")[2].partition(":")[2]
     found = re.search(r"pg(\d+)", tag) or re.match(r"v?(\d+)", tag)

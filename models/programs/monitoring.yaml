@@ -1,6 +1,6 @@
 - name: Prometheus
   source: https://github.com/prometheus/prometheus/blob/main/Dockerfile
-  images: [prometheus]
+  images: [prometheus, prom/prometheus, prometheus/prometheus]
   commands: [prometheus]
   tools: [promtool]
   needs: [{to: optional, source: 'https://prometheus.io/docs/concepts/jobs_instances/'}]
@@ -18,7 +18,7 @@
 
 - name: Alertmanager
   source: https://github.com/prometheus/alertmanager/blob/main/Dockerfile
-  images: [alertmanager]
+  images: [alertmanager, prom/alertmanager, prometheus/alertmanager]
   data: {paths: [/alertmanager], options: [storage.path], image_volume: /alertmanager, group: 65534, cache: true}
   replicates:
     when: [--cluster.peer]
@@ -28,20 +28,28 @@
 
 - name: VictoriaMetrics
   source: https://github.com/VictoriaMetrics/VictoriaMetrics/blob/master/docs/Quick-Start.md
-  images: [victoria-metrics]
+  images: [victoria-metrics, victoriametrics/victoria-metrics]
   data: {paths: [/victoria-metrics-data], options: [storageDataPath], harmless_if: nobody looks at older metrics}
   high_availability: {advice: use its cluster version}
 
 - name: InfluxDB
-  source: https://github.com/influxdata/influxdata-docker/blob/master/influxdb/2.7/Dockerfile
+  source: https://github.com/docker-library/docs/blob/master/influxdb/content.md
   images: [influxdb]
-  commands: [influxd]
+  commands: [influxd, influxdb3]
   tools: [influx]
-  data: {paths: [/var/lib/influxdb2, /var/lib/influxdb, /bitnami/influxdb], env: [INFLUXDB_DATA_DIR]}
+  data:
+    paths: [/var/lib/influxdb2, /var/lib/influxdb, /bitnami/influxdb]
+    layouts:
+      - {image: 'library/influxdb:1.*', paths: [/var/lib/influxdb]}
+      - {image: 'library/influxdb:2.*', paths: [/var/lib/influxdb2]}
+      - {image: 'library/influxdb:(3.*|core)', paths: [/home/influxdb3/.influxdb3, /var/lib/influxdb3], group: 1500}
+    env: [INFLUXDB_DATA_DIR, INFLUXDB3_DATA_DIR]
+    options: [data-dir]
+    unless: ['object-store[= ](?!file)', INFLUXDB3_BUCKET]
 
 - name: Grafana
   source: https://github.com/grafana/grafana/blob/main/Dockerfile
-  images: [grafana]
+  images: [grafana, grafana/grafana]
   data:
     paths: [/var/lib/grafana, /bitnami/grafana, /opt/bitnami/grafana/data]
     env: [GF_PATHS_DATA]

@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+import copy
+import re
+
 import pytest
+import yaml
 
 from kchaos.check.property import Severity
+from kchaos.engine.inputs.settings.read import Settings
+from kchaos.engine.lint.programs import program_notes
 from kchaos.fix.files import Draft
 from kchaos.fix.recipes.volumes import persistent_volume
 from kchaos.fix.weakness import EditedObjects, Weakness
+from kchaos.models.datastores.detect import store
 from kchaos.models.manifests.load import Text, load
 from tests.support import one, step, system_of
 
@@ -28,13 +35,14 @@ EMPTY = "        volumeMounts: [{name: store, mountPath: PATH}]\n      volumes:\
 
 
 def fixed(text: str, ident: str) -> str:
-    """Return a text with the volume in it."""
+    """Return a text with the volume in it, if one is offered."""
     texts = [Text("a.yaml", text.encode())]
     draft = Draft.of(load(texts).manifests, texts, ())
     weakness = Weakness("KC213", f"data {ident}", ident, Severity.WARNING, "", ("drain",), ())
-    (option,) = persistent_volume(ident, weakness, EditedObjects(draft.objects, {}))
-    assert ("StorageClass" in option.needs) == any(edit.op != "set" for edit in option.edits)
-    return draft.with_edits(option.edits).texts["a.yaml"]
+    for option in persistent_volume(ident, weakness, EditedObjects(draft.objects, {})):
+        assert "StorageClass" in option.needs and "copied out first" in option.needs
+        return draft.with_edits(option.edits).texts["a.yaml"]
+    return text
 
 
 def lost(text: str, ident: str, fault: str = "drain") -> list[str]:
@@ -76,11 +84,112 @@ def test_the_volume_removes_the_finding(kind: str, image: str, count: int, more:
     assert lost(after, ident) == [] and lost(after, ident, "rollout") == []
 
 
-def test_a_volume_at_the_wrong_path_is_moved() -> None:
-    """No second volume is created."""
-    volume = (
-        "        volumeMounts: [{name: d, mountPath: /data}]\n"
-        "      volumes: [{name: d, persistentVolumeClaim: {claimName: c}}]\n"
-    )
-    text = WORKLOAD.replace("KIND", "Deployment").replace("IMAGE", "mongo:7").replace("COUNT", "1") + volume
-    assert fixed(text, "Deployment/default/db") == text.replace("mountPath: /data}", "mountPath: /data/db}")
+CLAIM, TEMPORARY = {"persistentVolumeClaim": {"claimName": "c"}}, {"emptyDir": {}}
+DB, PG = "Deployment/default/db", "/var/lib/postgresql"
+
+
+def app(image, mounts=None, env=None, kind="Deployment", **more):
+    """Return the text of a workload; ``mounts``: path to the source of its volume."""
+    obj = yaml.safe_load(WORKLOAD.replace("KIND", kind).replace("IMAGE", image).replace("COUNT", "1"))
+    pod, mounts = obj["spec"]["template"]["spec"], mounts or {}
+    pod["containers"][0] |= {"env": [{"name": name, "value": value} for name, value in (env or {}).items()], **more}
+    if mounts:
+        pod["containers"][0]["volumeMounts"] = [{"name": f"v{i}", "mountPath": at} for i, at in enumerate(mounts)]
+        pod["volumes"] = [{"name": f"v{i}", **copy.deepcopy(source)} for i, source in enumerate(mounts.values())]
+    return yaml.safe_dump(obj, sort_keys=False)
+
+
+def read(text):
+    return load([Text("a.yaml", text.encode())])
+
+
+def store_of(text):
+    return next(found for one in read(text).manifests if (found := store(one.obj)))
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet"])
+@pytest.mark.parametrize(
+    ("image", "mounts", "paths"),
+    [
+        ("zookeeper:3.9", {}, ["/data", "/datalog"]),
+        ("zookeeper:3.9", {"/data": CLAIM}, ["/data", "/datalog"]),
+        ("zookeeper:3.9", {"/datalog": CLAIM}, ["/datalog", "/data"]),
+        ("zookeeper:3.9", {"/data": TEMPORARY, "/datalog": TEMPORARY}, ["/data", "/datalog"]),
+        ("confluentinc/cp-zookeeper:7.7.0", {"/var/lib/zookeeper": TEMPORARY}, ["/var/lib/zookeeper"]),
+        ("bitnamilegacy/zookeeper:3.9", {}, ["/bitnami/zookeeper"]),
+        ("timescale/timescaledb-ha:pg17", {}, ["/home/postgres/pgdata"]),
+        ("rhel9/postgresql-16:1", {}, ["/var/lib/pgsql/data"]),
+        ("quay.io/sclorg/postgresql-16-c9s", {}, ["/var/lib/pgsql/data"]),
+        ("linuxserver/mariadb:11.4.5", {}, ["/config"]),
+        ("confluentinc/cp-kafka:7.7.0", {}, ["/var/lib/kafka/data"]),
+        ("influxdb:1.8", {}, ["/var/lib/influxdb"]),
+        ("gitea/gitea:1.22-rootless", {}, ["/var/lib/gitea"]),
+        ("mirror.gcr.io/postgres:18", {}, [PG]),
+        ("public.ecr.aws/docker/library/postgres:17", {}, [f"{PG}/data"]),
+    ],
+)
+def test_claims_go_where_this_vendor_and_version_write(image, mounts, paths, kind):
+    before = app(image, mounts, kind=kind)
+    after = fixed(before, f"{kind}/default/db")
+    assert re.findall(r"mountPath: ([\w/]+)", after) == paths
+    assert store_of(before).lost and not store_of(after).lost
+    assert not [one for one in read(after).notes if one.level != "info"]
+
+
+TAKEN = "---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: db-data}, spec: {}}"
+UNPATCHED = {
+    "another vendor": (app("acme/postgres:16"), True),
+    "no version": (app("postgres:latest"), True),
+    "no version of three": (app("influxdb"), True),
+    "no default": (app("quay.io/coreos/etcd:v3.5.0"), True),
+    "an unknown setting": (app("vaultwarden/server", env={"DATA_FOLDER": "/srv"}), True),
+    "a log elsewhere": (app("zookeeper:3.9", env={"ZOO_DATA_LOG_DIR": "/srv"}), True),
+    "a claim elsewhere": (app("mongo:7", {"/data": CLAIM}), False),
+    "another vendor's path": (app("postgres:16", {"/bitnami/postgresql": CLAIM}), False),
+    "on a node": (app("mysql:8", {"/var/lib/mysql": {"hostPath": {"path": "/a"}}}), False),
+    "on a claim": (app("mysql:8", {"/var/lib/mysql": CLAIM}), False),
+    "a part in an emptyDir": (app("jenkins/jenkins", {"/var/jenkins_home/war": TEMPORARY}), False),
+    "the name is taken": (app("mysql:8") + TAKEN, False),
+}
+
+
+@pytest.mark.parametrize("name", UNPATCHED)
+def test_no_patch_rests_on_a_guess_or_touches_kept_data(name):
+    text, guessed = UNPATCHED[name]
+    assert store_of(text).guessed == guessed and fixed(text, DB) == text
+
+
+@pytest.mark.parametrize(
+    ("image", "mount", "more"),
+    [
+        ("influxdb:3-core", "/srv", {"args": ["influxdb3", "serve", "--object-store=file", "--data-dir=/srv/data"]}),
+        ("louislam/uptime-kuma:2", "/data", {"env": {"DATA_DIR": "/data"}}),
+        ("vaultwarden/server", "/cache", {"env": {"DATA_FOLDER": "/cache"}}),
+        ("vaultwarden/server", "/srv", {"env": {"DATA_FOLDER": "/srv/our/vault"}}),
+        ("rabbitmq:4", "/srv", {"env": {"ANY": "/srv"}}),
+        ("rethinkdb:2", "/srv", {"args": ["rethinkdb", "-d", "/srv/ours"]}),
+    ],
+)
+def test_a_mount_that_a_setting_names_is_trusted(image, mount, more):
+    assert not store_of(app(image, {mount: CLAIM}, **more)).lost
+    assert store_of(app(image, {mount: CLAIM})).lost and store_of(app(image, **more)).lost
+
+
+@pytest.mark.parametrize(
+    ("image", "mount", "env", "levels"),
+    [
+        ("postgres:18", f"{PG}/data", {}, ["error"]),
+        ("pgvector/pgvector:pg19", f"{PG}/data/", {}, ["error"]),
+        ("postgres", f"{PG}/data", {}, ["warning"]),
+        ("postgres@sha256:00", f"{PG}/data", {}, []),
+        ("postgres:17", f"{PG}/data", {}, []),
+        ("acme/postgres:18", f"{PG}/data", {}, []),
+        ("postgres:18", PG, {}, []),
+        ("postgres:19", f"{PG}/19/docker", {}, []),
+        ("postgres:18", f"{PG}/data", {"PGDATA": f"{PG}/data/pgdata"}, []),
+    ],
+)
+def test_an_image_may_refuse_the_mount_of_an_older_version(image, mount, env, levels):
+    text = app(image, {mount: CLAIM}, env)
+    assert [one.level for one in program_notes(read(text), [], Settings()) if one.rule == "KC358"] == levels
+    assert not store_of(text).lost

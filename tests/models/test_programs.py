@@ -6,7 +6,7 @@ import yaml
 from kchaos.engine.inputs.settings.programs import check_programs
 from kchaos.engine.inputs.settings.read import load_settings
 from kchaos.errors import InvalidScenario
-from kchaos.models.datastores.data_volume import plan, volume_advice
+from kchaos.models.datastores.data_volume import volume_advice
 from kchaos.models.datastores.detect import Importance, store
 from kchaos.models.manifests.redact import redact
 from kchaos.models.programs.catalogue import Program, built_in, own_programs
@@ -78,7 +78,7 @@ def test_a_claim_is_trusted_if_the_directory_is_a_guess(more):
 
 def test_a_volume_for_backups_is_not_moved():
     obj = workload("mysql:8", mounts={"/backup": "data"}, volumes=[CLAIM])
-    assert store(obj).lost and not plan(obj, store(obj)).moved
+    assert store(obj).lost and not store(obj).beside
 
 
 @pytest.mark.parametrize(

@@ -7,10 +7,11 @@ from collections.abc import Iterator, Sequence
 
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.lint.ports import PROBES
-from kchaos.engine.lint.security_context import context_notes
+from kchaos.engine.lint.security_context import context_notes, mount_notes
 from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import starts_in_order
+from kchaos.models.datastores.detect import stores
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.pod_templates import Pods, pods_of
@@ -63,6 +64,8 @@ def program_notes(loaded: Loaded, context: Sequence[Obj], settings: Settings) ->
             yield from _hook_too_long(pods, container)
             yield from context_notes(pods, container)
             yield from _waits_for_peers(pods, container)
+        for found in stores(pods.owner, configs.get(pods.space, {}), own):
+            yield from mount_notes(pods, found)
         stated = {**settings.defaults, **settings.workloads.get(f"{pods.space}/{given_name(pods.owner)}", {})}
         if pods.owner["kind"] in ("Job", "CronJob"):
             yield from _endless_sidecar(pods, [one for one in containers if one.spec.get("restartPolicy") != "Always"])

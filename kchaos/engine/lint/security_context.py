@@ -1,10 +1,11 @@
-"""Reports a securityContext under which a known image does not start."""
+"""Reports a securityContext or a mount under which a known image does not start."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from kchaos.models.api.tree import get
+from kchaos.models.datastores.detect import Store
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.pod_templates import Pods
 from kchaos.models.programs.containers import Container, holds, mappings
@@ -34,6 +35,18 @@ def context_notes(pods: Pods, container: Container) -> Iterator[Note]:
         if lacking:
             text = f"{start} writes to {' and '.join(lacking)}, which readOnlyRootFilesystem forbids"
             yield pods.manifest.note(RULE, "warning", path, text, "allow it to write, or give it a volume there")
+
+
+def mount_notes(pods: Pods, found: Store) -> Iterator[Note]:
+    """Report a mount at the directory of an older version. A digest without a version may well be that version."""
+    if found.refused and pods.manifest is not None and not (found.guessed and "@" in found.image):
+        path = next(path for path, one in pods.containers() if one.get("name") == found.container)
+        text = f"container {found.container} in {pods.display_name} can't start: since version {found.program.since}, "
+        text += f"the image of {found.program.name} refuses a mount at {found.path}"
+        text += f" (a guess: {found.image} may be older, or a Secret may set its directory)" * found.guessed
+        hint = "pin the version that wrote the data. To upgrade, dump the data with that version, and restore it into "
+        hint += f"a new volume at {found.data.image_volume}"
+        yield pods.manifest.note(RULE, "warning" if found.guessed else "error", f"{path}.image", text, hint)
 
 
 def _related(path: str, mount: str) -> bool:

@@ -5,22 +5,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Iterator, Sequence
 
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.weakness import EditedObjects, Option, Weakness, pod_path
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.datastores.data_volume import SIZE, Plan, needs_statefulset, plan
-from kchaos.models.datastores.detect import Importance, Store, store
+from kchaos.models.datastores.data_volume import SIZE, Plan, needs_statefulset, plans
+from kchaos.models.datastores.detect import Store, store
 
-NEEDS_DUMP = "a dump of the existing data: the change recreates the pods"
-NEEDS = f"a default StorageClass that provisions disks, and {NEEDS_DUMP}"
-NEEDS_RECREATION = (
-    "a default StorageClass that provisions disks, and a recreated StatefulSet: dump the data and delete it first, "
-    "as its claims can't be changed"
-)
+NEEDS = "a default StorageClass that provisions disks, and the existing data copied out first: the new volume is empty"
+NEEDS_RECREATION = f"{NEEDS}. The StatefulSet must be deleted and recreated, as its claims can't be changed"
 CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": SIZE}}}
 
 
@@ -28,22 +23,26 @@ def persistent_volume(subject: str, weakness: Weakness, scene: EditedObjects) ->
     """Give a database a persistent volume where it writes."""
     obj = scene.obj(subject)
     found = store(obj, scene.config_maps(subject), scene.programs) if obj is not None else None
-    if (
-        obj is None
-        or found is None
-        or found.worth is not Importance.DATA
-        or needs_statefulset(obj, found)
-        or found.guessed
-    ):
+    if obj is None or found is None or not found.lost or needs_statefulset(obj, found):
         return
-    wanted = plan(obj, found)
-    if wanted.moved:
-        edits = (*_moved(subject, obj, found, wanted), *_sub_paths(subject, obj, wanted))
-        yield Option(f"the volume {wanted.volume} where the data is", edits, "", NEEDS_DUMP)
-    elif wanted.template:
+    wanted = plans(obj, found)
+    if found.guessed or found.beside or found.refused or not all(_fits(obj, found, one) for one in wanted):
+        return
+    if wanted[0].template:
         yield Option("a volume for each member", tuple(_templates(subject, obj, found, wanted)), "", NEEDS_RECREATION)
-    else:
-        yield Option("a volume for the data", tuple(_claim(subject, obj, found, wanted, scene)), "", NEEDS)
+    elif not any(scene.obj(f"PersistentVolumeClaim/{subject.split('/')[1]}/{one.claim}") for one in wanted):
+        edits = [edit for one in wanted for edit in _claim(subject, obj, found, one, scene)]
+        once = tuple(one for index, one in enumerate(edits) if one not in edits[:index])
+        yield Option("a volume for the data", once, "", NEEDS)
+
+
+def _fits(obj: Obj, found: Store, wanted: Plan) -> bool:
+    """Return whether the new volume would hold the whole directory, and hide or replace nothing but an emptyDir."""
+    empty = [one["name"] for one in get(obj, *pod_path(obj), "volumes", default=()) if {*one} <= {"name", "emptyDir"}]
+    kept = [one["mountPath"] for one in _container(obj, found)[1].get("volumeMounts") or () if one["name"] not in empty]
+    hides = any(f"{wanted.mount}/".startswith(f"{at.rstrip('/')}/") for at in kept)
+    only_part = wanted.mount.rstrip("/").removesuffix("/data").startswith(f"{found.path}/")
+    return not (hides or only_part or "$" in wanted.mount)
 
 
 def _container(obj: Obj, found: Store) -> tuple[FieldPath, Obj]:
@@ -53,14 +52,6 @@ def _container(obj: Obj, found: Store) -> tuple[FieldPath, Obj]:
             if one.get("name") == found.container:
                 return (*path, index), one
     raise LookupError(found.container)
-
-
-def _moved(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[Edit]:
-    path, container = _container(obj, found)
-    for index, mount in enumerate(container.get("volumeMounts") or ()):
-        if mount["name"] == wanted.volume:
-            yield Edit(Op.SET, subject, (*path, "volumeMounts", index, "mountPath"), wanted.mount)
-            return
 
 
 def _sub_paths(subject: str, obj: Obj, wanted: Plan) -> Iterator[Edit]:
@@ -93,15 +84,14 @@ def _mounted(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[Edi
         yield Edit(Op.SET, subject, (*pod_path(obj), "securityContext", "fsGroup"), wanted.group)
 
 
-def _templates(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[Edit]:
-    volumes = (*pod_path(obj), "volumes")
-    if wanted.instead:
-        rest = [one for one in get(obj, *volumes, default=()) if one["name"] != wanted.volume]
+def _templates(subject: str, obj: Obj, found: Store, wanted: Sequence[Plan]) -> Iterator[Edit]:
+    volumes, templates = (*pod_path(obj), "volumes"), ("spec", "volumeClaimTemplates")
+    if replaced := [one.volume for one in wanted if one.instead]:
+        rest = [one for one in get(obj, *volumes, default=()) if one["name"] not in replaced]
         yield Edit(Op.SET, subject, volumes, rest) if rest else Edit(Op.REMOVE, subject, volumes)
-    yield from _mounted(subject, obj, found, wanted)
-    yield Edit(
-        Op.APPEND, subject, ("spec", "volumeClaimTemplates"), {"metadata": {"name": wanted.volume}, "spec": CLAIM}
-    )
+    for one in wanted:
+        yield from _mounted(subject, obj, found, one)
+        yield Edit(Op.APPEND, subject, templates, {"metadata": {"name": one.volume}, "spec": CLAIM})
 
 
 def _claim(subject: str, obj: Obj, found: Store, wanted: Plan, scene: EditedObjects) -> Iterator[Edit]:
@@ -113,29 +103,17 @@ def _claim(subject: str, obj: Obj, found: Store, wanted: Plan, scene: EditedObje
         "spec": CLAIM,
     }
     yield Edit(Op.ADD, subject, (), claim)
-    volumes, volume = (
-        (*pod_path(obj), "volumes"),
-        {"name": wanted.volume, "persistentVolumeClaim": {"claimName": wanted.claim}},
-    )
+    volumes, source = (*pod_path(obj), "volumes"), {"claimName": wanted.claim}
     if wanted.instead:
-        index = next(i for i, one in enumerate(get(obj, *volumes, default=())) if one["name"] == wanted.volume)
-        yield Edit(Op.SET, subject, (*volumes, index), volume)
+        index, old = next(pair for pair in enumerate(get(obj, *volumes)) if pair[1]["name"] == wanted.volume)
+        yield Edit(Op.SET, subject, (*volumes, index, "persistentVolumeClaim"), source)
+        yield from (Edit(Op.REMOVE, subject, (*volumes, index, key)) for key in old if key != "name")
     else:
-        yield Edit(Op.APPEND, subject, volumes, volume)
+        yield Edit(Op.APPEND, subject, volumes, {"name": wanted.volume, "persistentVolumeClaim": source})
     yield from _mounted(subject, obj, found, wanted)
     if wanted.hostname:
         yield Edit(Op.SET, subject, (*pod_path(obj), "hostname"), wanted.hostname)
     if get(obj, "spec", "replicas", default=1) > 1:
         yield Edit(Op.SET, subject, ("spec", "replicas"), 1)
     if obj["kind"] == "Deployment" and get(obj, "spec", "strategy", "type") != "Recreate":
-        yield _recreate(subject, obj)
-
-
-def _recreate(subject: str, obj: Obj) -> Edit:
-    """Return the edit that stops the old pod before the new one needs the disk."""
-    before: Any = get(obj, "spec", "strategy")
-    return (
-        Edit(Op.SET, subject, ("spec", "strategy"), {"type": "Recreate"})
-        if before is not None
-        else Edit(Op.SET, subject, ("spec", "strategy", "type"), "Recreate")
-    )
+        yield Edit(Op.SET, subject, ("spec", "strategy"), {"type": "Recreate"})  # the old pod must free the disk

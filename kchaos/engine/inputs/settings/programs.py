@@ -26,7 +26,8 @@ _EXAMPLES = {
     "data": "{paths: [/data]}",
     "high_availability": "{advice: run three members}",
     "needs": "[{to: start, setting: DB_HOST}]",
-    "paths": "[/data]",
+    **dict.fromkeys(("paths", "also"), "[/data]"),
+    "layouts": "[{image: acme/ledger, paths: [/data]}]",
     "env": "[DATA_DIR]",
     "ports": "[5432]",
     "since": "2",
@@ -50,6 +51,8 @@ def check_programs(entries: Any, where: str, node: Any) -> None:
             example = f"write for example {key}: {_EXAMPLES.get(key, 'text')}"
             convert({**required, key: value}, type_, where, node, path, example)
             for index, item in enumerate(value if isinstance(value, list) else ()):
+                if key == "layouts":
+                    check(item, Data, f"{path}.{key}[{index}]")
                 if wrong := _item_error(key, item):
                     refuse(f"{path}.{key}[{index}]", *wrong)
         convert(block, type_, where, node, path)
@@ -66,12 +69,12 @@ def check_programs(entries: Any, where: str, node: Any) -> None:
 
 def _item_error(key: str, item: Any) -> tuple[str, str] | None:
     """Return what is wrong with an item of a list, and what to write."""
-    if key == "paths" and not item.startswith("/"):
+    if key in ("paths", "also") and not item.startswith("/"):
         return f"{item} is not an absolute path", f"write /{item}"
     if key == "images" and (bare := re.sub(r"@.*|:[^/]*$", "", item).lower()) != item:
         return "must be a name in lower case, without tag or digest", f"write {bare}"
-    if key in ("when", "unless", "role", "needs"):
-        item = item.get("setting", "") if key == "needs" else item
+    if key in ("when", "unless", "role", "needs", "layouts"):
+        item = item.get("setting", item.get("image", "")) if isinstance(item, dict) else item
         try:
             re.compile(item)
         except (re.error, OverflowError) as error:
