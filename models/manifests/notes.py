@@ -258,7 +258,7 @@ RULES: tuple[Rule, ...] = (
         DOCS + "concepts/workloads/controllers/cron-jobs/#concurrency-policy",
     ),
     Rule(
-        "KC358", "context-fits", "A known image can start under its securityContext.", "docs/applications/programs.md"
+        "KC358", "context-fits", "A known image fits its securityContext and mounts.", "docs/applications/programs.md"
     ),
     Rule(
         "KC359",

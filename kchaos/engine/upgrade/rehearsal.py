@@ -28,6 +28,7 @@ from kchaos.engine.upgrade.sides import (
     changed_resources,
     charts_in,
     loaded_with,
+    unsupported_changes,
     with_hooks,
 )
 from kchaos.engine.upgrade.trials import Trials
@@ -195,7 +196,8 @@ def _from_old(
     tried = len(trials.examples)
     unfinished = f"only {tried} of {tried + trials.left_out} examples of the upgrade ran: give a larger --budget"
     found = found._replace(unfinished=[unfinished] if trials.left_out else [])
-    return found._replace(findings=findings, notes=rendered.notes, result=result, old=old)
+    notes = [*rendered.notes, *unsupported_changes(old_whole, rendered.loaded)]
+    return found._replace(findings=findings, notes=notes, result=result, old=old)
 
 
 def _as_old(given: OldVersion, place: str) -> str:

@@ -34,6 +34,7 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
         "if": "An expression. Unless it is true, the recipe is not for this resource.",
         "harmless": "The fields of `spec` that change no answer, with spaces between them. `*` matches anything.",
         "checks": "What the operator refuses, or the recipe does not understand: `say`, `hint`, `at` and `level`.",
+        "fixed": "What an upgrade cannot change: `say` names it, `at` is its value, and `hint` says what to do.",
         "uses": "Other custom resources whose pods it makes too.",
         "replaces": "Objects of the input that are left out.",
         "makes": "The objects. `runs` in a workload says how it behaves.",
@@ -120,6 +121,10 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
     "Data": {
         **_FACT,
         "paths": "Its usual data directories. If unset, its state is in memory.",
+        "also": "Further directories that must all be kept.",
+        "refuses_mount": "The directory of an older version. The image does not start with a mount there.",
+        "layouts": "The directories, `image_volume`, `group` and `needs_empty_directory` of images that differ.",
+        "image": "In a layout: a regular expression for `vendor/name` or `vendor/name:tag`.",
         "env": "Variables that set another directory.",
         "options": "Options or keys of files that set another directory.",
         "image_volume": "The image's `VOLUME`. A mount above it does not hold what is written there.",
