@@ -1,33 +1,83 @@
 """Replace secret values as soon as they are read, so that they never enter a run.
 
 Those of Secrets get stand-ins. Hashes replace ``value`` of environment variables, kubectl's last-applied annotation,
-and ConfigMap keys and command options whose name suggests a password, token, secret or key: the models recognise known
-values by them. A variable stays readable if the catalogue of programs reads it, or if it is the path of a database
-file. Of the metadata of KEDA's triggers, only what the model reads is kept.
+binary data, and the credentials in other texts: the models recognise known values by them, and two versions compare
+without sharing any state. A variable stays readable if the catalogue of programs reads it, or if it is the path of a
+database file. Of the metadata of KEDA's triggers, only what the model reads is kept.
 """
 
 from __future__ import annotations
 
 import hashlib
 import re
+from base64 import b64encode
+from collections.abc import Iterable, Iterator
+from json import dumps, loads
 from typing import Any
 
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, leaves
 from kchaos.models.autoscaling.scaled_objects import is_read, is_scaled_object
+from kchaos.models.manifests.custom_resources import is_custom
 from kchaos.models.manifests.stand_ins import StandIns, is_secret
 from kchaos.models.programs.catalogue import SHUTDOWN_DELAY, plain_variables
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+HASH = re.compile(r"sha256:[0-9a-f]{12}(?![0-9a-f])")
+NEXT_WORD = "\x1f"  # joins the words of a command: patterns take it for white space, and no value runs over it
 SECRET_NAME = re.compile(r"(?i)passw|passphrase|secret|token|credential|api[-_.]?key|private[-_.]?key|authorization")
-_OPTION = re.compile(
-    r"(?i)((?:(?<![\w.-])[\w.-]*(?:passw\w*|passphrase|secret|token|credentials?|api[-_.]?key|private[-_.]?key)"
-    r"[\w.-]*\s*[=:]\s*"
-    r"|authorization:\s*(?:basic|bearer)?\s*))([^\s'\",;@$][^\s'\",;@]*)"
+_SHORT_SECRET = re.compile(r"(?i)(pass|pwd|auth|key|pin|salt|bearer|basic)$")
+_SURE = re.compile(
+    r"(?i)(pass(word|wd|phrase)?|pwd|(root|bind|[_.-])pw|masterauth|authorization|cookie|creds|userlist.txt|key-data"
+    r"|(access|account|admin|app|auth|encryption|jwt|license|master|private|shared|signing)[_. -]?key)$"
 )
-"""The name of an option or header, then its value. ``$(VARIABLE)`` is not a secret."""
-
-
-_URL = re.compile(r"(://[^\s:/@]+:)([^\s/@$]+)(?=@)")
+_ABOUT = re.compile(
+    r"(?i)existing.?secret|^--no-|bypass|(proxy|gi|grpc)_pass$|(tls|cert|pull|from|\bca|\bauth)-?secrets?$|(name|space"
+    r"|ref|file|path|dir|ur[il]|host|addr|address|port|endpoint|service|server|type|mode|method|encryption|stdin)s?$"
+)
+"""A setting that is about a credential, or the name of a Secret."""
+_HARMLESS = re.compile(
+    r"(?i:true|false|yes|no|on|off|null|none)|x?\d{1,3}|(\d+(ms|[smhd]))+|\W*|%s|\w+://\S*|[a-z_.]+[(\[](['\"].*)?"
+    r"|(\w+ |:)?\\?\$(\w*[({].*|[a-z_]+|[A-Z_\d]+)|(\{\{|%[%({]|#\{|[`<]|(\{\")?stand-in).*"
+    r"|[.~]?/[a-z\d_.-]+(/[\w.${}-]*)*|[a-z_.-]+/[a-z\d_-]+[./][a-z\d_./-]+"
+)
+"""Switches, small numbers, durations, references and paths. The login of a URL is found by its form."""
+_ODD = re.compile(r"(?=.*\d)(?=.*[A-Za-z])(?![a-z\d]+[-.:/_][a-z\d.:/_@-]*$)\S{7,}|[\da-f-]{32,}|\w+:(?!\d)[^\s/]+")
+"""What is neither prose nor a name. After a vague name such as ``key``, only this is a credential."""
+_WORDS = "pass|pw|secret|token|cred|key|auth|pin|salt|bearer|basic|cookie|login|encrypt"
+_TOKENS = r"gh[opsu]_|github_pat_|glpat-|xox[abp]-|sk_live_|hvs\.|AKIA|AIza|eyJ"
+_HINT = re.compile(rf"{_WORDS}|{_TOKENS.lower()}|@|-(?<!\S-)\w|user|identified|mc\s|hook|sig=|/bot|\$\w+\$")
+_KEY = re.compile(
+    rf"""(?i)(?<![\w.$-])(?=[\w.-]*?(?:{_WORDS}))([\w.-]++)(\\?["']?\]?[ \t]*+(?:=>|:[-=]|[=:])[ \t]*"""
+    r"""|"?>(?:<!\[CDATA\[)?|" value=|(?:', ?|\()(?='[^']*' ?\))|\s+(?:is )?)"""
+)
+_VALUE = (
+    r"""(?:"{3}|\\?["'])?(?i:(?:basic|bearer|token) )?((?<=\x1f)[^\x1f]+|(?<=\\")[^"\\\x1f]*|(?<=")(?:\\"|[^"\x1f])*"""
+    r"""|(?<=')[^'\x1f]*|\[["'][^][\x1f]*\]|(?:[^\s"'\\;,&<)}=:>]++|[=:>]|[;,&<)}]{1,3}(?=\w++(?!=|: ))){1,40})"""
+)
+_REST = re.compile(r"""(?!["'\[{])((?:(?! #| \\|[;, ]\s?[\w.-]+[=:]|[;,]?\r?$)[^\x1f])+)""")
+"""A value that may have spaces: the rest of a line of YAML, or of an argument."""
+_ARGS = r"\b[^;|&]{0,200}?\s"
+_FORMS = (
+    r"""://[^\s:/"']*:(?!\d+[/,?])((?:(?!://)[^\s"']){1,200})@|://(\w{16,})@|:([^\s:]+)@(?:tcp|unix)\(""",
+    rf"(?:(?:redis|valkey|keydb)-cli{_ARGS}-a|(?:sqlcmd|mosquitto_.ub){_ARGS}-P|ldap[a-z]{{3,6}}{_ARGS}-w"
+    rf"|(?:mongo[a-z]{{0,7}}|sshpass|cqlsh|login|rabbitmqadmin){_ARGS}-p|(?:auth-pass|add_user|\.auth\()\s?\S{{1,80}}"
+    rf"|(?:alias\sset|host\sadd|htpasswd(?=\s-c?b))(?:\s\S+){{3}}|(?i:identified{_ARGS}by))\s(?!\d{{4,5}}\b){_VALUE}",
+    rf"(?:(?:mysql|mariadb)[a-z]{{0,5}}{_ARGS}-p|-(?<!\S-)p\s?(?=[A-Za-z]+\d\w{{2,}}+(?![=./-]))"
+    rf"""|user_\w{{1,40}}=(?=")){_VALUE}|-(?<!\S-)(?:\w{{0,4}}u|[a-z-]+user)[\s=]["']?[\w.@-]+:(?!\d{{1,5}}\b){_VALUE}""",
+    r"""echo (?:-n )?["']?([^\s"'|]+)["']? ?\|[^|]{0,200}(?:password-stdin|chpasswd)|user \S+ on [^>]{0,80}>(\S+)""",
+    r"(?:slack\.com/services/|/api/webhooks/|/webhookb2/|/bot\d+:|[?&]sig=)([\w/@%-]+)|:thin:\w+/([^\s:@]+)@",
+    rf"(\$(?:apr1|2[aby]|[156])\$[\w./$]{{6,}}|\b(?:{_TOKENS})[\w.-]{{16,}})",
+)
+"""Logins, arguments of clients, webhooks, password hashes and tokens. The last group that matches is the credential."""
+_OVER_LINES = (
+    r"(PRIVATE KEY)(?: BLOCK)?-----\s*+((?:(?!-----)[^\x1f])*[^\s-])\s*-----END",
+    r"""name["']?[:>] ?["']?([\w.-]+)(?:</name>|["']?,?)\s*+["'<]?value["']?[:>] ?["']?([^\n"'<}\x1f]+)""",
+    r"(?m)^ *+<?([\w.-]++)[:>](?: [|>]-?)?\n[ -]++([^\s:]++(?:\n[ -]++[^\s:<]++)*)$",
+)
+_FIELD = re.compile(r"(?i)(password|token|(api|secret_?access)_?key|client_?secret|authorization)$")
+"""Other fields that sound secret mostly name a Secret or its key."""
+_FREE = {"url", "httpGet", "httpHeaders", "repository", "mountOptions", "options", "volumeAttributes", "parameters"}
+_OF_TOOLS = re.compile(r"checksum|kchaos.io/|argocd.argoproj.io/|container\.\w+\.security\.")
 _PLAIN = re.compile(r"(?:[\w\s./:,;=$()\[\]-]|(?<![^,])\d{1,4}@)*")
 """Paths, roles and addresses. ``@`` may follow a member's number, but no user or password."""
 _DATABASE_FILE = re.compile(r"(sqlite3?:|file:)?/[\w./-]+\.(db|sqlite3?)")
@@ -36,28 +86,75 @@ _QUOTED = re.compile(r" (before `[^`]*[^`:]|in `.*)`")
 
 
 def hashed(value: Any) -> str:
-    """Return ``sha256:`` and 12 hex digits of a value's text."""
-    return "sha256:" + hashlib.sha256(str(value).encode("utf-8", "surrogatepass")).hexdigest()[:12]
+    """Return ``sha256:`` and 12 hex digits of a value's text, unless it is such a hash already."""
+    digest = hashlib.sha256(str(value).encode("utf-8", "surrogatepass")).hexdigest()
+    return str(value) if HASH.fullmatch(str(value)) else f"sha256:{digest[:12]}"
+
+
+def is_secret_name(name: str) -> bool:
+    """Return whether a variable, key or option of this name may hold a password."""
+    return bool(SECRET_NAME.search(name) or _SHORT_SECRET.search(name)) and not name.endswith("proxy_pass")
+
+
+def without_credentials(text: str, name: str = "") -> str:
+    """Return a text with hashes for its credentials. Its ``name`` may say that all of it is one."""
+    if name and _is_credential(name, text.strip()):
+        return hashed(text)
+    if not _HINT.search("\n".join(set(text.split("\n"))).lower()):  # for speed: the lines of large files repeat
+        return text
+    pairs = (one for form in _OVER_LINES for one in re.finditer(form, text))
+    lines = re.split(r"\n(?<!\\\n)", _replaced(text, (one.span(2) for one in pairs if _is_credential(one[1], one[2]))))
+    hidden = {line: _replaced(line, _spans(line)) for line in set(lines) if _HINT.search(line.lower())}
+    return "\n".join(map(hidden.get, lines, lines))
+
+
+def _is_credential(name: str, value: str, assigned: bool = True) -> bool:
+    sure, vague = _SURE.search(name), is_secret_name(name) or name in ("login", "encrypt")
+    named = sure or (SECRET_NAME.search(name) and not re.fullmatch(r"v?\d{1,5}([./].*)?", value))
+    likely = (named and assigned) or ((sure or vague) and _ODD.fullmatch(HASH.sub("", value).rpartition(" / ")[2]))
+    return bool(likely) and not _ABOUT.search(name) and not _HARMLESS.fullmatch(value)
+
+
+def _spans(line: str) -> Iterator[tuple[int, int]]:
+    for found in (found for form in _FORMS for found in re.finditer(form, line)):
+        if not _HARMLESS.fullmatch(found[group := found.lastindex or 0]):
+            yield found.span(group)
+    indent = len(line) - len(line.lstrip().removeprefix("- "))
+    for key in _KEY.finditer(line):
+        name, sign, first, option = key[1], key[2], key.start() == indent, key[1].startswith("-")
+        whole = (first and sign.strip() and sign[-1] == " ") or (option and line[key.start() - 1] == NEXT_WORD)
+        if value := (whole and _REST.match(line, key.end())) or re.compile(_VALUE).match(line, key.end()):
+            quoted, last = value.start(1) > key.end(), value.end() >= len(line) - 1
+            assigned = sign.strip() not in ("", "is") or option or ((first or _SURE.search(name)) and (last or quoted))
+            if _is_credential(name, value[1], bool(assigned)) and not (sign.isspace() and value[0][0] == "-"):
+                yield value.span(1)
+
+
+def _replaced(text: str, spans: Iterable[tuple[int, int]]) -> str:
+    out, done = [], 0
+    for start, end in sorted([*spans, *(one.span() for one in HASH.finditer(text))], key=lambda at: (at[0], -at[1])):
+        if end > done:
+            out += [text[done:start], hashed(text[max(start, done) : end])]
+            done = end
+    return "".join((*out, text[done:]))
 
 
 def redact(obj: Obj, stand_ins: StandIns | None = None) -> Obj:
     """Return the object without secret values; the rest is shared. ``stand_ins`` has those of the other Secrets."""
-    if is_secret(obj):
-        return (stand_ins or StandIns()).secret(obj)
-    meta = obj.get("metadata")
-    notes = meta.get("annotations") if isinstance(meta, dict) else None
-    if isinstance(meta, dict) and isinstance(notes, dict) and LAST_APPLIED in notes:
-        obj = {**obj, "metadata": {**meta, "annotations": {**notes, LAST_APPLIED: hashed(notes[LAST_APPLIED])}}}
-    if obj.get("kind") == "ConfigMap" and isinstance(obj.get("data"), dict):
-        data = {
-            key: hashed(value) if isinstance(value, str) and SECRET_NAME.search(str(key)) else value
-            for key, value in obj["data"].items()
-        }
-        obj = {**obj, "data": data}
+    obj = (stand_ins or StandIns()).secret(obj) if is_secret(obj) else obj
+    if is_secret(obj) or obj.get("kind") == "CustomResourceDefinition":
+        return {key: _hidden(value, key) if key == "metadata" else value for key, value in obj.items()}
     if is_scaled_object(obj):
         obj = {key: value if key == "metadata" else _triggers(value) for key, value in obj.items()}
-    found: Obj = _env(obj)
+    found: Obj = _hidden(obj, free=is_custom(str(obj.get("apiVersion", "v1")), str(obj.get("kind"))))
     return found
+
+
+def revealed(tree: Any, originals: list[Obj]) -> Any:
+    """Return a tree in which the texts that ``redact`` makes of some objects are as written again."""
+    hidden = dict(leaves([redact(one) for one in originals]))
+    real = {hidden.get(path): text for path, text in leaves(originals) if isinstance(text, str)}
+    return loads(re.sub(r'"(?:\\.|[^"\\])*"', lambda one: dumps(real.get(text := loads(one[0]), text)), dumps(tree)))
 
 
 def _triggers(tree: Any, inside: bool = False) -> Any:
@@ -75,27 +172,6 @@ def _triggers(tree: Any, inside: bool = False) -> Any:
     }
 
 
-def _command(words: list[Any]) -> list[Any]:
-    """Hash the values of secret options in a command line: ``--password=x`` and ``--password x``."""
-    out: list[Any] = []
-    for word in words:
-        before = out[-1] if out else None
-        if not isinstance(word, str):
-            out.append(word)
-        elif (
-            isinstance(before, str)
-            and before.startswith("-")
-            and "=" not in before
-            and SECRET_NAME.search(before)
-            and word[:1] not in "-$"
-        ):
-            out.append(hashed(word))
-        else:
-            bare = _URL.sub(lambda m: m[1] + hashed(m[2]), word)
-            out.append(_OPTION.sub(lambda m: m[1] + hashed(m[2]), bare))
-    return out if out != words else words
-
-
 def _is_plain(variable: Obj) -> bool:
     name, value = str(variable.get("name")), variable["value"]
     known = name in plain_variables() and ("_" in name or "." in name or name.isupper())  # not a word like `server`
@@ -104,30 +180,37 @@ def _is_plain(variable: Obj) -> bool:
     return not value or (plain is not None and not SECRET_NAME.search(f"{name} {value}"))
 
 
-def _env(tree: Any) -> Any:
+def _hidden(tree: Any, key: str = "", free: bool = False) -> Any:
+    """Return the field ``key`` without credentials. It is ``free`` if its texts have no form that the API defines."""
     if isinstance(tree, list):
-        items = [_env(item) for item in tree]
-        return items if any(a is not b for a, b in zip(items, tree, strict=True)) else tree
-    if not isinstance(tree, dict):
-        return tree
-    out = tree
-    for key, value in tree.items():
-        if key == "env" and isinstance(value, list):
-            new: Any = [
-                {**one, "value": hashed(one["value"])}
-                if isinstance(one, dict) and isinstance(one.get("value"), str) and not _is_plain(one)
-                else one
-                for one in value
-            ]
-        elif key in ("command", "args") and isinstance(value, list):
-            new = _command(value)
-        elif isinstance(value, dict | list):
-            new = _env(value)
-        else:
-            continue
-        if new is not value:
-            out = {**out, key: new}
-    return out
+        if key in ("command", "args") and all(isinstance(one, str) for one in tree):
+            line = "".join(NEXT_WORD + one.replace(NEXT_WORD, " ") for one in tree)
+            return without_credentials(line).split(NEXT_WORD)[1:]
+        new: Any = [_hidden(one, key, free) for one in tree]
+    elif isinstance(tree, dict) and key not in ("labels", "matchLabels", "selector"):
+        new = {below: _member(tree, below, key, free) for below in tree}
+    else:
+        new = without_credentials(tree, key if _FIELD.search(key) else "") if free and isinstance(tree, str) else tree
+    return tree if new == tree else new
+
+
+def _member(tree: Obj, key: str, parent: str, free: bool) -> Any:
+    if isinstance(value := tree[key], str):
+        if (parent, key) == ("env", "value"):
+            return value if _is_plain(tree) else hashed(value)
+        if key == LAST_APPLIED and not value.startswith('{"stand-in"'):
+            return hashed(value)
+        if parent == "binaryData" and re.fullmatch(r"(?!c2hhMjU2O)[A-Za-z\d+/=\s]+", value):  # not hashed yet
+            return b64encode(hashed(value).encode().ljust(len(value) * 3 // 4)).decode()  # the API limits the size
+        if parent == "annotations" and _OF_TOOLS.match(key):
+            return value
+        if (
+            parent in ("annotations", "env", "parameters")
+            or (parent == "data" and not free)
+            or (free and key == "value")
+        ):
+            return without_credentials(value, str(tree.get("name", "")) if key == "value" else key.rpartition("/")[2])
+    return _hidden(value, key, free or key in _FREE)
 
 
 def redact_hint(path: str, kind: str, hint: str) -> str:

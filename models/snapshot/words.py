@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from kchaos.models.manifests.redact import SECRET_NAME
+from kchaos.models.manifests.redact import is_secret_name as is_secret_name
 from kchaos.models.snapshot.facts import facts
 
 PART = re.compile(r"[^\W_]+")
@@ -18,13 +18,7 @@ _ADDRESS = re.compile(r"(?!0\.|127\.)\d+(\.\d+){3}")
 _LOGIN = re.compile(r"(?<=://)\S+(?=@)|(?<![^\s='\"])[^\s=:'\"]+:(?!//)\S+(?=@)")
 _KEY = re.compile(r"""(?<![\w.-])([\w.-]+)(["']?[ \t]*[=:][ \t]*|[ \t]+)(?=[^\s$])""")
 _VALUE = re.compile(r""""[^"\n]*"|'[^'\n]*'|\S+""")
-_SHORT_SECRET = re.compile(r"(?i)(pass|pwd|auth|key|pin|salt|bearer|basic)$")
 _STAND_IN = re.compile(r"(?<![^\W_])x\d+(?![^\W_])")
-
-
-def is_secret_name(name: str) -> bool:
-    """Return whether a variable, key or option of this name may hold a password."""
-    return bool(SECRET_NAME.search(name) or _SHORT_SECRET.search(name)) and not name.endswith("proxy_pass")
 
 
 def is_hidden(text: str) -> bool:

@@ -2,11 +2,39 @@
 
 from __future__ import annotations
 
+from base64 import b64decode, b64encode
+from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
-from kchaos.models.manifests.redact import redact
+from kchaos.models.manifests.redact import redact, revealed
+
+SAMPLES = yaml.safe_load(Path(__file__).with_name("credentials.yaml").read_bytes())
+
+
+@pytest.mark.parametrize("fields", SAMPLES["hidden"])
+def test_credentials_are_hidden_once_and_a_change_shows(fields: dict[str, Any]) -> None:
+    obj = {"kind": "ConfigMap", **fields}
+    found = redact(obj)
+    assert "Zq" not in str(found)
+    assert redact(found) == found
+    assert redact(yaml.safe_load(yaml.safe_dump(obj).replace("Zq", "Zr"))) != found
+    assert revealed(found, [obj]) == obj
+
+
+@pytest.mark.parametrize("fields", SAMPLES["kept"])
+def test_the_rest_stays(fields: dict[str, Any]) -> None:
+    obj = {"kind": "ConfigMap", **fields}
+    assert redact(obj) == obj
+
+
+def test_binary_data_keeps_its_size_and_stays_invalid() -> None:
+    found = redact({"kind": "ConfigMap", "binaryData": {"a": b64encode(b"Zq" * 300).decode(), "b": "?"}})
+    data = b64decode(found["binaryData"]["a"])
+    assert b"Zq" not in data and len(data) == 600 and found["binaryData"]["b"] == "?"
+    assert redact(found) == found
 
 
 def _pod(*words: str) -> dict[str, Any]:

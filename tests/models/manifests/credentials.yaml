@@ -1,0 +1,83 @@
+# Fields of objects. Each word with Zq in it is a made-up credential.
+hidden:
+- args: [mysqladmin, ping, -uroot, -pZqsecret]
+- args: [sh, -c, "mongosh -u root \\\n  -p 'Zq a Zq' --eval x"]
+- args: [redis-server, --requirepass, Zqa, --masterauth, Zqb]
+- args: [sqlcmd, -S, db, -U, sa, -P, Zq!x]
+- args: [sh, -c, "ldapsearch -x -D cn=admin -w Zqa"]
+- args: [sh, -c, "sshpass -p Zqa ssh host"]
+- args: [etcdctl, "--user=root:Zqa", get, x]
+- args: [sh, -c, "mc alias set s3 http://minio:9000 admin Zqa"]
+- args: [sh, -c, "rabbitmqctl add_user app Zqa"]
+- args: ["--dsn=app:Zqa@tcp(db:3306)/app"]
+- args: ["--password=Zq a,Zq@Zq"]
+- args: [sh, -c, 'export DB_PASS="Zq a Zq"; app']
+- args: [sh, -c, 'curl -d "{\"password\":\"Zqa\"}" http://x']
+- args: [curl, -H, "X-Api-Key: Zqa", -H, "Authorization: token Zqb"]
+- args: [git, clone, "https://Zq0123456789abcdef@git.example.com/a.git"]
+- args: [sh, -c, "keytool -list -storepass Zqa"]
+- args: [sh, -c, "echo Zqa | docker login -u me --password-stdin"]
+- args: [sh, -c, "app ${DB_PASSWORD:-Zqa}"]
+- httpHeaders: [{name: Cookie, value: session=Zqa}, {name: X-Auth, value: Zq1abcdef}]
+- annotations: {nginx.ingress.kubernetes.io/configuration-snippet: 'proxy_set_header Authorization "Basic Zqa=";'}
+- annotations: {example.com/alerts: "https://hooks.slack.com/services/T0/B0/Zqa"}
+- annotations: {newrelic.com/license-key: Zqa}
+- annotations: {kapp.k14s.io/original: '{"env":[{"name":"DB_PASSWORD","value":"Zqa"}]}'}
+- mountOptions: [username=me, password=Zqa]
+- data: {DB_PASS: Zqa, SMTP_PWD: Zqb, ERLANG_COOKIE: Zqc, APP_KEY: "base64:Zq12abc="}
+- data: {SENTRY_DSN: "https://Zq0123456789abcdef@sentry.example.com/1"}
+- data: {CACHE: "redis://:Zq@Zq/Zq@cache:6379"}
+- data: {db: "Server=db;User Id=sa;Password=Zqa;", blob: "AccountName=a;AccountKey=Zqa==;"}
+- data: {url: "jdbc:postgresql://db/app?user=a&password=Zqa&ssl=true"}
+- data: {init.sql: "CREATE USER a IDENTIFIED BY 'Zqa';\nALTER ROLE b WITH PASSWORD 'Zqb';"}
+- data: {init.js: 'db.createUser({user: "a", pwd: "Zqa"})'}
+- data: {sentinel.conf: "sentinel auth-pass mymaster Zqa", users.acl: "user app on >Zqa ~* +@all"}
+- data: {userlist.txt: '"app" "Zqa"', .pgpass: "db:5432:*:app:Zqa"}
+- data: {users: "admin:$apr1$Zqa$Zqb"}
+- data: {haproxy.cfg: "  stats auth admin:Zqa\n  user a insecure-password Zqb"}
+- data: {fluent-bit.conf: "[OUTPUT]\n    HTTP_Passwd   Zqa\n    Shared_Key Zqb"}
+- data: {jaas.conf: 'PlainLoginModule required username="a" password="Zqa" user_admin="Zqb";'}
+- data: {hive-site.xml: "<name>javax.jdo.option.ConnectionPassword</name>\n  <value>Zqa</value>"}
+- data: {wp-config.php: "define('DB_PASSWORD', 'Zqa');\n$c = ['secret' => 'Zqb'];\n$c['password'] = 'Zqc';"}
+- data: {tls.pem: "-----BEGIN EC PRIVATE KEY-----\nZqa\nZqb\n-----END EC PRIVATE KEY-----"}
+- data: {app.yaml: "db:\n  password: >-\n    Zqa\n  passphrase: Zq and Zq\napi_keys:\n- Zqa\n- Zqb\n"}
+- data: {config.json: '{"auths": {"r": {"auth": "ZqE6YWJj"}}, "tokens": ["Zqa", "Zqb"]}'}
+- data: {.npmrc: "//r.example.com/:_authToken=Zqa", .netrc: "machine a login b password Zqa"}
+- data: {kubeconfig: "    client-key-data: Zq0tLS1CRUdJTiB\n", GITHUB: ghp_Zqaaaaaaaaaaaaaaaaaaaa}
+- data: {proxysql.cnf: 'admin_credentials="admin:Zqa;radmin:Zqb"', grafana.ini: 'admin_password = """Zq#a"""'}
+- data: {.env: "ADMIN_CREDENTIALS=jo:Zqa,sam:Zqb\nDB_PASSWORD=Zq;&Zq)Zq\nJWT_KEY=Zqa"}
+- data: {alertmanager.yml: "  - routing_key: Zq0123abcd\n    #smtp_auth_password: 'Zqa'\n  - password: Zq a Zq"}
+- data: {app.yaml: "password: Zqa\r\ntoken: &token Zqb\r\nsecret:\n  Zqc\n"}
+- data: {web.yml: "basic_auth_users:\n  admin: $2y$10$Zqaaaaaa", a.xml: '<add key="Password" value="Zqa"/>'}
+- data: {a.xml: "<password>\n  Zqa\n</password>", b.xml: '<entry key="db.password">Zqa</entry>'}
+- data: {url: "jdbc:oracle:thin:app/Zqa@db:1521/x", bot: "https://api.telegram.org/bot1:Zqa/send"}
+- data: {smtp: "smtps://me@example.com:Zqa@mail:465", mongo: "mongodb://a:Zq,Zq@m1:1,m2:2"}
+- data: {a.js: 'db.auth("root", "Zqa")', a.sql: "SET PASSWORD FOR a = PASSWORD('Zqa');"}
+- data: {NEO4J_AUTH: neo4j/Zqa, PASSWORD_SALT: Zqa, consul.hcl: 'encrypt = "Zq1abcdef=="'}
+- args: [sh, -c, "redis-server --requirepass Zqa & htpasswd -bc /a admin Zqb"]
+- args: [sh, -c, "curl -su admin:Zqa x; curl --proxy-user 'a:Zqb' x; vault login hvs.Zq1aaaaaaaaaaaaaaaaaaa"]
+- args: [app, -p, Zq1secret, --basic-auth, "admin:Zqa", --creds=me:Zqb]
+- args: [sh, -c, "kubectl create secret generic a --from-literal=password=Zqa; openssl rsa -passin pass:Zqb"]
+- annotations: {note: "the password is Zq1secret, ask Ann", example.com/login: "admin / Zq1secret"}
+- {apiVersion: example.com/v1, spec: {adminPassword: Zqa, set: [{name: Authorization, value: Bearer Zqb}]}}
+- {kind: StorageClass, parameters: {restuserkey: Zq1secret, secretAccessKey: Zqa}}
+kept:
+- data: {a.py: "password = env('PASSWORD')", a.ini: "secret = $__file{/etc/a}\ncredentials = a/b.json"}
+- {apiVersion: example.com/v1, spec: {secret: db, credentials: db, password: {name: db, key: password1}}}
+- {kind: StorageClass, parameters: {csi.storage.k8s.io/provisioner-secret-name: ceph}}
+- args: [app, -p, "8080:80", -p, prod, -proxy2, --token-expiry=86400, --leader-key=lock]
+- args: [sh, -c, "until nc -z token-service 8080; do echo waiting for token service; sleep 2; done; mkdir -p /a"]
+- args: [sh, -c, 'redis-cli -h cache -p 6379 -a "$PASSWORD" ping; mysql -h db -P 3306 -p${PW}; cp -a a b; ss -plnt']
+- args: [sh, -c, "kubectl get secret db-v2 -o yaml; TOKEN=$(cat /run/token); psql -p5432 --no-password -h db"]
+- args: [--secret-name, db, --tls-secret=shop/tls, --password-file=/run/pw, --token-ttl=5m, --tls-key=tls.key]
+- args: ["--auth-url=http://auth:8080/token", --auth, --key, zone, -profile, "--upstream=token-service:8080"]
+- args: ["postgres://app:$(PASSWORD)@db:5432/app", "ssh://git@host/a", "1@kafka-0:9093,2@kafka-1:9093"]
+- args: ["--image=external-secrets:v1.2@sha256:0123456789abcdef0123456789abcdef", -u, "1000:1000"]
+- httpHeaders: [{name: Host, value: auth.example.com}, {name: Accept, value: application/json}]
+- annotations: {nginx.ingress.kubernetes.io/auth-secret: basic-auth, secret.reloader.stakater.com/reload: db}
+- annotations: {checksum/secret: 0123abcd, note: login page of the shop, cert-manager.io/inject-ca-from-secret: a/b}
+- annotations: {argocd.argoproj.io/tracking-id: "secrets:apps/Deployment:a/b", a/inject-secret-db: database/creds/db}
+- data: {nginx.conf: "proxy_pass http://web1:80;\nfastcgi_pass php7:9000;\nuwsgi_pass app;\nssl_certificate_key /a.key;"}
+- data: {app.yaml: "password: ${DB_PASSWORD}\ntoken: '{{ .Token }}'\nexistingSecret: db\nnum_tokens: 256\nauth: true"}
+- data: {app.yaml: "password:\nhost: db\ncredentials:\n  host: db\nsecrets:\n- name: db\ntopologyKey: k8s.io/zone"}
+- data: {TOKEN_URL: "http://auth:80/token", SECRET_NAME: db, ALLOW_EMPTY_PASSWORD: "yes", AUTH_HOST: auth1.shop}
