@@ -16,6 +16,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.autoscaling.scaled_objects import is_scaled_object
 from kchaos.models.autoscaling.vertical_autoscalers import is_vertical_autoscaler
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
+from kchaos.models.manifests.redact import HASH, revealed
 
 BOM = "\ufeff"
 
@@ -108,6 +109,8 @@ class Draft(NamedTuple):
                 raise EditRefused(f"{manifest.file} can't be edited there: {variables[0]} is a placeholder")
         if written:
             texts = self._written(edit, (manifest.input, self.ordinals[edit.object]))
+        else:
+            refuse_hashes(edit.value)
         if edit.op is Op.DELETE:
             return self._without(edit.object)._replace(texts=texts, edits=(*self.edits, edit))
         if edit.op is Op.ADD:
@@ -151,8 +154,11 @@ class Draft(NamedTuple):
 
 def _edited_text(reader: Reader, file: str, text: str, place: int, edit: Edit) -> str:
     """Return a file's text with an edit applied, after parsing it again to check that nothing else changed."""
-    after = _splice(YamlEditor(text, reader.style(text)), reader.node(text, place), edit).on(text)
     values = reader.values(text)
+    if HASH.search(_as_json(edit.value)):
+        edit = Edit(edit.op, edit.object, edit.path, revealed(edit.value, [values[place]]), edit.name)
+        refuse_hashes(edit.value)
+    after = _splice(YamlEditor(text, reader.style(text)), reader.node(text, place), edit).on(text)
     if edit.op is Op.ADD:
         values.append(edit.value)
     elif edit.op is Op.DELETE:
@@ -169,6 +175,12 @@ def _edited_text(reader: Reader, file: str, text: str, place: int, edit: Edit) -
             f"{file} can't be edited there: an anchor, a merge key or its layout would change more than intended"
         )
     return after
+
+
+def refuse_hashes(value: Any) -> None:
+    """Raise EditRefused if something that is to be written has the hash of a credential."""
+    if HASH.search(_as_json(value)):
+        raise EditRefused("the change would copy a credential from another file")
 
 
 def _copies(

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.files import Draft
+from kchaos.fix.files import Draft, refuse_hashes
 from kchaos.fix.yaml_edits import EditRefused
 from kchaos.fix.yaml_style import Style, flow_text, mapping_lines
 from kchaos.models.api.gotypes import members, struct_of
@@ -74,7 +74,7 @@ def refuse_unpatchable(before: Draft, after: Draft) -> None:
     """Raise EditRefused if no patch can express the edits of a rendered object."""
     for ident in dict.fromkeys(edit.object for edit in after.edits if edit.op is not Op.ADD):
         if before.objects[ident].input not in before.texts:
-            _patch(before.objects[ident], after.objects.get(ident))
+            refuse_hashes(_patch(before.objects[ident], after.objects.get(ident)))
 
 
 def _patch(old: Manifest, new: Manifest | None) -> tuple[Obj, str]:
