@@ -8,8 +8,9 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from kchaos.models.api.tree import leaves
 from kchaos.models.manifests.load import Text, load
-from kchaos.models.manifests.redact import SECRET_NAME
+from kchaos.models.manifests.redact import HASH, SECRET_NAME, hashed, without_credentials
 from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, parse
 
@@ -50,7 +51,11 @@ def with_variables(hidden: str) -> str:
 
 
 def _secrets(rendered: Iterable[Text]) -> list[bytes]:
-    return list(load(text for text in rendered if b"Secret" in text.data).stand_ins.values())
+    """Return the values of Secrets, and the hashes of other credentials. Harmless variables are hashed too."""
+    loaded = load(rendered)
+    fields = leaves([one.obj for one in (*loaded.manifests, *loaded.custom)])
+    hashes = HASH.findall(" ".join(str(value) for path, value in fields if ".env[" not in path))
+    return [*loaded.stand_ins.values(), *map(str.encode, hashes)]
 
 
 def _is_secret(key: str, value: str, secrets: Sequence[bytes] | None) -> bool:
@@ -60,7 +65,8 @@ def _is_secret(key: str, value: str, secrets: Sequence[bytes] | None) -> bool:
         return True
     if len(value) <= (3 if value.isdecimal() else 2):
         return False
-    if secrets is None:
+    hashes = (hashed(scheme + value).encode() for scheme in ("", "Bearer ", "Basic "))
+    if secrets is None or without_credentials(value) != value or any(one in secrets for one in hashes):
         return True
     parts = [part.encode(errors="replace") for part in _parts(value)]
     return any(

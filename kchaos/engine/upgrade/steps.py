@@ -26,6 +26,7 @@ from kchaos.models.api.tree import Obj, as_mapping
 from kchaos.models.deploy.release import Version, is_served, version_of
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.manifests.load import Loaded, Text
+from kchaos.models.manifests.redact import redact
 from kchaos.models.manifests.stand_ins import StandIns, is_secret
 from kchaos.scenario import Scenario, Step
 
@@ -75,7 +76,10 @@ def to_current_files(scenario: Scenario, request: RunRequest) -> Scenario:
     index, step = [pair for pair in enumerate(scenario.steps) if pair[1].do == UPGRADE][-1]
     before, saved, stand_ins = _side(step, "before"), _side(step, "after"), StandIns()
     request = request._replace(upgrade=_options(saved)._replace(render=request.upgrade.render))
-    objects, context = scenario.inputs["objects"], scenario.inputs["context"]
+    # An older scenario has credentials where the files get hashes, which is no change.
+    objects, context = list(map(redact, scenario.inputs["objects"])), scenario.inputs["context"]
+    releases = (replace(one, objects=tuple(map(redact, one.objects))) for one in before.releases)
+    before = replace(before, releases=tuple(releases))
     if f": {NEXT_VERSION}" in scenario.name:
         if request.upgrade.render is None or not charts_in(request.texts):
             raise InvalidScenario("it upgrades a chart to itself, and these files are no chart", hint="give the chart")
