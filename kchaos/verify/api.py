@@ -6,13 +6,11 @@ import json
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from http.client import HTTPResponse
 from typing import Any
 from urllib.parse import quote, urlencode
 
 from kchaos.errors import HarnessError
-from kchaos.harness.clients.connections import asked
-from kchaos.harness.clients.kubeconfig_client import JSON, Client
+from kchaos.harness.clients.kubeconfig_client import JSON, Client, Exchange, Refused, json_object
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import BY_PLURAL
@@ -37,7 +35,7 @@ class Api(Client):
     """A client that also writes. Each call raises ApiError if the server refuses, and HarnessError without answer."""
 
     def send(self, request: Request) -> Obj:
-        """Send a request once, and return the answer."""
+        """Send a request, and return the answer."""
         options, body, media = request.options, request.body, JSON
         query = {"fieldSelector": options.get("field_selector"), "dryRun": options.get("dry_run") and "All"}
         if request.verb == "delete":
@@ -59,7 +57,7 @@ class Api(Client):
 
     def call(self, method: str, path: str, body: Any = None, media: str = JSON) -> Obj:
         """Return the JSON object with which the server answers."""
-        with self._answer(method, path, None if body is None else json.dumps(body).encode(), media) as response:
+        with self._answer(method, path, None if body is None else json.dumps(body).encode(), media) as (_, response):
             return self._object(response.read())
 
     def find(self, plural: str, space: str, name: str) -> Obj | None:
@@ -73,54 +71,27 @@ class Api(Client):
 
     def text(self, path: str) -> str:
         """Return a log."""
-        with self._answer("GET", path) as response:
+        with self._answer("GET", path) as (_, response):
             return response.read().decode(errors="replace")
 
     def watch(self, plural: str, version: str, opened: Callable[[socket.socket], None]) -> Iterator[Obj]:
         """Yield the events after a version, until the server ends the watch."""
         query = {"watch": "true", "resourceVersion": version, "allowWatchBookmarks": "true", "timeoutSeconds": WATCH_S}
-        with self._answer("GET", f"{path_of(plural)}?{urlencode(query)}", opened=opened) as response:
+        with self._answer("GET", f"{path_of(plural)}?{urlencode(query)}") as (sock, response):
+            opened(sock)
             yield from map(self._object, filter(bytes.strip, response))
 
     def _object(self, data: bytes) -> Obj:
-        try:
-            if isinstance(found := json.loads(data), dict):
-                return found
-        except ValueError:
-            pass
-        raise HarnessError(f"{self.url} has sent an answer that is no JSON object")
+        if (found := json_object(data)) is None:
+            raise HarnessError(f"{self.url} has sent an answer that is no JSON object")
+        return found
 
     @contextmanager
-    def _answer(
-        self,
-        method: str,
-        path: str,
-        body: bytes | None = None,
-        media: str = JSON,
-        opened: Callable[[socket.socket], None] | None = None,
-    ) -> Iterator[HTTPResponse]:
-        for may_have_expired in (self._login is not None, False):
-            self._login = login = self._login or self._log_in()
-            headers = [("Host", self._host), ("Accept", f"{JSON}, */*"), ("Content-Type", media), *login.headers]
-            with (
-                self._connected(login.tls) as sock,
-                asked(sock, method, self._prefix + path, headers, body) as response,
-            ):
-                if response.status < 300:
-                    if opened is not None:
-                        opened(sock)
-                    yield response
-                    return
-                if response.status != 401:
-                    raise _error(response)
-            if not may_have_expired:
-                break
-            self._login = None
-        raise HarnessError(f"{self.url} does not accept the user {self.access.user.name!r}: log in again")
-
-
-def _error(response: HTTPResponse) -> ApiError:
-    try:
-        return ApiError.from_status({**json.loads(response.read()), "code": response.status})
-    except (ValueError, TypeError):
-        return ApiError("", f"{response.status} {response.reason}", code=response.status)
+    def _answer(self, method: str, path: str, body: bytes | None = None, media: str = JSON) -> Iterator[Exchange]:
+        try:
+            with self._exchange(method, path, {"Accept": f"{JSON}, */*", "Content-Type": media}, body) as exchange:
+                yield exchange
+        except Refused as error:
+            if error.status == 401 or error.busy:  # a step would take these for an answer about its object
+                raise
+            raise ApiError.from_status(error.answer | {"code": error.status}) from error

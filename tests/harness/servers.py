@@ -19,6 +19,10 @@ class Handler(BaseHTTPRequestHandler):
         status, body, *headers = (self.server.script or [(200, {"shown": self.headers["Authorization"]})]).pop(0)
         self.wfile.write("\r\n".join([f"HTTP/1.0 {status} X", *headers, "", json.dumps(body)]).encode())
 
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.do_GET()
+
 
 class Server(HTTPServer):
     def finish_request(self, request, client_address):

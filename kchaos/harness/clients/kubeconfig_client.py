@@ -35,14 +35,15 @@ RETRIES = 10
 JSON = "application/json"
 METADATA = f"{JSON};as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 """Asks for a list without the content of its objects."""
+Exchange = tuple[socket.socket, HTTPResponse]
 
 
 class Refused(HarnessError):
-    """The server has answered with an error."""
+    """The server has answered with an error. ``answer`` is its Status, and ``busy`` says that retries did not help."""
 
-    def __init__(self, text: str, status: int) -> None:
+    def __init__(self, text: str, status: int, answer: dict[str, Any] | None = None, busy: bool = False) -> None:
         super().__init__(text)
-        self.status = status
+        self.status, self.answer, self.busy = status, answer or {}, busy
 
 
 class Unreachable(HarnessError):
@@ -179,31 +180,10 @@ class Client:
 
     def get(self, path: str, accept: str = JSON) -> dict[str, Any]:
         """Return the JSON object at a path. Raises Refused if the server says no, else HarnessError."""
-        may_have_expired = self._login is not None
-        response, body = self._exchange(path, accept)
-        for _ in range(RETRIES):
-            wait = response.headers.get("Retry-After", "")
-            if response.status == 401 and may_have_expired:
-                self._login, may_have_expired = None, False
-            elif (response.status == 429 or response.status >= 500) and wait.isdecimal():
-                time.sleep(min(float(wait), self._timeout_s))
-            else:
-                break
-            response, body = self._exchange(path, accept)
-        status, reason = response.status, response.reason
-        try:
-            answer = json.loads(body)
-        except (ValueError, RecursionError):
-            answer = None
-        if status == 200 and isinstance(answer, dict):
+        with self._exchange("GET", path, {"Accept": accept}) as (_, response):
+            if (answer := json_object(response.read())) is None:
+                raise HarnessError(f"{self.url} is no Kubernetes API server: its answer to {path} is no JSON object")
             return answer
-        if status == 200:
-            raise HarnessError(f"{self.url} is no Kubernetes API server: its answer to {path} is no JSON object")
-        if status == 401:
-            who = self.access.user
-            raise Refused(f"{self.url} does not accept the user {who.name!r} of {who.file}: log in again", status)
-        said = answer.get("message") if isinstance(answer, dict) else ""
-        raise Refused(f"{self.url} refuses to show {path.partition('?')[0]}: {said or f'{status} {reason}'}", status)
 
     def items(self, path: str, accept: str = JSON, /, **query: str) -> Iterator[dict[str, Any]]:
         """Yield the objects of a list, page by page, each with apiVersion and kind. Raises as :meth:`get`."""
@@ -249,11 +229,34 @@ class Client:
         except (OSError, HTTPException, UnicodeError) as error:
             raise self._unreachable(error) from error
 
-    def _exchange(self, path: str, accept: str) -> tuple[HTTPResponse, bytes]:
-        self._login = login = self._login or self._log_in()
-        headers = [("Host", self._host), ("Accept", accept), *login.headers]
-        with self._connected(login.tls) as sock, asked(sock, "GET", self._prefix + path, headers) as response:
-            return response, response.read()
+    @contextmanager
+    def _exchange(
+        self, method: str, path: str, headers: dict[str, str], body: bytes | None = None
+    ) -> Iterator[Exchange]:
+        """Yield a successful response. It renews a login that has expired, and obeys Retry-After. Raises Refused."""
+        may_have_expired = self._login is not None
+        for retries in range(RETRIES + 1):
+            self._login = login = self._login or self._log_in()
+            sent = [("Host", self._host), *headers.items(), *login.headers]
+            with self._connected(login.tls) as sock, asked(sock, method, self._prefix + path, sent, body) as response:
+                if (status := response.status) < 300:
+                    yield sock, response
+                    return
+                answer = {"message": f"{status} {response.reason}"} | (json_object(response.read()) or {})
+            wait = response.headers.get("Retry-After", "")
+            # After a 5xx, a write may have been carried out.
+            busy = wait.isdecimal() and (not _by_budget(answer) if status == 429 else status >= 500 and method == "GET")
+            if status == 401 and may_have_expired:
+                self._login, may_have_expired = None, False
+            elif busy and retries < RETRIES:
+                time.sleep(min(float(wait), self._timeout_s))
+            else:
+                break
+        if status == 401:
+            who = self.access.user
+            raise Refused(f"{self.url} does not accept the user {who.name!r} of {who.file}: log in again", status)
+        what = f"{'show' if method == 'GET' else 'change'} {path.partition('?')[0]}"
+        raise Refused(f"{self.url} refuses to {what}: {answer['message']}", status, answer, busy)
 
     def _unreachable(self, error: Exception) -> HarnessError:
         context = self.access.context
@@ -263,6 +266,20 @@ class Client:
         if isinstance(error, TimeoutError):
             return Unreachable(f"no answer within {self._timeout_s:g} s from {where}")
         return Unreachable(f"can't reach {where}: {cause_of(error)}")
+
+
+def json_object(data: bytes) -> dict[str, Any] | None:
+    """Return the JSON object in an answer, or None if it is anything else."""
+    with suppress(ValueError, RecursionError):
+        return found if isinstance(found := json.loads(data), dict) else None
+    return None
+
+
+def _by_budget(status: dict[str, Any]) -> bool:
+    """Return whether a 429 is a budget's answer to an eviction, which says nothing about the server's load."""
+    with suppress(KeyError, TypeError):
+        return any(one["reason"] == "DisruptionBudget" for one in status["details"]["causes"])
+    return False
 
 
 def _proxy_of(access: Access, text: str) -> Peer:
