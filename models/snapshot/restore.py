@@ -182,10 +182,10 @@ class Restored:
     def _pod(self, body: Obj, record: PodRecord) -> None:
         meta = {**body["metadata"], "name": record.name, "labels": labels(body) | record.labels}
         spec = self._admitted(body["spec"])
-        if record.resources:
-            spec["containers"] = [
-                {**one, "resources": record.resources.get(one["name"], one.get("resources"))}
-                for one in spec["containers"]
+        for key in spec.keys() & ("containers", "initContainers") if record.resources else ():
+            spec[key] = [
+                {**one, "resources": record.resources[one["name"]]} if one["name"] in record.resources else one
+                for one in spec[key] or ()
             ]
         if record.state == states.STUCK:
             meta |= {"deletionTimestamp": _BEGAN, "deletionGracePeriodSeconds": 0}
