@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.check.verdict import fingerprints_of
-from kchaos.engine.simulation.boot import Boot, System
-from kchaos.engine.simulation.session import FinishedRun
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.session import FinishedRun, run
+from kchaos.engine.simulation.system import build
 from kchaos.errors import InvalidScenario
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import as_mapping
 from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.upgrade import UPGRADE
+from kchaos.models.snapshot.standing import STANDING
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
@@ -50,13 +53,35 @@ class Case(NamedTuple):
     booted: Boot
     steps: Sequence[Step] = ()
     claims: Sequence[Found] = ()
+    control: FinishedRun | None = None
+    """The run of ``system``'s objects on the saved nodes, which tells whether they still have the findings."""
+
+    def shown_by(self, finished: FinishedRun, rename: Callable[[str], str] = str) -> set[tuple[str, str]]:
+        """Return the rule and object of each claim that a run has. A mere note does not count for a warning."""
+        return {
+            (prop.id, claim.object)
+            for prop, claim in self.claims
+            for rule, one in finished.violations
+            if (rule.id, one.object) == (prop.id, rename(claim.object))
+            if one.severity is not Severity.INFO or claim.severity is Severity.INFO
+        }
 
 
 def case_of(name: str, system: System, booted: Boot, now: FinishedRun, saved: FinishedRun) -> Case:
     """Return the case of a saved run, with the targets that its steps have now. Raises InvalidScenario."""
     if system.members:
         raise InvalidScenario("it is a scenario of --store raft", hint="verify one of a run without that option")
-    return Case(name, system, booted, list(_concrete(now)), _claims(name, saved))
+    known, old = set(map(object_id, (*system.objects, *system.context))), saved.scenario.inputs
+    around = [one for one in old["context"] if STANDING not in old and object_id(one) not in known]
+    inputs = {**system.inputs, "context": [*around, *system.context]}  # other nodes or neighbours are no fix
+    control = saved if now is saved else run_like(saved, inputs, now.scenario.steps)
+    return Case(name, system, booted, list(_concrete(now)), _claims(name, saved), control)
+
+
+def run_like(other: FinishedRun, inputs: Mapping[str, Any], steps: Iterable[Step]) -> FinishedRun:
+    """Simulate with the nodes, the seed and the budget of another run."""
+    scenario = replace(other.scenario, inputs=dict(inputs), steps=tuple(steps))
+    return run(system := build(scenario.topology, inputs), boot(system, scenario.seed), scenario)
 
 
 def _concrete(finished: FinishedRun) -> Iterator[Step]:

@@ -91,6 +91,8 @@ class Comparison:
     def _verdict(self, key: Key, claim: Violation) -> tuple[Verdict, str]:
         expected, seen = self._expected.get(key), self._seen.get(key)
         drained = any(is_zone_drain(step, self._plan.options) for step in self._stage.case.steps)
+        if why := self._plan.untested.get((key[0], claim.object)):
+            return "inconclusive", why
         if seen is not None and (seen.severity is not Severity.INFO or claim.severity is Severity.INFO or drained):
             return "confirmed", ""
         if doubt := self._real.doubt or next(iter(self.idle), ""):

@@ -25,18 +25,19 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import active
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import minor_version, nearest
-from kchaos.models.api.workloads import workload_id
+from kchaos.models.api.workloads import pod_template, workload_id
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.pod_templates import CLAIM
+from kchaos.models.needs.plan import NEEDS
 from kchaos.models.network.traffic import RATE
 from kchaos.models.node.static_pods import CONTROL_PLANE_ROLES
 from kchaos.models.snapshot.copies import copy_of
 from kchaos.models.snapshot.document import Snapshot
-from kchaos.models.snapshot.standing import STANDING, Standing
+from kchaos.models.snapshot.standing import STANDING, Running, Standing
 from kchaos.scenario import Budget, Scenario, Step
-from kchaos.verify.case import BY_COMMANDS, ZONE, is_zone_drain, of_nodes
+from kchaos.verify.case import BY_COMMANDS, ZONE, is_zone_drain, of_nodes, run_like
 from kchaos.verify.course import Course, Scope, course_of
-from kchaos.verify.stage import Stage, versions
+from kchaos.verify.stage import Copy, Stage, versions
 
 Measured = Mapping[str, Mapping[str, float]]
 """Assumptions by ``namespace/name``."""
@@ -86,6 +87,24 @@ class Forecast:
         topology, inputs = msgspec.to_builtins(system.topology), dict(system.inputs)
         finished = run(system, booted, Scenario(topology=topology, inputs=inputs, steps=tuple(steps), budget=budget))
         return Prediction(finished, course_of(finished.run, scope))
+
+    def untested(self, prediction: Prediction) -> dict[tuple[str, str], str]:
+        """Return why a copy can't test claims, by their rule and their object in the scenario.
+
+        That is so if it disagrees with its original both here and on the saved nodes, where only copying can be why.
+        """
+        stage, case = self.stage, self.stage.case
+        if not isinstance(stage, Copy) or case.control is None:
+            return {}
+        original = case.shown_by(case.control)
+        if differing := original ^ case.shown_by(prediction.finished, stage.rename):
+            given, assumed = case.system.inputs, Settings(**self.system.inputs["assumptions"])
+            inputs = inputs_of(list(stage.objects.values()), [], assumed, given["kubernetes"])
+            if stage.options.real_images and NEEDS in given:
+                inputs[NEEDS] = msgspec.json.decode(stage.rename(msgspec.json.encode(given[NEEDS]).decode()))
+            steps = (one.predicted for one in map(stage.anew().step, case.control.scenario.steps))
+            differing &= original ^ case.shown_by(run_like(case.control, inputs, steps), stage.rename)
+        return {key: stage.why_untested(fixed=key not in original) for key in sorted(differing)}
 
     def least(self, workload: str) -> int:
         """Return how many pods of a workload must serve: one, or its quorum if that is stated or known."""
@@ -153,12 +172,21 @@ def _by_place(system: System, pods: Mapping[str, list[tuple[str, Obj]]], is_zone
     return found
 
 
+def _as_admitted(running: Running, real: Obj) -> Running:
+    """Return pods that keep the requests and limits which admission gave them, also under the user's template."""
+    spec = pod_template(real)["spec"]
+    given = {one["name"]: one.get("resources", {}) for one in (*spec["containers"], *spec.get("initContainers", ()))}
+    return replace(running, pods=tuple(replace(one, resources=given | one.resources) for one in running.pods))
+
+
 def _system(snapshot: Snapshot, stage: Stage, fresh: bool, measured: Measured) -> System:
     """Return the cluster's system. A copy has the user's objects here: the stand-ins have to match those."""
     version = nearest(minor_version(snapshot.about.kubernetes) or str(stage.case.system.inputs["kubernetes"]))
     copy = copy_of(snapshot, int(version.partition(".")[2]))
     cluster = RealCluster("the cluster", snapshot.about, copy, (), "")
     objects = {one.id: one.obj for one in load([cluster.text(copy.objects)], kubernetes=version).manifests}
+    running = {key: one for key, one in copy.standing.workloads.items() if key in objects}
+    running |= {key: _as_admitted(one, objects[key]) for key, one in running.items() if key in stage.objects}
     objects |= {key: one for key, one in stage.objects.items() if fresh or (key in objects and one["kind"] != CLAIM)}
     own = [one for key, one in objects.items() if stage.is_own(key)]
     workloads: dict[str, dict[str, Any]] = {key: dict(one) for key, one in copy.assumptions.items()}
@@ -174,7 +202,6 @@ def _system(snapshot: Snapshot, stage: Stage, fresh: bool, measured: Measured) -
         workloads[key] = entry
     around = [one for key, one in objects.items() if not stage.is_own(key)]
     inputs = inputs_of(own, around, Settings(workloads=workloads), version)
-    running = {key: one for key, one in copy.standing.workloads.items() if key in objects}
     standing = replace(copy.standing, workloads=running, fresh=tuple(stage.objects) if fresh else (), only_node="")
     topology = msgspec.to_builtins(real_nodes(cluster, NodeOptions()).topology)
     return build(topology, inputs | {STANDING: msgspec.to_builtins(standing)})

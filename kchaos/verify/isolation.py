@@ -107,7 +107,7 @@ class Isolation(NamedTuple):
         if "affinity" in out:
             out["affinity"] = _within_copy(out["affinity"])
         if self.anywhere:
-            out = drop(drop(drop(out, "nodeSelector"), "nodeName"), "affinity", "nodeAffinity")
+            out = drop(drop(drop(drop(out, "resources"), "nodeSelector"), "nodeName"), "affinity", "nodeAffinity")
         return out
 
     def _container(self, container: Obj) -> Obj:

@@ -63,6 +63,7 @@ class Plan:
         self.longest_s = min(2 * self.hold_s + LATE_S, self.options.hold_s)
         self.cut_short = self.hold_s <= max(rest_s, last_s)
         self.prediction = forecast.of(self.predicted, self.matters, self.hold_s)
+        self.untested = forecast.untested(self.prediction)
         self.harm = {
             workload: down_s for workload in forecast.booted.ready_before if (down_s := self._down_s(workload))
         }
@@ -178,6 +179,7 @@ class Plan:
     def lines(self) -> Iterator[tuple[str, str]]:
         """Yield the plan for the user, each line after its heading."""
         yield from (("Checks", f"{prop.id} {one.object}: {one.summary}") for prop, one in self.stage.case.claims[:5])
+        yield from (("Untested", f"{rule} {ident}: {why}") for (rule, ident), why in self.untested.items())
         yield from (("Works on", text) for text in self._place())
         yield from (("Plays", describe_step(step)) for step in self.played)
         if any(is_zone_drain(step, self.options) for step in self.stage.case.steps):

@@ -35,6 +35,10 @@ class NoConsent(Unknown):
     """The plan was only shown."""
 
 
+class Untested(InvalidScenario):
+    """A copy could test none of the claims. That is a verdict, and no fault of the input."""
+
+
 def role_for(case: Case, options: Options) -> list[rights.Right]:
     """Return what a case needs on any cluster. Raises InvalidScenario."""
     steps = [playable(step, options) for step in case.steps]
@@ -77,13 +81,16 @@ class Verifier:
         with _answered():
             self._require_free()
             plan = Plan(self._first_forecast(case), steps, keep_names)
+        if case.claims and len(plan.untested) == len(case.claims):
+            raise Untested("; ".join(dict.fromkeys(plan.untested.values())))
         self.agree(plan, f"Plan for {case.name} on the context {self.options.kube_context} ({self.api.url})")
         session = RealSession(self.api, self._machines, plan, self._say)
         try:
             with _answered():
                 session.open()
                 if steps and not (self.options.in_place and self.options.yes):  # the copy is up, or time has passed
-                    first, plan = plan, self.plan(plan.stage, steps, keep_names)
+                    stage = plan.stage.anew() if isinstance(plan.stage, Copy) else plan.stage
+                    first, plan = plan, self.plan(stage, steps, keep_names)
                     if (plan.nodes, plan.harm.keys()) != (first.nodes, first.harm.keys()):
                         self.agree(plan, "The pods are not where they were predicted to be. New plan")
                     plan.check()

@@ -20,10 +20,11 @@ from kchaos.models.deploy.release import Version, is_served, version_of
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.manifests.operated import operated
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
+from kchaos.models.needs.plan import NEEDS
 from kchaos.models.snapshot.standing import STANDING
 from kchaos.scenario import Step
 from kchaos.verify.case import SLOW_START, Case
-from kchaos.verify.isolation import AROUND, SETTINGS, WORKLOADS, Isolation, space_for
+from kchaos.verify.isolation import AROUND, KINDS, SETTINGS, WORKLOADS, Isolation, space_for
 from kchaos.verify.journal import NAME
 from kchaos.verify.options import STAND_IN_IMAGE, Options
 from kchaos.verify.stand_ins import stand_in
@@ -31,6 +32,7 @@ from kchaos.verify.stand_ins import stand_in
 _ID = re.compile(r"\b([A-Z]\w+)/([a-z0-9-]+)/([a-z0-9.-]+)")
 _CHANGES_OBJECTS = (UPGRADE, "apply", "patch", "delete")
 _NO_LOSS = ("Namespace", "ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding", *SETTINGS)
+_DEFAULTS = ("default", "ClusterIP", "Cluster", "PreemptLowerPriority")
 SIDES = ("before", "after")
 
 
@@ -147,6 +149,15 @@ def _writable_part(version: Version) -> Version:
     return replace(version, releases=tuple(replace(one, objects=kept(one.objects)) for one in version.releases))
 
 
+def _lost(original: Any, copied: Any) -> Iterator[str]:
+    """Yield the names of the fields that a copy lacks."""
+    if isinstance(original, list) and isinstance(copied, list):
+        yield from (field for pair in zip(original, copied, strict=False) for field in _lost(*pair))
+    elif isinstance(original, dict) and isinstance(copied, dict):
+        for key in (key for key, one in original.items() if one and one not in _DEFAULTS and key != "metadata"):
+            yield from _lost(original[key], copied[key]) if key in copied else [key]
+
+
 class Copy(Stage):
     """A copy of the namespaces that the steps and claims name, or else of all."""
 
@@ -192,6 +203,24 @@ class Copy(Stage):
         """Return the kinds of which the copy lacks objects that bear on pods."""
         kinds = (one["kind"] for one in self._known.values() if self._isolated(one) is None)
         return [kind for kind in dict.fromkeys(kinds) if kind not in _NO_LOSS] + ["operator's pods"] * bool(self._made)
+
+    def anew(self) -> Copy:
+        """Return the copy as it is before any step has changed its objects."""
+        return Copy(self.case, self.options, self.isolation)
+
+    def why_untested(self, fixed: bool) -> str:
+        """Return the reason of a verdict for which the copy lacks too much, and the alternative."""
+        system, fields = self.case.system, dict[str, str]()
+        for ident, one in self._known.items():
+            fields = dict.fromkeys(_lost(one.get("spec"), get(self._isolated(one), "spec")), ident) | fields
+        lacks = [*(f"{field} (of {ident})" for field, ident in fields.items()), *self.left_out()]
+        others = [one for one in (*system.objects, *system.context) if object_id(one) not in self._known]
+        lacks += ["neighbours"] * any(one["kind"] in WORKLOADS for one in others)
+        lacks += sorted({one["kind"] for one in others if one in system.objects} - {*KINDS, *_NO_LOSS})
+        lacks += ["pods in the snapshot's states and places"] * (STANDING in system.inputs)
+        lacks += ["programs that need each other (--real-images)"] * (self.options.stand_ins and NEEDS in system.inputs)
+        what, detail = "fix" if fixed else "cause", f": a copy has no {', no '.join(lacks)}" * bool(lacks)
+        return f"copying drops the {what}{detail}. Use --in-place on a cluster that runs these objects"
 
     def step(self, step: Step) -> Staged:
         """Return a step for the copy. Raises InvalidScenario if it is about something that a copy does not have."""

@@ -28,7 +28,7 @@ sleep $ACCEPTS_S; kill $servers; sleep $EXIT_S"""
 _FOR_GOOD_S = 10**9
 _OF_POD = (
     *("affinity", "nodeSelector", "nodeName", "tolerations", "topologySpreadConstraints", "schedulerName"),
-    *("schedulingGates", "terminationGracePeriodSeconds", "restartPolicy", "activeDeadlineSeconds"),
+    *("schedulingGates", "terminationGracePeriodSeconds", "restartPolicy", "activeDeadlineSeconds", "resources"),
 )
 _TIMING = ("initialDelaySeconds", "periodSeconds", "timeoutSeconds", "failureThreshold", "successThreshold")
 

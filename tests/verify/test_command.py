@@ -89,13 +89,13 @@ def serve(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
     @contextmanager
-    def start(objects=(), **assumed):
+    def start(objects=(), *more, **assumed):
         (tmp_path / "there.yaml").write_text(text_of([*objects]))
         (tmp_path / "there.kchaos.yaml").write_text(json.dumps({"defaults": QUICK | assumed}))
         (tmp_path / "users").write_text("token-of-guest,guest,1\n")
         files = ["there.yaml"] * bool(objects)
         options = ("--token-file", "users", "--audit-log-path", "audit", "--config", "there.kchaos.yaml")
-        with running(*files, "--nodes=3", "--no-dashboard", *options) as up:
+        with running(*files, "--nodes=3", "--no-dashboard", *options, *more) as up:
             served = Served(up, tmp_path)
             if any(one["kind"] == "Deployment" for one in objects):
                 served.run("kubectl", "wait", "deployments", "-A", "--all", "--for=jsonpath={.status.readyReplicas}")

@@ -32,7 +32,7 @@ from kchaos.verify.case import Case, case_of
 from kchaos.verify.options import Options
 from kchaos.verify.outcome import Outcome
 from kchaos.verify.result import Verification
-from kchaos.verify.run import NoConsent, Taken, Verifier, role_for
+from kchaos.verify.run import NoConsent, Taken, Untested, Verifier, role_for
 
 _OF_UNDO = ("undo", "kube_context", "kubeconfig", "yes", "node_on", "node_resume", "command_timeout")
 
@@ -93,7 +93,7 @@ def _each(
     for path in paths:
         try:
             do(path)
-        except NoConsent as error:
+        except (NoConsent, Untested) as error:
             refused(path, error)
         except InvalidScenario as error:
             if not of_result or isinstance(error, Taken):
