@@ -1,27 +1,30 @@
 """Chooses the advice for a finding from the objects and the run, so that it never suggests what is already there.
 
-The texts are in advice_texts.py.
+The texts are in advice.yaml.
 """
 
 from __future__ import annotations
 
 import math
-import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, advised
 from kchaos.check.property import Context
+from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import namespace
 from kchaos.models.api.resources import plurals
-from kchaos.models.api.selectors import compile_selector
+from kchaos.models.api.selectors import budget_selects
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.api.workloads import starts_in_order
+from kchaos.models.api.workloads import containers, pod_spec, starts_in_order
 from kchaos.models.autoscaling.autoscalers import autoscaler_of
 from kchaos.models.controllers.daemonset_decide import node_fits
 from kchaos.models.controllers.deployment_rolling import bounds
 from kchaos.models.controllers.statefulset_decide import max_unavailable
-from kchaos.models.datastores.detect import Store, pod_spec, store
+from kchaos.models.datastores.detect import Store, store
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s, shutdown_delay_s
@@ -29,34 +32,20 @@ from kchaos.models.node.pod_state import IN_THE_WAY
 from kchaos.models.scheduler.anti_affinity import anti_affinity_selectors, uses_host_port
 from kchaos.models.scheduler.nodefilters import tolerates
 from kchaos.nemesis.fault import Trait
-from kchaos.properties.advice_texts import API, SCHEDULER, advice_for_message, cause_in_message, remedy
-from kchaos.properties.common import workload_of
+from kchaos.properties.advice_texts import CONTAINER, POD, REPLICAS, remedy
+from kchaos.properties.common import stated_for, workload_of
 
 _PLURAL = plurals("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Pod")
 
-TWO_AT_ONCE = "it is not expected to survive two faults at once"
-SEVERAL_NODES = "a cluster-wide partition cuts off several nodes at once, which it is not expected to survive"
+TWO_AT_ONCE = advised("two faults at once", "it is not expected to survive two faults at once")
+SEVERAL_NODES = advised(
+    "two faults at once", "a cluster-wide partition cuts off several nodes at once, which it is not expected to survive"
+)
 ENDPOINT_REMOVAL_S = 5.0
 """How long a deleted pod must keep serving until every proxy, even a slow one, has removed its endpoint."""
-READY_TOO_EARLY = remedy("ready too early")
+RECREATE_ALONE = "Recreate with one pod"
 UNLESS_PINNED = ", unless its data or hardware is there; otherwise set the allowed downtime in kchaos.yaml (outage_s)"
 ZONE, HOST = "topology.kubernetes.io/zone", "kubernetes.io/hostname"
-_PREEMPTION = re.compile(
-    r" (?:no new claims to deallocate, )?preemption: .*?(?:scheduling|incoming pod|is not helpful)\.| no new claims "
-    r"to deallocate\.?| not found$"
-)
-_EXTENDED = re.compile(r"Insufficient ([\w.-]+/[\w.-]+\w)")
-
-
-_CAUSE_WHILE_NODE_DOWN = {
-    "tainted": "too many pods",
-    "spread too strictly": "spread over a lost zone",
-    "no such node": "its nodes are down",
-}
-"""Cause in the scheduler's message -> the real cause while a node is down.
-
-The taint is then that of the lost node, and the pod's rules can be met again once the node is back.
-"""
 
 
 class Spread(NamedTuple):
@@ -90,17 +79,34 @@ def workload_object(context: Context, workload: str) -> Obj | None:
     return context.view.get(_PLURAL[kind], key) if kind in _PLURAL else None
 
 
-def containers_of(obj: Obj | None) -> list[Obj]:
-    """Return the containers of a workload's or Pod's spec."""
-    spec = get(obj or {}, "spec", "template", "spec") or get(obj or {}, "spec", default={})
-    return [one for one in get(spec, "containers", default=()) if isinstance(one, dict)]
+def must_run_alone(obj: Obj, autoscalers: Iterable[Obj], settings: Mapping[str, Any]) -> bool:
+    """Return whether a workload has one replica with strategy Recreate, and kchaos.yaml does not allow two."""
+    if get(obj, "spec", "strategy", "type") != "Recreate" or stated_for(settings, object_id(obj)).get("side_by_side"):
+        return False
+    scaler = autoscaler_of(autoscalers, object_id(obj))
+    return bool((scaler.maximum if scaler else get(obj, "spec", "replicas", default=1)) == 1)
+
+
+def runs_alone(context: Context, obj: Obj) -> bool:
+    """Return :func:`must_run_alone` for a workload of a run."""
+    return must_run_alone(obj, context.view.table("horizontalpodautoscalers").values(), context.settings)
+
+
+def faults_on(workload: str, faults: Iterable[dict[str, Any]]) -> set[str]:
+    """Return the names of the faults, without the rollouts of other workloads, for which its strategy is no cause."""
+    rolls = faults_with(Trait.ROLLS)
+    return {
+        fault["name"]
+        for fault in faults
+        if fault["name"] not in rolls or get(fault, "args", "target") in (None, workload)
+    }
 
 
 def _eligible_nodes(daemon: Obj) -> int:
     return int(get(daemon, "status", "desiredNumberScheduled", default=0))
 
 
-def strategy_advice(context: Context, obj: Obj) -> str:
+def strategy_advice(context: Context, obj: Obj) -> Diagnosis:
     """Return advice if the rollout strategy can stop all pods at once; empty if it can't or the data requires it."""
     spec = obj["spec"]
     if obj["kind"] == "DaemonSet" and get(spec, "updateStrategy", "type") != "OnDelete":
@@ -119,12 +125,14 @@ def strategy_advice(context: Context, obj: Obj) -> str:
         recreates = get(spec, "strategy", "type") == "Recreate"
         if not can_surge(context, obj):  # an old pod must stop before a new one fits
             return (
-                remedy("all daemons at once", value=value, want=want)
+                remedy("all daemons at once", value=value, want=want).at(
+                    "", "spec.strategy.rollingUpdate.maxUnavailable"
+                )
                 if not recreates and bounds(obj)[1] >= want > 1
-                else ""
+                else NO_DIAGNOSIS
             )
         if recreates:
-            return remedy("Recreate")
+            return remedy(RECREATE_ALONE if runs_alone(context, obj) else "Recreate")
         if bounds(obj)[1] >= want > 0:
             # if both are 0, maxUnavailable counts as 1
             setting = f"maxUnavailable: {value}" if scaled(value, want, False) else "maxSurge: 0"
@@ -133,7 +141,7 @@ def strategy_advice(context: Context, obj: Obj) -> str:
                 setting=setting,
                 whom=f"all {want} pods at once" if want > 1 else "its only pod before the new one is ready",
             )
-    return ""
+    return NO_DIAGNOSIS
 
 
 def _allowed_nodes(context: Context, obj: Obj) -> list[Obj]:
@@ -183,7 +191,7 @@ def single_node_claim(context: Context, obj: Obj) -> str:
     """Return the name of a PVC that all pods of a workload share and only one node can use; empty if there is none."""
     if obj["kind"] == "StatefulSet":
         return ""
-    volumes = get(obj, "spec", "template", "spec", "volumes") or get(obj, "spec", "volumes", default=())
+    volumes = pod_spec(obj).get("volumes") or ()
     for volume in volumes:
         name = get(volume, "persistentVolumeClaim", "claimName")
         claim = (
@@ -213,12 +221,6 @@ def surges_onto_its_disk(context: Context, obj: Obj | None) -> str:
     return claim if any([*zones.values()].count(zones.get(node)) > 1 for node in nodes) else ""
 
 
-def zonal_disk_advice(context: Context, workload: str) -> str:
-    """Return advice for a pod that waits for the zone of its disk. With more nodes to choose from, rollouts hang."""
-    surges = surges_onto_its_disk(context, workload_object(context, workload))
-    return remedy("a disk in a lost zone", more=", with `strategy: {type: Recreate}`" if surges else "")
-
-
 def database(context: Context, obj: Obj) -> str:
     """Return the name of the workload's database if a second pod would be a separate database; otherwise empty."""
     found = data_store(context, obj)
@@ -233,108 +235,67 @@ def data_store(context: Context, obj: Obj) -> Store | None:
     return store(obj, configs, context.settings.get("programs", ()), unknown=True)
 
 
-def two_or_more(context: Context, workload: str) -> str:
+def two_or_more(context: Context, workload: str) -> Diagnosis:
     """Return advice on getting two pods. With an autoscaler, changing ``replicas`` would not last."""
     scaler = autoscaler_of(context.view.table("horizontalpodautoscalers").values(), workload)
-    return (
-        "run two or more replicas"
-        if scaler is None
-        else f"set {scaler.at_least(2)}{' and a higher maximum' if scaler.maximum < 2 else ''}"
-    )
-
-
-def more_pods(context: Context, workload: str) -> str:
-    """Return advice on getting more pods."""
-    scaler = autoscaler_of(context.view.table("horizontalpodautoscalers").values(), workload)
-    return "run more replicas" if scaler is None else f"raise {scaler.field} in {scaler}"
+    if scaler is None:
+        return Diagnosis("one pod", "run two or more replicas{in_each}", REPLICAS, values={"in_each": ""})
+    text = f"{scaler.at_least(2)}{' and a higher maximum' if scaler.maximum < 2 else ''}"
+    found = Diagnosis("one pod", "set {minimum}", values={"minimum": text})
+    return found.at(f"{scaler.kind}/{workload.split('/')[1]}/{scaler.name}", f"spec.{scaler.field}")
 
 
 def budgets_of(context: Context, space: str, labels: Obj) -> list[Obj]:
     """Return the PodDisruptionBudgets that select a pod."""
-    found = context.view.table("poddisruptionbudgets").values()
-    return [
-        one
-        for one in found
-        if one["metadata"].get("namespace", "") == space and compile_selector(one["spec"].get("selector") or {})(labels)
-    ]
+    return [one for one in context.view.table("poddisruptionbudgets").values() if budget_selects(one, space, labels)]
 
 
-# -- Kubernetes messages -----------------------------------------------------------------------------------------------
-
-
-def trim_scheduler_message(message: str) -> str:
-    """Return the scheduler's message without the unhelpful parts about preemption and device claims."""
-    return _PREEMPTION.sub("", message)
-
-
-def scheduling_advice(message: str, lost: bool = False) -> str:
-    """Return advice for an unschedulable pod from the scheduler's message. ``lost``: a node is down and tainted."""
-    if found := _EXTENDED.search(message):
-        return remedy("no device", device=found[1])
-    cause = cause_in_message(SCHEDULER, message)
-    return remedy(_CAUSE_WHILE_NODE_DOWN.get(cause, cause) if lost else cause) if cause else ""
-
-
-def rejection_advice(cause: str) -> str:
-    """Return advice for pods that can't be created, from the API server's message."""
-    return advice_for_message(API, cause)
-
-
-def rollout_advice(cause: str, obj: Obj) -> str:
-    """Return advice for a stuck rollout, from the messages of its events."""
-    if "exceeded quota" in cause and "replicasets" in cause:
-        return remedy("ReplicaSet over quota")
-    if "exceeded quota" in cause:
-        return remedy("a surge over quota")
-    if "Multi-Attach" in cause:
-        return remedy("rollout with ReadWriteOnce")
-    if advice := scheduling_advice(cause):
-        if obj["kind"] == "DaemonSet" and get(obj, "spec", "updateStrategy", "rollingUpdate", "maxSurge") not in (
-            None,
-            0,
-            "0%",
-        ):
-            return remedy("two daemons on a node")
-        return remedy("no room for a surge", advice=advice) if obj["kind"] == "Deployment" else advice
-    return rejection_advice(cause)
+def at_budget(diagnosis: Diagnosis, budget: Obj) -> Diagnosis:
+    """Return a diagnosis that points at the limit of a PodDisruptionBudget."""
+    key = "minAvailable" if "minAvailable" in budget["spec"] else "maxUnavailable"
+    named = diagnosis.having(name=given_name(budget), key=key, value=budget["spec"].get(key))
+    return named.at(object_id(budget), f"spec.{key}")
 
 
 # -- outages -----------------------------------------------------------------------------------------------------------
 
 
-def _spread_advice(names: set[str], before: Spread) -> str:
+def _spread_advice(names: set[str], before: Spread) -> Diagnosis:
     """Return advice on spreading pods that went down with one node or zone; empty if they were already spread."""
     if "zone-power-loss" in names:
-        return remedy("all in one zone") if before.zones < 2 else ""
-    return remedy("all on one node") if before.nodes < 2 else ""
+        return remedy("all in one zone") if before.zones < 2 else NO_DIAGNOSIS
+    return remedy("all on one node") if before.nodes < 2 else NO_DIAGNOSIS
 
 
-def probe_advice(obj: Obj | None) -> str:
+def probe_advice(obj: Obj | None) -> Diagnosis:
     """Return the advice to add a readinessProbe, which may keep members that start in order from ever starting."""
     ordered = obj is not None and starts_in_order(obj) and obj["spec"].get("replicas", 1) > 1
-    return READY_TOO_EARLY + "; if that takes a quorum, also set podManagementPolicy: Parallel" * ordered
+    return remedy("ready too early").then("; if that takes a quorum, also set podManagementPolicy: Parallel" * ordered)
 
 
-def outage_advice(context: Context, workload: str, faults: Iterable[dict[str, Any]], before: Spread = UNKNOWN) -> str:
+def outage_advice(
+    context: Context, workload: str, faults: Iterable[dict[str, Any]], before: Spread = UNKNOWN
+) -> Diagnosis:
     """Return advice for the outage of a workload with two or more pods. ``before``: how they were spread."""
-    names = {one["name"] for one in faults}
+    names = faults_on(workload, faults)
     obj = workload_object(context, workload)
     if obj is not None and names & faults_with(Trait.ROLLS):
         if why := strategy_advice(context, obj):
             return why
-        return "" if all("readinessProbe" in one for one in containers_of(obj)) else probe_advice(obj)
+        return NO_DIAGNOSIS if all("readinessProbe" in one for one in containers(obj)) else probe_advice(obj)
     if obj is not None and names & faults_with(Trait.TAKES_NODE) and (claim := single_node_claim(context, obj)):
         return remedy("one disk for all", claim=claim)
     if obj is not None and names & faults_with(Trait.TAKES_NODE) and (place := pinned_to(context, obj, names)):
-        return remedy("kept in one place", place=place, more=UNLESS_PINNED)
+        return remedy("kept in one place", place=place).then(UNLESS_PINNED)
     if obj is not None and names & faults_with(Trait.TAKES_NODE) and has_one_node(context, obj):
-        return remedy("one node for all", more=", and spread them over both")
-    advice = _spread_advice(names, before) if names & faults_with(Trait.TAKES_NODE) else ""
+        return remedy("one node for all").then(", and spread them over both")
+    advice = _spread_advice(names, before) if names & faults_with(Trait.TAKES_NODE) else NO_DIAGNOSIS
     if advice and get(pod_spec(obj or {}), "affinity", "podAffinity", "requiredDuringSchedulingIgnoredDuringExecution"):
-        advice += ", in place of the required podAffinity"
+        advice = advice.then(", in place of the required podAffinity")
     if NODE_UPGRADE in names:
-        return "; ".join(filter(None, (_two_drains_advice(context, workload), advice)))
-    return advice + (_disks_stay(obj or {}) if advice and "zone-power-loss" in names else "")
+        budget = _two_drains_advice(context, workload)
+        return budget.then("; ", advice) if budget and advice else budget or advice
+    return advice.then(_disks_stay(obj or {})) if advice and "zone-power-loss" in names else advice
 
 
 def _disks_stay(obj: Obj) -> str:
@@ -343,29 +304,33 @@ def _disks_stay(obj: Obj) -> str:
     return caution if get(obj, "spec", "volumeClaimTemplates") else ""
 
 
-def quorum_advice(context: Context, workload: str, faults: list[dict[str, Any]], before: Spread = UNKNOWN) -> str:
+def quorum_advice(context: Context, workload: str, faults: list[dict[str, Any]], before: Spread = UNKNOWN) -> Diagnosis:
     """Return advice for a workload that lost its quorum."""
-    names = {one["name"] for one in faults}
+    names = faults_on(workload, faults)
     if names & faults_with(Trait.SPLITS_CLUSTER):
         return SEVERAL_NODES
-    if len(faults) > 1 and names != {"drain"}:
+    if len(faults) > 1 and any(one["name"] != "drain" for one in faults):
         return TWO_AT_ONCE
     if len(faults) > 1 or NODE_UPGRADE in names:
         return _two_drains_advice(context, workload)
     obj = workload_object(context, workload) or {}
     if obj and names & faults_with(Trait.ROLLS):
-        return strategy_advice(context, obj) if obj["kind"] == "StatefulSet" else ""
+        return strategy_advice(context, obj) if obj["kind"] == "StatefulSet" else NO_DIAGNOSIS
     if names & faults_with(Trait.TAKES_NODE) and (place := pinned_to(context, obj, names)):
-        return remedy("kept in one place", place=place, more=UNLESS_PINNED)
+        return remedy("kept in one place", place=place).then(UNLESS_PINNED)
     if "zone-power-loss" in names:
         if before.zones >= 3:
-            return remedy("four members") if get(obj, "spec", "replicas") == 4 else ""
-        return remedy("members in few zones") + _disks_stay(obj)
+            return remedy("four members") if get(obj, "spec", "replicas") == 4 else NO_DIAGNOSIS
+        return remedy("members in few zones").then(_disks_stay(obj))
     want = int(get(obj, "spec", "replicas", default=1))
-    return remedy("members on few nodes") if names & faults_with(Trait.TAKES_NODE) and before.nodes < want else ""
+    return (
+        remedy("members on few nodes")
+        if names & faults_with(Trait.TAKES_NODE) and before.nodes < want
+        else NO_DIAGNOSIS
+    )
 
 
-def _two_drains_advice(context: Context, workload: str) -> str:
+def _two_drains_advice(context: Context, workload: str) -> Diagnosis:
     """Return advice that keeps two drains from evicting two pods at once."""
     obj = workload_object(context, workload) or {}
     labels = get(obj, "spec", "template", "metadata", "labels", default={})
@@ -374,43 +339,46 @@ def _two_drains_advice(context: Context, workload: str) -> str:
         return remedy("no PDB")
     status = found[0].get("status") or {}
     if int(status.get("expectedPods", 0)) - int(status.get("desiredHealthy", 0)) > 1:
-        return remedy("PDB too loose", name=found[0]["metadata"]["name"])
+        return at_budget(remedy("PDB too loose"), found[0])
     # without a probe, the PDB counts pods that do not serve yet
-    return "" if all("readinessProbe" in one for one in containers_of(obj)) else probe_advice(obj)
+    return NO_DIAGNOSIS if all("readinessProbe" in one for one in containers(obj)) else probe_advice(obj)
 
 
-def two_faults_advice(context: Context, workload: str, faults: list[dict[str, Any]], want: int) -> str:
+def two_faults_advice(context: Context, workload: str, faults: list[dict[str, Any]], want: int) -> Diagnosis:
     """Return advice for an outage of all ``want`` pods that takes two simultaneous faults."""
     if any(one["name"] in faults_with(Trait.SPLITS_CLUSTER) for one in faults):
         return SEVERAL_NODES
-    if want >= 2 and all(one["name"] == "drain" for one in faults):
-        return "; ".join(one for one in (TWO_AT_ONCE, _two_drains_advice(context, workload)) if one)
+    if (
+        want >= 2
+        and all(one["name"] == "drain" for one in faults)
+        and (budget := _two_drains_advice(context, workload))
+    ):
+        return budget.after(f"{TWO_AT_ONCE.advice}; ")
     return TWO_AT_ONCE
 
 
-def no_recovery_advice(workload: str) -> str:
+def no_recovery_advice(workload: str) -> Diagnosis:
     """Return advice for a workload that does not recover."""
-    return remedy("a bare pod", more="") if workload.startswith("Pod/") else ""
+    return remedy("a bare pod") if workload.startswith("Pod/") else NO_DIAGNOSIS
 
 
 # -- requests are lost -------------------------------------------------------------------------------------------------
 
 
-def lost_requests_advice(context: Context, workloads: Iterable[str], service: str = "") -> str:
+def lost_requests_advice(context: Context, workloads: Iterable[str], service: str = "") -> Diagnosis:
     """Return advice for a Service (``namespace/name``) that loses requests in a planned operation."""
-    missing: dict[str, None] = {}
+    missing: dict[str, tuple[str, str]] = {}  # what to add -> the workload and its field
     for workload in workloads:
         obj = workload_object(context, workload)
         if obj is None:
             continue
         if why := strategy_advice(context, obj):
-            return why
-        containers = containers_of(obj)
-        waits = {one["name"]: _serves_on_s(one) for one in containers}
-        without_hook = [one for one in containers if not waits[one["name"]]]
+            return why.at(workload)
+        waits = {one["name"]: _serves_on_s(one) for one in containers(obj)}
+        without_hook = [one for one in containers(obj) if not waits[one["name"]]]
         grace = pod_spec(obj).get("terminationGracePeriodSeconds", 30)
-        if len(without_hook) == len(containers) or (not without_hook and min(waits.values()) < ENDPOINT_REMOVAL_S):
-            missing["a preStop hook `sleep: {seconds: 5}`"] = None
+        if len(without_hook) == len(waits) or (not without_hook and min(waits.values()) < ENDPOINT_REMOVAL_S):
+            missing["a preStop hook `sleep: {seconds: 5}`"] = workload, f"{CONTAINER}.lifecycle.preStop"
         elif without_hook:
             longest = max(waits, key=lambda name: waits[name])
             targets = _target_containers(context, service, without_hook)
@@ -424,13 +392,21 @@ def lost_requests_advice(context: Context, workloads: Iterable[str], service: st
                 whom=whom,
                 other=longest,
                 seconds=math.ceil(max(ENDPOINT_REMOVAL_S, waits[longest])),
-            )
+                container=(targets or without_hook)[0]["name"],
+            ).at(workload)
         if missing and grace <= ENDPOINT_REMOVAL_S:  # the hook would use up the time for a clean end
-            missing[f"`terminationGracePeriodSeconds: {grace + ENDPOINT_REMOVAL_S + 1:.0f}`"] = None
+            missing[f"`terminationGracePeriodSeconds: {grace + ENDPOINT_REMOVAL_S + 1:.0f}`"] = (
+                workload,
+                f"{POD}.terminationGracePeriodSeconds",
+            )
         sidecars = get(obj, "spec", "template", "spec", "initContainers", default=())
-        if not any("readinessProbe" in one for one in (*containers, *sidecars)):
-            missing["a readinessProbe"] = None
-    return remedy("ends at SIGTERM", what=" and ".join(missing)) if missing else ""
+        if not any("readinessProbe" in one for one in (*containers(obj), *sidecars)):
+            missing["a readinessProbe"] = workload, f"{CONTAINER}.readinessProbe"
+    if not missing:
+        return NO_DIAGNOSIS
+    first, *others = missing.values()
+    found = remedy("ends at SIGTERM", what=" and ".join(missing)).at(*first)
+    return replace(found, other_fields=tuple(field for _, field in others))
 
 
 def _serves_on_s(container: Obj) -> float:
@@ -442,22 +418,22 @@ def only_sidecars_exit(context: Context, workloads: Iterable[str], service: str)
 
     A simulated pod serves only while all its containers do. But a log shipper gets no requests, so it loses none.
     """
-    found = [containers_of(workload_object(context, workload)) for workload in workloads]
-    targets = [_target_containers(context, service, containers) for containers in found]
+    found = [containers(workload_object(context, workload)) for workload in workloads]
+    targets = [_target_containers(context, service, some) for some in found]
     return (
         bool(targets)
         and all(some and all(_serves_on_s(one) and "readinessProbe" in one for one in some) for some in targets)
-        and any(not _serves_on_s(one) for containers in found for one in containers)
+        and any(not _serves_on_s(one) for some in found for one in some)
     )
 
 
-def _target_containers(context: Context, service: str, containers: Iterable[Obj]) -> list[Obj]:
+def _target_containers(context: Context, service: str, among: Iterable[Obj]) -> list[Obj]:
     """Return the containers that declare a target port of the Service, and Linkerd's proxy, which is in their way."""
     found = context.view.get("services", service) or {}
     ports = [one.get("targetPort") or one.get("port") for one in get(found, "spec", "ports", default=())]
     return [
         one
-        for one in containers
+        for one in among
         if any(port.get("name") in ports or port.get("containerPort") in ports for port in one.get("ports") or ())
         or one["name"] == IN_THE_WAY
     ]

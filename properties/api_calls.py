@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from kchaos.check.property import Context, Guarantee, Severity, Violation
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Context, Guarantee, Severity, Traits, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import object_id
 from kchaos.properties.advice_texts import remedy
@@ -161,7 +162,7 @@ class _Answered(UnderFaults):
                 object=workload,
                 summary=f"its call to {call} fails with 401: the service account {account} {how}",
                 root=f"account {account}",
-                advice=remedy("recreated account" if there else "no such account", account=account),
+                diagnosis=remedy("recreated account" if there else "no such account", account=account),
             )
 
     def _failed_calls(
@@ -185,7 +186,7 @@ class _Answered(UnderFaults):
                 summary=text,
                 severity=Severity.ERROR,
                 root=f"calls {account}",
-                advice=remedy("missing permission", account=account, rules=rules_for(calls)),
+                diagnosis=remedy("missing permission", account=account, rules=rules_for(calls)),
             )
         for (workload, call), (t, how, message) in table.items():
             if how == "missing":
@@ -195,7 +196,7 @@ class _Answered(UnderFaults):
                     object=workload,
                     summary=text,
                     root=f"missing {call}",
-                    advice=remedy("missing object"),
+                    diagnosis=remedy("missing object"),
                 )
             elif how == "refused":
                 text = f"its call to {call} is rejected at admission: {message}"
@@ -363,5 +364,6 @@ PROPERTIES = (
         _DOCS + "#service-account-permissions",
         _Answered,
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(evidence=(Evidence.SETTINGS,)),
     ),
 )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.check.property import BaseMonitor, Context, Violation
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Violation
 from kchaos.history.record import Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.resources import BY_PLURAL
@@ -122,6 +122,7 @@ PROPERTIES = (
         "resourceVersion increases with every write, unless the write changes nothing.",
         CONCEPTS + "#resource-versions",
         _Versions,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC005",
@@ -132,6 +133,7 @@ PROPERTIES = (
         "No write changes both spec and status.",
         "https://github.com/kubernetes/community/blob/master/contributors/devel/sig-architecture/api-conventions.md#metadata",
         stateless(everywhere(_generation)),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC006",
@@ -140,6 +142,7 @@ PROPERTIES = (
         "An object is removed only after its last finalizer, and a grace period can only be shortened.",
         "https://kubernetes.io/docs/concepts/overview/working-with-objects/finalizers/",
         stateless(everywhere(_deletion)),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC008",
@@ -148,6 +151,7 @@ PROPERTIES = (
         "An immutable ConfigMap or Secret never changes and never becomes mutable.",
         "https://kubernetes.io/docs/concepts/configuration/configmap/#configmap-immutable",
         stateless({"configmaps": _immutable, "secrets": _immutable}),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC011",
@@ -156,5 +160,6 @@ PROPERTIES = (
         "A name freed by deletion can be used again; a uid is never reused.",
         "https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#uids",
         _Uids,
+        traits=OF_THE_MODEL,
     ),
 )

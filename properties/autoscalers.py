@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.check.property import Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import is_true, labels, namespace, uid
@@ -172,6 +172,7 @@ PROPERTIES = (
         K8S + "#algorithm-details",
         _Formula,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC036",
@@ -181,5 +182,6 @@ PROPERTIES = (
         K8S + "#configurable-scaling-behavior",
         _Pace,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
 )

@@ -9,16 +9,20 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from kchaos.check.property import Context, Guarantee, Severity, Violation
+from msgspec.structs import replace
+
+from kchaos.check.diagnosis import Effect, Evidence
+from kchaos.check.property import Context, Guarantee, Severity, Traits, Violation
 from kchaos.check.verdict import former
 from kchaos.history.record import Mark
+from kchaos.models.api.workloads import containers
 from kchaos.models.faults.catalog import faults_with, weakness_of
 from kchaos.models.node.static_pods import is_mirror
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import (
     UNKNOWN,
     Spread,
-    containers_of,
+    faults_on,
     no_recovery_advice,
     outage_advice,
     probe_advice,
@@ -28,27 +32,21 @@ from kchaos.properties.advice import (
     workload_object,
 )
 from kchaos.properties.advice_texts import remedy
-from kchaos.properties.causes import (
-    Obstacle,
-    because,
-    foreign_to,
-    shared_disk,
-    started_by_hand,
-    stops_all_pods,
-)
+from kchaos.properties.causes import because, foreign_to, shared_disk, started_by_hand, stops_all_pods
 from kchaos.properties.common import declare, workload_of
-from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, UnderFaults, describe_faults
+from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, describe_faults
 from kchaos.properties.during_faults import killed_while_starting
-from kchaos.properties.single_pod import BARE, BY_HAND, is_arbiter, single_pod_cause
+from kchaos.properties.pending_reasons import Obstacle, start_evidence
+from kchaos.properties.preemption import WithPreemptions
+from kchaos.properties.single_pod import BARE, BY_HAND, TAKES_ALL, is_arbiter, single_pod_cause
 
 SINGLE_POD_KINDS = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController", "Pod")
 """Kinds that may run as a single pod."""
-ONLY_POD = "its only pod was down"
 UNTIL_HEALED = "until the fault is healed"
 GUESSED = "; that it needs this majority is a guess (quorum, quorum_with in kchaos.yaml)"
 
 
-class Outages(UnderFaults):
+class Outages(WithPreemptions):
     """Finds periods in which no pod of a workload, or fewer than a quorum, actually served."""
 
     def __init__(self, context: Context) -> None:
@@ -147,7 +145,7 @@ class Outages(UnderFaults):
         for workload, spans in self._outages.items():
             if not self.was_fully_up(workload) or workload in self._killed:
                 continue
-            yield from self._judge(workload, spans, workload in unrecovered)
+            yield from map(self._explained, self._judge(workload, spans, workload in unrecovered))
         for workload, (start, length, quorum, want) in self._lost_quorum.items():
             if (
                 (workload in self._outages and self._wanted[workload] < 2)
@@ -164,7 +162,7 @@ class Outages(UnderFaults):
             severity, root = Severity.ERROR, f"quorum {workload} {self._weaknesses()}"
             earlier = (f"outage {workload} {self._weaknesses()}",) if workload in self._outages else ()
             advice = quorum_advice(self.context, workload, self.faults, self._before.get(workload, UNKNOWN))
-            if until_healed and self._by_hand(workload):
+            if by_hand := until_healed and self._by_hand(workload):
                 text, advice = text + BY_HAND, remedy("started by hand")
             if self.drains:
                 severity, root = Severity.WARNING, f"two drains {workload}"
@@ -177,8 +175,10 @@ class Outages(UnderFaults):
                     probe_advice(workload_object(self.context, workload)),
                 )
                 text += ", though enough were Ready: no probe tells Kubernetes when a container has started"
+            evidence = [Evidence.SETTINGS if "quorum" in self.settings_of(workload) else Evidence.CATALOGUE]
             if not self._votes(workload) and "quorum" not in self.settings_of(workload):
-                text += GUESSED
+                # With no pod at all it is an outage, whether or not the members vote.
+                text, evidence = text + GUESSED, [] if workload in self._outages else [Evidence.GUESS]
             violation = Violation(
                 t=start,
                 object=workload,
@@ -187,13 +187,30 @@ class Outages(UnderFaults):
                 root=root,
                 earlier=earlier if severity is Severity.ERROR else (),
                 figures={"outage_s": round(length, 1), "quorum": quorum},
-                advice=advice,
+                diagnosis=advice.leading_to(Effect.UNTIL_HEALED) if until_healed else advice,
+                evidence=tuple(evidence),
             )
-            yield because(self._cause(workload, BY_HAND in text) if severity is Severity.ERROR else None, violation)
+            yield self._explained(
+                because(self._cause(workload, by_hand) if severity is Severity.ERROR else None, violation)
+            )
+
+    def _explained(self, violation: Violation) -> Violation:
+        """Return a violation with what it rests on. After a preemption, the workload's own settings are no cause."""
+        workload, found = violation.object, violation.diagnosis
+        if not self.multiple_faults and (why := self.preempted(workload, violation.t + 1)):
+            formerly = tuple(former("KC202", root, workload) for root in (violation.root, TAKES_ALL, TOO_EARLY))
+            return because(why, replace(violation, root=why.cause, earlier=(), formerly=formerly))
+        if violation.root == TOO_EARLY:
+            return violation.resting_on(start_evidence(self.context, workload))
+        return (
+            violation.resting_on(Evidence.SETTINGS)
+            if found.kind == "started by hand" or workload in self._waits
+            else violation
+        )
 
     def _cause(self, workload: str, by_hand: bool) -> Obstacle | None:
         """Return why one fault took too many pods of a workload."""
-        names, obj = {one["name"] for one in self.faults}, workload_object(self.context, workload)
+        names, obj = faults_on(workload, self.faults), workload_object(self.context, workload)
         if by_hand:
             return Obstacle(started_by_hand(workload))
         if obj is None:
@@ -207,7 +224,7 @@ class Outages(UnderFaults):
     def _gets_no_requests(self, workload: str) -> bool:
         """Return whether a workload has neither a port nor a Service that is meant for it. It needs no probe."""
         backing = self.context.settings.get("backing")
-        ports = any(one.get("ports") for one in containers_of(workload_object(self.context, workload)))
+        ports = any(one.get("ports") for one in containers(workload_object(self.context, workload)))
         services = (service for service, some in (backing or {}).items() if workload in some)
         return backing is not None and not ports and all(workload in foreign_to(self.context, one) for one in services)
 
@@ -254,7 +271,7 @@ class Outages(UnderFaults):
                 earlier=(root,) if bare else (),
                 figures=figures,
                 severity=Severity.ERROR,
-                advice=no_recovery_advice(workload),
+                diagnosis=no_recovery_advice(workload),
             )
             return
         if workload.startswith("Pod/") and is_mirror(self.context.view.get("pods", workload.partition("/")[2])):
@@ -276,7 +293,7 @@ class Outages(UnderFaults):
                 severity=Severity.INFO,
                 root=MULTIPLE_FAULTS,
                 figures=figures,
-                advice=two_faults_advice(self.context, workload, self.faults, want),
+                diagnosis=two_faults_advice(self.context, workload, self.faults, want),
             )
             return
         if want >= 2 and workload not in self._none_ready and workload not in self._waits:
@@ -291,7 +308,7 @@ class Outages(UnderFaults):
                 severity=Severity.INFO if self._gets_no_requests(workload) else Severity.WARNING,
                 figures=figures,
                 root=TOO_EARLY,
-                advice=probe_advice(workload_object(self.context, workload)),
+                diagnosis=probe_advice(workload_object(self.context, workload)),
             )
         elif want >= 2:
             by_hand = until_healed and self._by_hand(workload)
@@ -305,7 +322,7 @@ class Outages(UnderFaults):
                 figures=figures,
                 root=f"outage {workload} {self._weaknesses()}",
                 earlier=(f"quorum {workload} {self._weaknesses()}",) if self._votes(workload) is False else (),
-                advice=remedy("started by hand")
+                diagnosis=remedy("started by hand")
                 if by_hand
                 else outage_advice(self.context, workload, self.faults, self._before.get(workload, UNKNOWN)),
             )
@@ -316,17 +333,20 @@ class Outages(UnderFaults):
     ) -> Violation:
         """Report the outage of a single pod. If it took two faults at once, it is info with the same root."""
         cause = single_pod_cause(self.context, workload, self.faults, until_healed, self._by_hand(workload))
+        diagnosis = (
+            two_faults_advice(self.context, workload, self.faults, 1) if self.multiple_faults else cause.diagnosis
+        )
         harmless = cause.root == TOO_EARLY and self._gets_no_requests(workload)
         return Violation(
             t=t,
             object=workload,
-            summary=f"{ONLY_POD} {when}{cause.detail}",
+            summary=f"its only pod was down {when}{cause.detail}",
             figures=figures,
             root=cause.root,
             severity=Severity.INFO if self.multiple_faults or harmless else Severity.WARNING,
             earlier=(cause.earlier,) if cause.earlier and not self.multiple_faults else (),
             formerly=tuple(former("KC202", root, workload) for root in cause.split_from),
-            advice=two_faults_advice(self.context, workload, self.faults, 1) if self.multiple_faults else cause.advice,
+            diagnosis=diagnosis.leading_to(Effect.ONLY_POD_DOWN),
         )
 
 
@@ -340,5 +360,6 @@ PROPERTIES = (
         K8S + "concepts/workloads/pods/disruptions/",
         Outages,
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(distance=63, outage=True, disruption=True, symptom_of=("KC212", "KC241")),
     ),
 )

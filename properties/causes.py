@@ -5,50 +5,33 @@ A rollout, a drain and a recovery that wait for the same disk or quota break thr
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Effect
 from kchaos.check.property import Context, Property, Severity, Violation
 from kchaos.check.verdict import AS_A_RESULT
 from kchaos.models.api.ids import given_name, object_id
-from kchaos.models.api.pods import condition, ended, namespace, phase, ready, terminating
+from kchaos.models.api.pods import ended, namespace, phase, ready, terminating
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import pod_template
-from kchaos.properties.advice import (
-    data_store,
-    rejection_advice,
-    strategy_advice,
-    surges_onto_its_disk,
-    trim_scheduler_message,
-)
-from kchaos.properties.advice_texts import API, SCHEDULER, WAITS, advice_for_message, cause_in_message, remedy
+from kchaos.models.manifests.loaded import path_text
+from kchaos.properties.advice import data_store, strategy_advice, surges_onto_its_disk
+from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, workload_of, workloads_in
 from kchaos.properties.disruption import UnderFaults
 from kchaos.properties.foreign_pods import behind_service, in_words
-from kchaos.properties.pending_reasons import why_pod_unready
-from kchaos.properties.unschedulable import placement_advice
+from kchaos.properties.messages import OF_ADMISSION, OF_SCHEDULER, OF_VOLUMES, Reason, read_message
+from kchaos.properties.pending_reasons import Obstacle, why_pod_unready
+from kchaos.properties.unschedulable import placement_advice, scheduler_message, scheduling_advice
 
-NO_NODE = "no node for"
-FAILED_WEBHOOK = re.compile(r'failed calling webhook "([^"]+)"')
-_REFUSERS = (
-    ("webhook", FAILED_WEBHOOK),
-    ("refusals of webhook", re.compile(r'admission webhook "([^"]+)" denied')),
-    ("admission policy", re.compile(r"AdmissionPolicy '([^']+)'")),
-)
-_QUOTA = re.compile(r"(?:exceeded|failed) quota: ([\w.-]+)")
-
-
-class Obstacle(NamedTuple):
-    """What keeps pods from running. ``cause`` identifies it, and ``words`` say it as a sentence."""
-
-    cause: str
-    words: str = ""
-    advice: str = ""
-    leads: bool = False
-    """Whether its words begin the summary, and its advice replaces any other. Else the summary tells it already."""
+SURGE_OVER_QUOTA = "a surge over quota"
+_REFUSERS = {
+    Reason.WEBHOOK_FAILS: "webhook {webhook}",
+    Reason.WEBHOOK_DENIES: "refusals of webhook {webhook}",
+    Reason.POLICY_DENIES: "admission policy {policy}",
+}
 
 
 def obstacle(context: Context, workload: str, refusal: str = "") -> Obstacle | None:
@@ -57,26 +40,52 @@ def obstacle(context: Context, workload: str, refusal: str = "") -> Obstacle | N
     for pod in (one for one in pods if not ready(one)):
         if (claim := _awaited_claim(context, pod)) and (found := _shared_claim(context, namespace(pod), claim)):
             return found
-        name, scheduled = pod["metadata"]["name"], condition(pod, "PodScheduled")
-        if scheduled is not None and scheduled["status"] == "False":
-            why = trim_scheduler_message(str(scheduled.get("message", ""))).rstrip(".")
-            cause = f"{NO_NODE} {workload}: {cause_in_message(SCHEDULER, why)}"
+        name = pod["metadata"]["name"]
+        if why := scheduler_message(pod).rstrip("."):
+            cause = f"no node for {workload}: {read_message(why).first(*OF_SCHEDULER) or ''}"
             return Obstacle(cause, f"{name} can't be scheduled: {why}", placement_advice(context, pod, why))
-        why = why_pod_unready(context, pod, workload)
-        if advice := advice_for_message(WAITS, why):
-            return Obstacle(f"{workload}: {cause_in_message(WAITS, why)}", f"{name} is not ready: {why}", advice)
+        if (found := why_pod_unready(context, pod, workload)).diagnosis:
+            words, diagnosis = f"{name} is not ready: {found.words}", found.diagnosis.at(workload)
+            return Obstacle(f"{workload}: {found.cause}", words, diagnosis, evidence=found.evidence)
     return refused(workload, refusal)
 
 
 def refused(workload: str, message: str) -> Obstacle | None:
     """Return what refuses a workload's pods, from the API server's message; None if that is no lasting refusal."""
-    if not (kind := cause_in_message(API, message)):
+    said = read_message(message)
+    if not (reason := said.first(*OF_ADMISSION)):
         return None
-    cause = next((f"{what} {found[1]}" for what, text in _REFUSERS if (found := text.search(message))), "")
-    if found := _QUOTA.search(message):
-        cause = f"ResourceQuota/{workload.split('/')[1]}/{found[1]}: {kind}"
-    words = f"no new pod of {workload.replace('/', ' ', 1)} is created: {message}"
-    return Obstacle(cause or f"{workload}: {kind}", words, rejection_advice(message))
+    diagnosis = remedy(reason, **said.names).at(workload).leading_to(Effect.NOT_CREATED)
+    cause = _REFUSERS[reason].format_map(said.names) if reason in _REFUSERS else f"{workload}: {reason}"
+    if "quota" in said.names:
+        quota = f"ResourceQuota/{workload.split('/')[1]}/{said.names['quota']}"
+        cause = f"{quota}: {reason}"
+        if reason is Reason.QUOTA:
+            diagnosis = diagnosis.at(quota, path_text(("spec", "hard", said.names["resource"])))
+    return Obstacle(cause, f"no new pod of {workload.replace('/', ' ', 1)} is created: {message}", diagnosis)
+
+
+def rollout_advice(obj: Obj, blocked: Diagnosis, events: str = "") -> Diagnosis:
+    """Return the diagnosis of a stuck rollout, from what ``blocked`` its new pods and the messages of its events."""
+    if blocked.kind == Reason.QUOTA:
+        kind = "ReplicaSet over quota" if blocked.values["resource"] == "count/replicasets.apps" else SURGE_OVER_QUOTA
+        return remedy(kind, **blocked.values).at(blocked.object, blocked.field).leading_to(*blocked.consequences)
+    if read_message(events).first(Reason.MULTI_ATTACH):
+        return remedy(Reason.MULTI_ATTACH)
+    blocked = blocked or scheduling_advice(events).leading_to(Effect.NOT_SCHEDULED)
+    if not blocked or Effect.NOT_SCHEDULED not in blocked.consequences:
+        return blocked or NO_DIAGNOSIS
+    if get(obj, "spec", "updateStrategy", "rollingUpdate", "maxSurge") not in (None, 0, "0%"):
+        return remedy("two daemons on a node").leading_to(*blocked.consequences)
+    surges = obj["kind"] == "Deployment" and get(obj, "spec", "strategy", "type") != "Recreate"
+    surges &= get(obj, "spec", "strategy", "rollingUpdate", "maxSurge") not in (0, "0%")
+    fits_nowhere = blocked.kind in (
+        "a label that no node has",
+        "its nodes are tainted",
+        Reason.NO_CLAIM,
+        Reason.UNBOUND,
+    )
+    return blocked.then(", ", remedy("no room for a surge")) if surges and not fits_nowhere else blocked
 
 
 def _live_pods(context: Context) -> Iterator[Obj]:
@@ -96,9 +105,8 @@ def _exclusive_mode(context: Context, space: str, claim: str) -> str:
 
 def _awaited_claim(context: Context, pod: Obj) -> str:
     """Return the PVC that a pending pod can't have, because a pod on another node holds it."""
-    message = str(get(condition(pod, "PodScheduled"), "message", default=""))
     node, space = pod["spec"].get("nodeName"), namespace(pod)
-    if phase(pod) != "Pending" or not (node or "volume" in message.lower()):
+    if phase(pod) != "Pending" or not (node or read_message(scheduler_message(pod)).first(*OF_VOLUMES)):
         return ""
     wanted = [claim for claim in _claims(pod) if _exclusive_mode(context, space, claim)]
     for other in _live_pods(context) if wanted else ():
@@ -128,16 +136,18 @@ def _shared_claim(context: Context, space: str, claim: str) -> Obstacle | None:
     strategy, name = get(holder, "spec", "strategy", "type"), f"{holder['kind']} {given_name(holder)}"
     recreate = ", and give that `strategy: {type: Recreate}`" if strategy == "RollingUpdate" else ""
     if program and several:
-        advice = remedy("a database twice on one disk", program=program)
+        advice = remedy("a database twice on one disk", program=program).at(object_id(holder))
     elif several:
-        advice = remedy("one disk for all", claim=claim) + (
-            ". Then use RollingUpdate" if strategy == "Recreate" else ""
+        advice = (
+            remedy("one disk for all", claim=claim)
+            .at(object_id(holder))
+            .then(". Then use RollingUpdate" if strategy == "Recreate" else "")
         )
     elif one_user == "pod":
-        advice = remedy("a disk of one pod", holder=name, more=recreate)
+        advice = remedy("a disk of one pod", holder=name).then(recreate)
     else:
         more = recreate + ("" if program else "; or copy the data to a new ReadWriteMany volume")
-        advice = remedy("a disk on another node", holder=name, more=more)
+        advice = remedy("a disk on another node", holder=name).then(more)
     return Obstacle(f"PersistentVolumeClaim/{space}/{claim}", words, advice, leads=True)
 
 
@@ -166,7 +176,7 @@ def lucky_rollout(context: Context, workload: Obj, t: float) -> Iterator[Violati
         text = f"a rollout can hang: it ends only if the new pod happens to get the node that has PVC {claim}"
         name, advice = object_id(workload), remedy("rollout with ReadWriteOnce")
         found = Violation(
-            t=t, object=name, summary=text, severity=Severity.WARNING, root=f"rollout {name}", advice=advice
+            t=t, object=name, summary=text, severity=Severity.WARNING, root=f"rollout {name}", diagnosis=advice
         )
         yield because(shared_disk(context, workload), found)
 
@@ -188,17 +198,25 @@ def because(found: Obstacle | None, violation: Violation) -> Violation:
     """Return a violation with its cause."""
     if found is None:
         return violation
+    diagnosis = found.diagnosis if found.leads else violation.diagnosis or found.diagnosis
+    diagnosis = diagnosis.leading_to(*violation.diagnosis.consequences)
     if found.leads:
-        summary = f"{found.words}{AS_A_RESULT}{violation.summary}"
-        return replace(violation, cause=found.cause, summary=summary, advice=found.advice)
-    return replace(violation, cause=found.cause, advice=violation.advice or found.advice)
+        violation = replace(
+            violation, summary=f"{found.words}{AS_A_RESULT}{violation.summary}", effect=violation.summary
+        )
+    return replace(violation, cause=found.cause, diagnosis=diagnosis).resting_on(*found.evidence)
 
 
 def blame_obstacles(found: Sequence[tuple[Property, Violation]]) -> list[tuple[Property, Violation]]:
     """Give an outage that never ends the cause that keeps its workload from recovering."""
     stuck = {one.object: one for prop, one in found if prop.id == "KC069" and one.cause}
     return [
-        (prop, replace(one, cause=why.cause, advice=why.advice))
+        (
+            prop,
+            replace(one, cause=why.cause, diagnosis=why.diagnosis.leading_to(*one.diagnosis.consequences)).resting_on(
+                *why.evidence
+            ),
+        )
         if prop.id == "KC202" and one.figures.get("unbounded") and not one.cause and (why := stuck.get(one.object))
         else (prop, one)
         for prop, one in found

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 
-from kchaos.check.property import Context, Guarantee, Severity, Violation
+from kchaos.check.diagnosis import advised
+from kchaos.check.property import OF_THE_MODEL, Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.certificates.renewal import KUBELET_CONF
 from kchaos.models.faults.certificates import KINDS
@@ -119,7 +120,7 @@ class _Remark(_InTheDark):
             f"The application {fared}",
             severity=Severity.INFO,
             root=name if name.startswith("cert-skew") else f"{name} {target}",
-            advice=_ADVICE.get(name, ""),
+            diagnosis=advised("expired certificate", _ADVICE.get(name, "")),
             figures={
                 "dark_first": first,
                 "dark_later": later,
@@ -139,6 +140,7 @@ PROPERTIES = (
         "the right order, keep the cluster serving.",
         K8S + "setup/best-practices/certificates/",
         _Pki,
+        traits=OF_THE_MODEL,
     ),
     declare(
         GOES_DARK,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from operator import itemgetter
 
-from kchaos.check.property import Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, Context, Guarantee, Violation
 from kchaos.history.record import Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import ended, labels, ready, terminating
@@ -248,6 +248,7 @@ PROPERTIES = (
         "An object is not garbage-collected while one of its owners exists.",
         K8S + "architecture/garbage-collection/",
         stateless(everywhere(_garbage)),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC142",
@@ -259,6 +260,7 @@ PROPERTIES = (
         _Collected,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC043",
@@ -267,6 +269,7 @@ PROPERTIES = (
         "A terminating namespace rejects new objects.",
         K8S + "overview/working-with-objects/namespaces/",
         stateless(everywhere(_namespaces)),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC143",
@@ -277,6 +280,7 @@ PROPERTIES = (
         stateless(end=_namespaces_removed),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC044",
@@ -285,6 +289,7 @@ PROPERTIES = (
         "Admission never lets usage exceed the hard limits of a ResourceQuota.",
         K8S + "policy/resource-quotas/",
         _QuotaUsage,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC047",
@@ -295,6 +300,7 @@ PROPERTIES = (
         stateless(end=_endpoints),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC147",
@@ -304,5 +310,6 @@ PROPERTIES = (
         K8S + "services-networking/endpoint-slices/#conditions",
         _EndpointConditions,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
 )

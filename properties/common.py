@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, TypeVar
 
 from kchaos.canonical import encode
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Property, Violation
+from kchaos.check.property import NO_TRAITS, BaseMonitor, Context, Guarantee, Monitor, Property, Traits, Violation
 from kchaos.history.record import Write
 from kchaos.history.view import Tally
 from kchaos.models.api.pods import controller_of, labels, phase, ready, terminating, uid
@@ -41,6 +41,12 @@ _Item = TypeVar("_Item")
 def workload_of(context: Context, pod: Obj) -> str:
     """Return the id of the workload that a pod belongs to: its Deployment rather than its ReplicaSet."""
     return workload_id(pod, context.view.get)
+
+
+def stated_for(settings: Mapping[str, Any], workload: str) -> dict[str, Any]:
+    """Return the user's expectations for a workload (``Kind/namespace/name``): its own, else those for all."""
+    table: dict[str, dict[str, Any]] = settings.get("workloads", {})
+    return {**table.get("*", {}), **table.get(workload.partition("/")[2], {})}
 
 
 def workloads_in(context: Context, space: str) -> list[Obj]:
@@ -164,6 +170,7 @@ def declare(
     monitor: Callable[[Context], Monitor],
     guarantee: Guarantee = Guarantee.ALWAYS,
     liveness: bool = False,
+    traits: Traits = NO_TRAITS,
 ) -> Property:
     """Build a Property from positional arguments. ``claim`` is the statement that users read."""
     return Property(
@@ -175,4 +182,5 @@ def declare(
         guarantee=guarantee,
         liveness=liveness,
         monitor=monitor,
+        traits=traits,
     )

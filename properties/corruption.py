@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 import msgspec
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import BaseMonitor, Context, Property, Severity, Violation
 from kchaos.history.record import Mark, Run
 from kchaos.properties.common import declare
@@ -64,7 +65,11 @@ def blame_corruption(found: Sequence[tuple[Property, Violation]], run: Run) -> l
             severity = Severity.WARNING if prop.liveness and one.severity is Severity.ERROR else Severity.INFO
             text = f"{one.summary} (after {begun.data['field']} was corrupted)"
             one = msgspec.structs.replace(
-                one, severity=severity, summary=text, root=f"corruption {begun.data['fault']}", advice=ADVICE
+                one,
+                severity=severity,
+                summary=text,
+                root=f"corruption {begun.data['fault']}",
+                diagnosis=advised("corrupted store", ADVICE),
             )
         out.append((prop, one))
     return out

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.intstr import scaled
@@ -206,5 +206,6 @@ PROPERTIES = (
         "https://kubernetes.io/docs/tasks/manage-daemon/update-daemon-set/",
         _RollingUpdate,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
 )

@@ -9,13 +9,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
-from kchaos.check.property import Context, Severity, Violation
+from kchaos.check.diagnosis import Evidence, advised
+from kchaos.check.property import Context, Severity, Traits, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import ended, uid
 from kchaos.models.api.resources import plurals
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.datastores.data_volume import volume_advice
-from kchaos.models.datastores.detect import UNKNOWN, Importance, Lifetime, Store, pod_spec
+from kchaos.models.datastores.detect import UNKNOWN, Importance, Lifetime, Store
 from kchaos.properties.advice import data_store
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import begins_deletion, declare, workload_of
@@ -153,37 +155,41 @@ class _DataLoss(UnderFaults):
             if workload in self.context.facts.get("resized", ()) or found is None:
                 continue
             begun = min(pods.values())
+            evidence = Evidence.GUESS if found.store.guessed or found.store.program is UNKNOWN else Evidence.CATALOGUE
             if found.store.program is UNKNOWN:
                 likely = found.store.worth is Importance.DATA
                 what = "seems to keep an embedded database" if likely else "may keep data"
                 when = _when(found) if found.store.lasts <= Lifetime.POD else "when its pod moves to another node"
                 yield Violation(
                     t=begun,
+                    evidence=(evidence,),
                     object=workload,
                     severity=Severity.WARNING if likely else Severity.INFO,
                     root=f"data {workload}" if likely else "may be data",
                     summary=f"container {found.store.container} {what} in {found.store.path}, which is lost {when}",
-                    advice=volume_advice(*found),
+                    diagnosis=advised("data in its pod", volume_advice(*found), path=found.store.path),
                 )
                 continue
             if found.store.worth is Importance.AGAIN:
                 yield Violation(
                     t=begun,
+                    evidence=(evidence,),
                     object=workload,
                     severity=Severity.INFO,
                     root="cache",
                     summary=f"{found.store.program.name} starts empty {_when(found)}",
-                    advice=remedy("a cache", how=volume_advice(*found)),
+                    diagnosis=remedy("a cache", how=volume_advice(*found)),
                 )
                 continue
             partial = len(pods) < get(found.obj, "spec", "replicas", default=1) and not found.store.single
             yield Violation(
                 t=begun,
+                evidence=(evidence,),
                 object=workload,
                 severity=Severity.INFO if partial else Severity.WARNING,
                 root="data of many" if self._many else f"data {workload}",
                 summary=_summary(found, partial),
-                advice=remedy("data in its pod", how=volume_advice(*found) + _or_accept(found.store)),
+                diagnosis=remedy("data in its pod", how=volume_advice(*found) + _or_accept(found.store)),
             )
 
 
@@ -237,5 +243,6 @@ PROPERTIES = (
         "A database keeps its data when its pods are replaced.",
         K8S + "concepts/storage/volumes/#background",
         _DataLoss,
+        traits=Traits(permanent=True),
     ),
 )

@@ -14,6 +14,7 @@ from kchaos.models.api.workloads import SCALED
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.snapshot.standing import STANDING
 from kchaos.nemesis.fault import Trait
+from kchaos.properties.common import stated_for
 
 Handlers = Mapping[str, Callable[[Mark], Iterable[Violation]]]
 
@@ -98,9 +99,7 @@ class UnderFaults(BaseMonitor):
 
     def settings_of(self, workload: str) -> dict[str, Any]:
         """Return the user's expectations for a workload (``Kind/namespace/name``): its own, else those for all."""
-        _, space, owner = workload.split("/")
-        table: dict[str, dict[str, Any]] = self.context.settings.get("workloads", {})
-        return {**table.get("*", {}), **table.get(f"{space}/{owner}", {})}
+        return stated_for(self.context.settings, workload)
 
     def was_up(self, workload: str) -> bool:
         """Return whether any pod of a workload was ready before chaos. If none was, only that is reported."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, labels, phase, ready, terminating, uid
@@ -208,6 +208,7 @@ PROPERTIES = (
         "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/",
         _Budgets,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC137",
@@ -218,5 +219,6 @@ PROPERTIES = (
         "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/",
         _Counted,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
 )

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-import math
-
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis
 from kchaos.check.property import Context
-from kchaos.models.api.selectors import compile_selector
+from kchaos.models.api.ids import given_name, object_id
+from kchaos.models.api.pods import labels, namespace
+from kchaos.models.api.selectors import budget_selects
 from kchaos.models.api.tree import Obj
 from kchaos.properties.advice import (
+    at_budget,
     budgets_of,
     database,
     has_one_node,
-    more_pods,
     pinned_to,
+    runs_alone,
     two_or_more,
     workload_object,
 )
@@ -22,46 +24,43 @@ from kchaos.properties.common import workload_of
 
 def _ready_before(context: Context, budget: Obj) -> int:
     """Return how many pods of the workloads that a PDB selects were ready before any fault."""
-    fits, space = compile_selector(budget["spec"].get("selector") or {}), budget["metadata"].get("namespace", "")
-    pods = [pod for pod in context.view.table("pods").values() if pod["metadata"].get("namespace", "") == space]
-    behind = dict.fromkeys(workload_of(context, pod) for pod in pods if fits(pod["metadata"].get("labels") or {}))
+    pods = (pod for pod in context.view.table("pods").values() if budget_selects(budget, namespace(pod), labels(pod)))
+    behind = dict.fromkeys(workload_of(context, pod) for pod in pods)
     before: dict[str, int] = context.facts.get("ready_before", {})
     return sum(before.get(one, 0) for one in behind)
 
 
-def drain_advice(context: Context, pod: Obj | None) -> str:
-    """Return advice for a drain that a PDB blocks."""
-    if pod is None:
-        return ""
-    budgets = budgets_of(context, pod["metadata"].get("namespace", ""), pod["metadata"].get("labels") or {})
+def drain_advice(context: Context, pod: Obj | None, pending: Diagnosis = NO_DIAGNOSIS, drains: int = 1) -> Diagnosis:
+    """Return the diagnosis of a drain that a PDB blocks. ``pending``: why the replacement of a pod has no node."""
+    budgets = budgets_of(context, namespace(pod), labels(pod)) if pod is not None else []
+    if pod is None or not budgets:
+        return NO_DIAGNOSIS
     if len(budgets) > 1:
-        return remedy("overlapping PDBs", names=" and ".join(one["metadata"]["name"] for one in budgets))
-    return _pdb_advice(context, budgets[0], workload_of(context, pod)) if budgets else ""
-
-
-def _pdb_advice(context: Context, budget: Obj, workload: str) -> str:
-    name, spec, status = budget["metadata"]["name"], budget["spec"], budget.get("status") or {}
+        idents = [object_id(budget) for budget in budgets]
+        return remedy("overlapping PDBs", names=" and ".join(map(given_name, budgets)), budgets=idents).at(idents[-1])
+    budget, workload = budgets[0], workload_of(context, pod)
+    name, status, obj = given_name(budget), budget.get("status") or {}, workload_object(context, workload) or {}
     want, expected = int(status.get("desiredHealthy", 0)), int(status.get("expectedPods", 0))
-    ready = _ready_before(context, budget)
-    if expected > ready and want < expected:
-        return remedy("PDB with unhealthy pods", name=name, expected=expected, broken=expected - ready)
     if want >= expected:
-        key = "minAvailable" if "minAvailable" in spec else "maxUnavailable"
-        value, obj = spec.get(key), workload_object(context, workload)
-        alone = expected == 1 and not (obj and database(context, obj))
-        more = f", and {two_or_more(context, workload)}" if alone else ""
-        if isinstance(value, int) and value > expected and key == "minAvailable":
-            return remedy("PDB above replicas", name=name, value=value, expected=expected, more=more)
-        whom = f"{expected} pods" if expected > 1 else "its only pod"
-        return remedy("PDB allows no eviction", name=name, key=key, value=value, whom=whom, more=more)
-    if place := pinned_to(context, workload_object(context, workload) or {}, set()):
-        return remedy("kept in one place", place=place, more=f": the pods that PDB {name} protects have nowhere to go")
-    if has_one_node(context, workload_object(context, workload) or {}):
-        return remedy("one node for all", more=f"; until then remove PDB {name}, or drain with --disable-eviction")
-    return remedy(
-        "PDB at its limit",
-        name=name,
-        lost=math.ceil(expected - want),
-        expected=expected,
-        more="" if isinstance(spec.get("maxUnavailable"), int) else f", or {more_pods(context, workload)}",
+        alone = expected == 1 and not (obj and (database(context, obj) or runs_alone(context, obj)))
+        return _too_strict(budget, expected).then(*(", and ", two_or_more(context, workload)) if alone else ())
+    if (broken := expected - _ready_before(context, budget)) > 0:
+        unhealthy = remedy("PDB with unhealthy pods", name=name, expected=expected, broken=broken).at(object_id(budget))
+        return pending.then(". ", unhealthy) if pending else unhealthy
+    if place := pinned_to(context, obj, set()):
+        return remedy("kept in one place", place=place).then(f": the pods that PDB {name} protects have nowhere to go")
+    if has_one_node(context, obj):
+        return remedy("one node for all").then(f"; until then remove PDB {name}, or drain with --disable-eviction")
+    if drains == 1:
+        return pending
+    in_turn = remedy("PDB at its limit", name=name, lost=expected - want, expected=expected)
+    return pending.after(f"{in_turn.advice}. To drain several at once: ") if pending else in_turn
+
+
+def _too_strict(budget: Obj, expected: int) -> Diagnosis:
+    least = budget["spec"].get("minAvailable")
+    if isinstance(least, int) and least > expected:
+        return at_budget(remedy("PDB above replicas", expected=expected), budget)
+    return at_budget(
+        remedy("PDB allows no eviction", whom=f"{expected} pods" if expected > 1 else "its only pod"), budget
     )

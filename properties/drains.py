@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Effect, Evidence, advised
 from kchaos.check.property import Context, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import object_id
@@ -16,14 +17,15 @@ from kchaos.models.faults.node_upgrade import HELD_UP
 from kchaos.properties import foreign_pods
 from kchaos.properties.advice import (
     all_drained,
+    at_budget,
     budgets_of,
 )
 from kchaos.properties.advice_texts import remedy
-from kchaos.properties.causes import NO_NODE, Obstacle, because, obstacle, started_by_hand
+from kchaos.properties.causes import because, obstacle, started_by_hand
 from kchaos.properties.common import Obj, serves, workload_of, workloads_in
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults
 from kchaos.properties.drain_advice import drain_advice
-from kchaos.properties.pending_reasons import CreateFailures, ScaleUps
+from kchaos.properties.pending_reasons import CreateFailures, Obstacle, ScaleUps
 
 OVERDUE_S = 30.0
 """A pod that still exists this long after its grace period is stuck."""
@@ -53,7 +55,7 @@ class Drains(UnderFaults):
             summary=data["words"],
             severity=Severity.INFO if self.multiple_faults else Severity.ERROR if data["fails"] else Severity.WARNING,
             root=f"{HELD_UP} {data['owner']}",
-            advice=data["advice"],
+            diagnosis=advised("holds up a node upgrade", data["advice"]),
         )
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
@@ -83,8 +85,14 @@ class Drains(UnderFaults):
         restless = self.context.facts.get("etcd") or owner in self.context.facts.get("pods_before", {})
         if restless and mark.t - blocked.t < BLOCKED_S and self._changing(owner, mark.t):
             return
-        first = next((one["args"].get("target") for one in self.faults if one["name"] == "drain"), data["target"])
-        others = f" (after {first} had been drained)" if first != data["target"] else ""
+        drained = list(
+            dict.fromkeys(
+                [*(one["args"].get("target") for one in self.faults if one["name"] == "drain"), data["target"]]
+            )
+        )
+        earlier, later = drained[: (place := drained.index(data["target"]))], drained[place + 1 :]
+        others = f" (after {foreign_pods.in_words(earlier)} had been drained)" if earlier else ""
+        others += f" (together with that of {foreign_pods.in_words(later)})" if later else ""
         pod = self._evicted(blocked.data["pod"], owner)
         budgets = budgets_of(self.context, namespace(pod), labels(pod)) if pod is not None else []
         unscaled = self._without_scale(budgets[0]) if len(budgets) == 1 else foreign_pods.Catch()
@@ -95,6 +103,12 @@ class Drains(UnderFaults):
             why: Obstacle | None = _no_scale(budgets[0], unscaled)
         else:
             why, text = self._obstacle(budgets), f"{text}. {blocked.data['why']}"
+        pending = NO_DIAGNOSIS
+        if why is not None and Effect.NOT_SCHEDULED in why.diagnosis.consequences:
+            pending, text = why.diagnosis, f"{text.rstrip('.')}. Its replacement stays Pending: {why.words}"
+            # What mends a stuck rollout with the same message need not mend a drain, so they stay two findings.
+            why = None if self.was_fully_up(owner) else why
+        diagnosis = self._scale_ups.diagnosis(owner) or drain_advice(self.context, pod, pending, len(drained))
         two_drains = self.drains and not all_drained(self.context, owner)  # else no node is left
         severity = Severity.WARNING if two_drains else Severity.INFO if self.multiple_faults else Severity.ERROR
         violation = Violation(
@@ -103,7 +117,7 @@ class Drains(UnderFaults):
             summary=text,
             severity=severity,
             root=f"drain {owner}" if self.drains or not self.multiple_faults else MULTIPLE_FAULTS,
-            advice=self._scale_ups.advice(owner) or drain_advice(self.context, pod),
+            diagnosis=diagnosis.leading_to(Effect.NOT_EVICTED),
         )
         yield because(why, violation)
 
@@ -133,10 +147,9 @@ class Drains(UnderFaults):
             found = obstacle(self.context, workload, self._refusals.why(workload))
             if found is None and self.settings_of(workload).get("manual_start"):
                 words = "an evicted pod waits for a person before it is ready again (manual_start in kchaos.yaml)"
-                return Obstacle(started_by_hand(workload), words, remedy("started by hand"), leads=True)
-            # While nodes are cordoned, it is normal that a pod finds none.
-            if found is not None and not (found.cause.startswith(NO_NODE) and self.was_fully_up(workload)):
-                return found._replace(leads=not found.cause.startswith(NO_NODE))
+                return Obstacle(started_by_hand(workload), words, remedy("started by hand"), True, (Evidence.SETTINGS,))
+            if found is not None:
+                return found._replace(leads=Effect.NOT_SCHEDULED not in found.diagnosis.consequences)
         return None
 
     def _changing(self, owner: str, t: float) -> bool:
@@ -166,17 +179,15 @@ class Drains(UnderFaults):
             if late > OVERDUE_S:
                 owner, name = workload_of(self.context, pod), pod["metadata"]["name"]
                 held = "".join(f", held by finalizer {one}" for one in pod["metadata"].get("finalizers") or ())
-                text = (
-                    f"the drain of {mark.data['target']} never ends: {name} is still there {late:.0f} s after its "
-                    f"grace period{held}"
-                )
+                late_pod = f"{name} is still there {late:.0f} s after its grace period{held}"
+                text = f"the drain of {mark.data['target']} never ends: {late_pod}"
                 yield Violation(
                     t=mark.t,
                     object=owner,
                     summary=text,
                     severity=Severity.ERROR,
                     root=f"drain {owner}",
-                    advice=remedy("held by a finalizer"),
+                    diagnosis=remedy("held by a finalizer", late_pod=late_pod),
                 )
 
 
@@ -188,4 +199,7 @@ def _no_scale(budget: Obj, catch: foreign_pods.Catch) -> Obstacle:
         f"and a {kind} has none, so it allows no eviction"
     )
     advice = foreign_pods.parting_advice(budget, catch) if catch.own else "write minAvailable as a whole number"
-    return Obstacle(foreign_pods.cause_of(budget), words, f"in PDB {name}, {advice}", leads=True)
+    diagnosis = advised("PDB selects foreign pods", f"in PDB {name}, {advice}").at(object_id(budget), "spec.selector")
+    return Obstacle(
+        foreign_pods.cause_of(budget), words, diagnosis if catch.own else at_budget(diagnosis, budget), True
+    )

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from kchaos.check.property import Context, Guarantee, Severity, Violation
+from kchaos.check.diagnosis import Diagnosis, Evidence
+from kchaos.check.property import Context, Guarantee, Severity, Traits, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import is_true, terminating
@@ -18,7 +19,7 @@ from kchaos.models.node.probes import Impatience, impatience
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
 from kchaos.properties.disruption import UnderFaults, describe_faults
-from kchaos.properties.pending_reasons import start_s
+from kchaos.properties.pending_reasons import start_evidence, start_s
 
 PATIENT_S = 40.0
 """A probe that allows this long to start was set on purpose.
@@ -68,13 +69,13 @@ def killed_while_starting(context: Context, faults: Iterable[dict[str, Any]]) ->
     return (one for one in _at_risk(context, _slow_starts(context, faults)) if one[2].certain)
 
 
-def startup_probe_advice(container: Obj, kind: str) -> str:
+def startup_probe_advice(container: Obj, kind: str) -> Diagnosis:
     """Return advice for a startupProbe that reuses the check of the killing probe and allows five minutes."""
     if kind == "startup":
         return remedy("too little time to start", container=container["name"])
     handler = next((name for name in HANDLERS if container["livenessProbe"].get(name)), "")
     advice = remedy("killed while it starts", container=container["name"], handler=handler)
-    return advice + (", in place of the one that passes at once" if container.get("startupProbe") else "")
+    return advice.then(", in place of the one that passes at once" if container.get("startupProbe") else "")
 
 
 class _Starts(UnderFaults):
@@ -104,8 +105,11 @@ class _Starts(UnderFaults):
             )
             patient = self.faults and probe.earliest_s >= PATIENT_S
             severity, root = (Severity.INFO, PATIENT) if patient else (Severity.WARNING, KILLED)
+            evidence = Evidence.GUESS if self.faults else start_evidence(context, workload)
             advice = startup_probe_advice(container, probe.kind)
-            yield Violation(t=t, object=workload, summary=text, severity=severity, root=root, advice=advice)
+            yield Violation(
+                t=t, object=workload, summary=text, severity=severity, root=root, diagnosis=advice
+            ).resting_on(evidence)
 
 
 # -- updates that wait for a dead node ---------------------------------------------------------------------------------
@@ -154,7 +158,7 @@ class _Daemons(UnderFaults):
             summary=text,
             severity=Severity.INFO,
             root=f"update waits {target}",
-            advice=remedy("waits for a dead node", share=share),
+            diagnosis=remedy("waits for a dead node", share=share),
         )
 
 
@@ -169,6 +173,7 @@ PROPERTIES = (
         _Starts,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=Traits(permanent=True, symptom_of=("KC241",)),
     ),
     declare(
         "KC211",
@@ -179,5 +184,6 @@ PROPERTIES = (
         _Daemons,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=Traits(permanent=True),
     ),
 )

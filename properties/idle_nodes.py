@@ -7,12 +7,14 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Property, Severity, Violation
 from kchaos.history.record import Mark, Run
 from kchaos.models.nodescaling.idle import SAFE_TO_EVICT, SAFE_VOLUMES
-from kchaos.properties.advice_texts import ADD_PDB
+from kchaos.properties.causes import because
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import Handlers
+from kchaos.properties.pending_reasons import Obstacle
 
 OBSTACLES = {
     "annotation": ("the annotation {} forbids it", "nothing, if that is worth a node; else remove the annotation"),
@@ -21,7 +23,7 @@ OBSTACLES = {
         "give the pods exactly one PDB that leaves room, such as maxUnavailable: 1, and keep them all ready",
     ),
     "bare pod": ("no controller would recreate this pod", f'use a Deployment, or annotate it {SAFE_TO_EVICT}: "true"'),
-    "system pod": ("its pod is in kube-system and has no PDB", f"{ADD_PDB} with maxUnavailable: 1"),
+    "system pod": ("its pod is in kube-system and has no PDB", "add a PodDisruptionBudget with maxUnavailable: 1"),
     "local storage": (
         "its pod has an emptyDir or hostPath volume ({})",
         f'if that data may be lost, annotate the pod template {SAFE_VOLUMES}: "{{}}"',
@@ -53,7 +55,7 @@ class _IdleNodes(BaseMonitor):
                 summary=f"{one['node']} is idle ({one['percent']} % requested), but is never removed: {why}",
                 severity=Severity.INFO if one["cause"] == "annotation" else Severity.WARNING,
                 root=f"idle node {one['by']} {one['cause']}",
-                advice=advice,
+                diagnosis=advised("no PDB" if one["cause"] == "system pod" else f"idle node: {one['cause']}", advice),
             )
 
 
@@ -96,13 +98,12 @@ def _outage(one: Violation, drains: Sequence[_Drain], run: Run) -> Violation:
     drain = _cause(one, drains)
     if drain is None:
         return one
-    text = one.summary.replace(" during ", f" during the node autoscaler's drain of {drain.node}, after ", 1)
-    one = msgspec.structs.replace(one, summary=text.replace(", after no fault", ""))
+    one = because(Obstacle(one.cause, f"the node autoscaler drains {drain.node}", one.diagnosis, leads=True), one)
     what = one.root.partition(" ")[0]
     if what not in ("outage", "quorum"):
         return one
-    advice = f"{ADD_PDB} with maxUnavailable: 1, which the node autoscaler respects"
-    return msgspec.structs.replace(one, root=f"{what} {one.object} drain", earlier=(), advice=advice)
+    advice = advised("no PDB", "add a PodDisruptionBudget with maxUnavailable: 1, which the node autoscaler respects")
+    return msgspec.structs.replace(one, root=f"{what} {one.object} drain", earlier=(), diagnosis=advice)
 
 
 def _lost_requests(one: Violation, drains: Sequence[_Drain], run: Run) -> Violation:

@@ -5,17 +5,19 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Severity, Violation
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Evidence
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Severity, Traits, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import annotations_of, condition, controller_of, ended, is_true, phase, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.node.assumptions import DEFAULTS
-from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
+from kchaos.properties.advice_texts import remedy
 from kchaos.properties.causes import because, obstacle
 from kchaos.properties.common import Obj, declare, owned, stateless
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
+from kchaos.properties.messages import Reason, read_message
 from kchaos.properties.pending_reasons import failing_command, group_reasons, why_pod_unready
 from kchaos.properties.stale_views import FreshViewMonitor
 
@@ -321,8 +323,10 @@ class _Ends(UnderFaults):
         reason, limit = failed.get("reason", ""), int(job["spec"].get("backoffLimit", 6))
         count = int(get(job, "status", "failed", default=0))
         text = f"the Job fails permanently ({reason}) {self._when}: {failed.get('message', '')}"
-        advice = remedy("an index out of tries") if reason in ("FailedIndexes", "MaxFailedIndexesExceeded") else ""
-        if reason == "PodFailurePolicy" and _KILLED.search(text):
+        advice = (
+            remedy("an index out of tries") if reason in ("FailedIndexes", "MaxFailedIndexesExceeded") else NO_DIAGNOSIS
+        )
+        if reason == "PodFailurePolicy" and read_message(failed.get("message", "")).first(Reason.KILLED):
             advice = remedy("a policy that fails killed pods")
         if reason == "DeadlineExceeded":
             given, need = job["spec"].get("activeDeadlineSeconds"), self._run_s(job)
@@ -338,15 +342,20 @@ class _Ends(UnderFaults):
             )
             advice = remedy("out of tries")
         if why := failing_command(get(job, "spec", "template", "spec", default={})):
-            text, advice = f"{text}: {why}", advice_for_message(WAITS, why)
+            text, advice = f"{text}: {why.words}", why.diagnosis
         return self._fails(job, text, advice, since)
 
-    def _fails(self, job: Obj, text: str, advice: str, since: float) -> Violation:
+    def _fails(self, job: Obj, text: str, advice: Diagnosis, since: float) -> Violation:
         severity = Severity.ERROR if not self.faults else Severity.INFO if self.multiple_faults else Severity.WARNING
         root = MULTIPLE_FAULTS if severity is Severity.INFO else f"fails {self._object(job)}"
-        if self.faults and self._object(job).startswith("CronJob/") and advice == remedy("past its deadline"):
+        late = advice.kind == "past its deadline"
+        if self.faults and self._object(job).startswith("CronJob/") and late:
             severity = Severity.INFO  # the deadline is there to make room for the next run
-        return Violation(t=since, object=self._object(job), summary=text, severity=severity, root=root, advice=advice)
+        found = Violation(
+            t=since, object=self._object(job), summary=text, severity=severity, root=root, diagnosis=advice
+        )
+        stated = any("run_s" in self.settings_of(ident) for ident in (short_id(job), self._object(job)))
+        return found.resting_on(Evidence.SETTINGS if stated else Evidence.GUESS) if late else found
 
     def _stuck(self, job: Obj, since: float, t: float) -> Violation:
         waits = group_reasons((pod["metadata"]["name"], self._why(pod)) for pod in _active(self.context, job))
@@ -367,12 +376,12 @@ class _Ends(UnderFaults):
         if found is not None and found["status"] == "False":
             return str(found.get("message", ""))
         meta = pod["metadata"]
-        return self._attach_errors.get(f"{meta['namespace']}/{meta['name']}") or why_pod_unready(
-            self.context, pod, short_id(pod)
+        return (
+            self._attach_errors.get(f"{meta['namespace']}/{meta['name']}")
+            or why_pod_unready(self.context, pod, short_id(pod)).words
         )
 
 
-_KILLED = re.compile(r"exit code (?:137|143)\b")
 _MULTI_ATTACH = re.compile(r'Multi-Attach error for volume "([^"]+)"')
 
 
@@ -386,6 +395,7 @@ PROPERTIES = (
         "and completes at spec.completions.",
         _DOCS + "job/#parallel-jobs",
         _Counts,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC033",
@@ -395,6 +405,7 @@ PROPERTIES = (
         _DOCS + "job/#pod-backoff-failure-policy",
         stateless({"pods": _retries, "jobs": _gives_up}),
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC034",
@@ -405,6 +416,7 @@ PROPERTIES = (
         _DOCS + "cron-jobs/#concurrency-policy",
         _Once,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC209",
@@ -415,5 +427,6 @@ PROPERTIES = (
         _Ends,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=Traits(distance=51, symptom_of=("KC241",)),
     ),
 )

@@ -7,11 +7,11 @@ in planned operations and changes of load, every request does.
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, partial
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Severity, Violation
+from kchaos.check.diagnosis import Evidence, advised
+from kchaos.check.property import NO_TRAITS, BaseMonitor, Context, Guarantee, Monitor, Severity, Traits, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.tree import Obj
 from kchaos.models.autoscaling.autoscalers import autoscaler
@@ -23,12 +23,12 @@ from kchaos.properties.common import declare
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
 from kchaos.properties.load_causes import Cause, Faults, Setting, explain, is_crowded, main_cause, pods_needed
 from kchaos.properties.load_storms import overload, rate, storms
+from kchaos.properties.messages import Reason, read_message
 
 PEAK, OPERATION, GROWTH, FAILURE, REPLICAS, QUOTA = (f"KC{number}" for number in range(220, 226))
 RIVALS, STORM = "KC227", "KC229"
 _WANTED = ("scale", "scale-up", "scale-down", "delete")
 """Whoever sets the size by hand accepts what follows."""
-_EXCEEDED = re.compile(r"exceeded quota: ([^,]+)")
 
 
 class LoadJudge(UnderFaults):
@@ -70,8 +70,8 @@ class LoadJudge(UnderFaults):
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
         self._nodes_at_maximum |= AT_MAXIMUM in mark.data["message"]
-        if found := _EXCEEDED.search(mark.data["message"]):
-            self._quotas[mark.data["namespace"]] = found[1]
+        if mark.data["type"] == "Warning" and (said := read_message(mark.data["message"])).first(Reason.QUOTA):
+            self._quotas[mark.data["namespace"]] = said.names["quota"]
         return ()
 
     def hpas(self, workload: str) -> list[Obj]:
@@ -186,12 +186,13 @@ class LoadJudge(UnderFaults):
         origin = worst.callee if cause is Cause.CALLEE else setting.workload
         if is_crowded(worst, spans) and cause is not Cause.CALLEE:
             reasons.append(f"sharing their nodes' cores, the pods served only {worst.capacity:,.0f} requests/s")
-            advice += "; and raise the CPU request towards what a busy pod uses"
+            advice = advice.then("; and raise the CPU request towards what a busy pod uses")
         text = "; ".join(filter(None, reasons)) or f"requests queued in its {worst.serving} pods"
         unstated = unstated_metrics(self.plan.targets[setting.workload], setting.hpas)
         unstated = [] if cause is Cause.CALLEE else unstated
         if unstated:
-            advice = f"say in kchaos.yaml how load moves {', '.join(unstated)}: until then its autoscaler sees nothing"
+            how = f"say in kchaos.yaml how load moves {', '.join(unstated)}: until then its autoscaler sees nothing"
+            advice = advised("unstated metric", how)
         rule = {"": PEAK, "load": GROWTH}.get(setting.fault, OPERATION if setting.planned else FAILURE)
         rule = FAILURE if self.multiple_faults else {Cause.QUOTA: QUOTA, Cause.RIVALS: RIVALS}.get(cause, rule)
         return rule, Violation(
@@ -201,7 +202,7 @@ class LoadJudge(UnderFaults):
             severity=Severity.INFO if self.multiple_faults or unstated else Severity.ERROR,
             root=MULTIPLE_FAULTS if self.multiple_faults else setting.workload,
             cause="" if self.multiple_faults else overload(self.plan, origin, setting.faults),
-            advice="" if self.multiple_faults else advice,
+            diagnosis=advised(cause.value, "") if self.multiple_faults else advice,
             figures={**figures, "cause": cause.value, "pods_needed": needed},
         )
 
@@ -220,8 +221,12 @@ class LoadJudge(UnderFaults):
             f"against {setting.scaler}" + (f": {harm}" if over else ""),
             root=setting.workload,
             severity=Severity.ERROR if over else Severity.WARNING,
-            advice="remove spec.replicas from the manifest, and before that from `kubectl apply edit-last-applied`, "
-            "or the next apply sets it to 1",
+            diagnosis=advised(
+                "replicas under an autoscaler",
+                "remove spec.replicas from the manifest, and before that from `kubectl apply edit-last-applied`, "
+                "or the next apply sets it to 1",
+                "spec.replicas",
+            ),
             figures=figures,
         )
         yield REPLICAS, violation
@@ -287,6 +292,13 @@ _CLAIMS: Mapping[str, tuple[str, str, str]] = {
     ),
 }
 PROPERTIES = tuple(
-    declare(rule, "", *claim, partial(UnderLoadMonitor.of, rule), Guarantee.WITHOUT_FAULTS)
+    declare(
+        rule,
+        "",
+        *claim,
+        partial(UnderLoadMonitor.of, rule),
+        Guarantee.WITHOUT_FAULTS,
+        traits=Traits(evidence=(Evidence.SETTINGS,), distance=75 if rule == "KC229" else NO_TRAITS.distance),
+    )
     for rule, claim in _CLAIMS.items()
 )

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
 
+from kchaos.check.diagnosis import Diagnosis
 from kchaos.check.property import Context
 from kchaos.models.api.pods import condition
 from kchaos.models.api.tree import Obj
@@ -14,7 +15,8 @@ from kchaos.models.autoscaling.autoscalers import Autoscaler, autoscaler
 from kchaos.models.datastores.detect import stores
 from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.load.history import Span, State
-from kchaos.properties.advice import lost_requests_advice, workload_object
+from kchaos.properties.advice import lost_requests_advice, runs_alone, workload_object
+from kchaos.properties.advice_texts import CONTAINER, REPLICAS
 
 Faults = list[dict[str, Any]]
 _SORTS = {
@@ -50,6 +52,14 @@ class Cause(StrEnum):
     MEMORY = "memory"
     CALLEE = "callee"
     TIMEOUT = "time-out"
+
+
+_FIELDS = {
+    **dict.fromkeys((Cause.MAXIMUM, Cause.TARGET, Cause.FROM_ZERO, Cause.LATE, Cause.TOO_FEW), REPLICAS),
+    **dict.fromkeys((Cause.NO_METRIC, Cause.MEMORY), f"{CONTAINER}.resources"),
+    Cause.QUOTA: "spec.hard",
+    Cause.STRATEGY: "spec.strategy.rollingUpdate.maxUnavailable",
+}
 
 
 class Setting(NamedTuple):
@@ -172,11 +182,25 @@ def _cause_of(span: Span, setting: Setting) -> Cause:
 
 def explain(
     context: Context, cause: Cause, setting: Setting, spans: Sequence[Span], needed: int, worst: State
+) -> tuple[str, Diagnosis]:
+    """Return the cause in words, and as a diagnosis."""
+    if cause is Cause.ON_THE_WAY and (found := lost_requests_advice(context, [setting.workload])):
+        return "they went to pods that were starting or stopping", found
+    (words, advice), scaler = _in_words(context, cause, setting, spans, needed, worst), setting.scaler
+    space, values = setting.workload.split("/")[1], {"pods_needed": needed, "smallest": f" ({SMALLEST})"}
+    found = Diagnosis(cause.value, advice, _FIELDS.get(cause, ""), values=values)
+    if scaler and found.field == REPLICAS:
+        bound = scaler.field.replace("min", "max") if cause is Cause.MAXIMUM else scaler.field
+        return words, found.at(f"{scaler.kind}/{space}/{scaler.name}", f"spec.{bound}")
+    return words, found.at(f"ResourceQuota/{space}/{setting.quota}") if cause is Cause.QUOTA else found
+
+
+def _in_words(
+    context: Context, cause: Cause, setting: Setting, spans: Sequence[Span], needed: int, worst: State
 ) -> tuple[str, str]:
-    """Return the cause in words, and the advice."""
     scaler, states = setting.scaler, [one.state for one in spans]
     minimum = f"{scaler.field} in {scaler}" if scaler else "replicas"
-    more = f"raise {minimum} ({SMALLEST})"
+    more = f"raise {minimum}{{smallest}}"
     obj = workload_object(context, setting.workload)
     if (
         scaler is None
@@ -184,6 +208,8 @@ def explain(
         and any(one.single for one in stores(obj, {}, context.settings.get("programs", ())))
     ):
         more = "let each pod serve more, or use the database's own replication: more replicas would not share data"
+    elif obj is not None and runs_alone(context, obj):
+        more = "let its pod serve more: with strategy Recreate it seems to run alone (side_by_side in kchaos.yaml)"
     elif setting.workload.startswith(("DaemonSet/", "Pod/")):
         more = "let each pod serve more, or run it as a Deployment, whose pods can be multiplied"
     most = max(one.wanted for one in states)
@@ -191,8 +217,6 @@ def explain(
     top = minimum.replace("min", "max", 1)
     starts = context.settings.get("start_s", {})
     start_s = starts.get(setting.workload.partition("/")[2], starts.get("*", 0.0))
-    if cause is Cause.ON_THE_WAY and (advice := lost_requests_advice(context, [setting.workload])):
-        return "they went to pods that were starting or stopping", advice
     if cause in (Cause.ON_THE_WAY, Cause.WAY_IN):
         return "they never reached its pods", WAY_IN if setting.faults else BLOCKED
     if cause is Cause.TOO_FEW and scaler is None and setting.fault == "load":

@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import Severity, Violation
 from kchaos.models.entrance.retries import TIMEOUT, UNAVAILABLE
 from kchaos.models.load.history import Span, State
@@ -98,7 +99,9 @@ def storms(plan: Plan, spans: dict[str, list[Span]], faults: Faults, multiple_fa
             severity=Severity.INFO if multiple_faults else Severity.ERROR,
             root=MULTIPLE_FAULTS if multiple_faults else workload,
             cause="" if multiple_faults else overload(plan, workload, faults),
-            advice=_advice(workload, hops, (before.capacity or math.inf) / max(before.offered, 1e-9)),
+            diagnosis=advised(
+                "retry storm", _advice(workload, hops, (before.capacity or math.inf) / max(before.offered, 1e-9))
+            ),
             figures={"multiplied": round(times, 2), "outlasts_s": round(lasted_s, 1), "endless": endless},
         )
 

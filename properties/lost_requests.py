@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.check.property import Context, Guarantee, Severity, Violation
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Context, Guarantee, Severity, Traits, Violation
 from kchaos.check.verdict import former
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import controller_of
@@ -14,15 +15,17 @@ from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.needs.plan import NEEDS, NO_NEEDS, Plan
 from kchaos.properties.advice import lost_requests_advice, only_sidecars_exit, workload_object
 from kchaos.properties.advice_texts import remedy
-from kchaos.properties.causes import Obstacle, because, foreign_to, shared_disk, stops_all_pods
+from kchaos.properties.causes import because, foreign_to, shared_disk, stops_all_pods
 from kchaos.properties.common import declare
-from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
+from kchaos.properties.disruption import Handlers, describe_faults
+from kchaos.properties.pending_reasons import Obstacle
+from kchaos.properties.preemption import WithPreemptions
 
 AT_SIGTERM = "requests lost in planned operations"
 """The root of all losses that a hook or a probe would prevent."""
 
 
-class _LostRequests(UnderFaults):
+class _LostRequests(WithPreemptions):
     """Counts the requests that replicated workloads lose in planned operations."""
 
     def __init__(self, context: Context) -> None:
@@ -64,6 +67,8 @@ class _LostRequests(UnderFaults):
         if get(self.context.view.get("services", service), "spec", "publishNotReadyAddresses"):
             words = "it has publishNotReadyAddresses, so pods get requests before they serve and after they stop"
             return Obstacle("publishNotReadyAddresses", words, remedy("unready endpoints"), leads=True)
+        if "no endpoints" in self._lost[service] and (why := next(filter(None, map(self.preempted, workloads)), None)):
+            return why
         found = [obj for one in workloads if (obj := workload_object(self.context, one))]
         checks = (stops_all_pods, shared_disk) if "no endpoints" in self._lost[service] else (stops_all_pods,)
         return next(filter(None, (check(self.context, one) for check in checks for one in found)), None)
@@ -106,7 +111,8 @@ class _LostRequests(UnderFaults):
                 root=f"requests lost by {cause.cause}" if cause else AT_SIGTERM,
                 formerly=(former("KC205", AT_SIGTERM, f"Service/{service}"),) if cause else (),
                 figures={"lost_requests": round(total, 1)},
-                advice=advice,
+                diagnosis=advice,
+                evidence=() if cause else (Evidence.GUESS,),  # of when a container begins and ends to serve
             )
             yield because(cause, violation)
 
@@ -121,5 +127,6 @@ PROPERTIES = (
         "https://kubernetes.io/docs/tutorials/services/pods-and-endpoint-termination-flow/",
         _LostRequests,
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(distance=69, disruption=True, symptom_of=("KC241",)),
     ),
 )

@@ -11,6 +11,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from kchaos.check.diagnosis import Diagnosis, Evidence
 from kchaos.check.property import Context, Guarantee, Property, Severity, Violation
 from kchaos.check.verdict import AS_A_RESULT
 from kchaos.history.record import Mark, Run
@@ -100,7 +101,8 @@ class _Blame(UnderFaults):
                 severity=Severity.WARNING if warns and not self.multiple_faults else Severity.INFO,
                 root=f"memory {workload}",
                 figures={"victims": others if self._leaks else list(harm.victims)},
-                advice=advice,
+                diagnosis=advice,
+                evidence=(Evidence.SETTINGS if harm.mark.data["stated"] and not self._leaks else Evidence.GUESS,),
             )
 
 
@@ -108,7 +110,7 @@ def _priority(pod: Obj) -> int:
     return int(pod["spec"].get("priority") or 0)
 
 
-def _leak(harm: _Harm, others: Sequence[str]) -> tuple[str, str, bool]:
+def _leak(harm: _Harm, others: Sequence[str]) -> tuple[str, Diagnosis, bool]:
     name = harm.mark.data["leaks"]
     container = next(one for one in harm.pod["spec"]["containers"] if one["name"] == name)
     limit = get(container, "resources", "limits", "memory") or get(harm.pod, "spec", "resources", "limits", "memory")
@@ -127,7 +129,7 @@ def _leak(harm: _Harm, others: Sequence[str]) -> tuple[str, str, bool]:
     return text, remedy("a leak", container=name), bool(others) and not (limit and harm.guessed)
 
 
-def _excess(workload: str, harm: _Harm, others: Sequence[str]) -> tuple[str, str, bool]:
+def _excess(workload: str, harm: _Harm, others: Sequence[str]) -> tuple[str, Diagnosis, bool]:
     data, size = harm.mark.data, harm.allocatable.get("memory")
     ends = f"{harm.ends(harm.victims)} " + in_words(["it"] * (workload in harm.victims) + [*map(_named, others)])
     requests = f"requests {amount(data['request'])}" if data["request"] else "requests no memory"
@@ -178,7 +180,8 @@ def _with_outages(cause: Violation, outages: dict[str, Violation]) -> Violation:
     length = "while that lasts" if worst.figures.get("unbounded") else f"for {worst.figures['outage_s']:.0f} s"
     state = "without a quorum" if "quorum" in worst.figures else "down"
     more = f", and {len(down) - 1} more for no longer" if len(down) > 1 else ""
-    return replace(cause, summary=f"{cause.summary}{AS_A_RESULT}{_named(worst.object)} is {state} {length}{more}")
+    effect = f"{_named(worst.object)} is {state} {length}{more}"
+    return replace(cause, summary=f"{cause.summary}{AS_A_RESULT}{effect}", effect=effect)
 
 
 SOURCE = "https://kubernetes.io/docs/concepts/scheduling-eviction/node-pressure-eviction/"

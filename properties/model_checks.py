@@ -16,70 +16,6 @@ from kchaos.models.faults import objects
 from kchaos.properties.released import unaltered
 from kchaos.scenario import Step
 
-MODEL_PROPERTIES = (
-    "KC004",
-    "KC005",
-    "KC006",
-    "KC008",
-    "KC011",
-    "KC012",
-    "KC112",
-    "KC013",
-    "KC014",
-    "KC114",
-    "KC015",
-    "KC016",
-    "KC017",
-    "KC117",
-    "KC018",
-    "KC020",
-    "KC021",
-    "KC022",
-    "KC023",
-    "KC024",
-    "KC131",
-    "KC025",
-    "KC026",
-    "KC027",
-    "KC028",
-    "KC029",
-    "KC032",
-    "KC033",
-    "KC034",
-    "KC035",
-    "KC036",
-    "KC037",
-    "KC137",
-    "KC038",
-    "KC138",
-    "KC039",
-    "KC040",
-    "KC140",
-    "KC041",
-    "KC045",
-    "KC145",
-    "KC245",
-    "KC042",
-    "KC142",
-    "KC043",
-    "KC143",
-    "KC044",
-    "KC047",
-    "KC147",
-    "KC048",
-    "KC049",
-    "KC050",
-    "KC051",
-    "KC052",
-    "KC053",
-    "KC054",
-    "KC055",
-    "KC056",
-    "KC057",
-    "KC058",
-    "KC059",
-)
-"""Properties that no manifest can violate. All others depend on the application."""
 OF_SIMULATED_ETCD = frozenset(f"KC{number:03d}" for number in (*range(60, 68), *range(420, 440)))
 """The ids that `kchaos.properties.raft` may use. They are not imported, so that other runs do not load it."""
 MODEL_ROOTS = {"KC031": ("two per node",)}
@@ -93,9 +29,9 @@ USER_STEPS = tuple(kind.name for kind in objects.KINDS)
 
 
 def is_model_violation(prop: Property, violation: Violation) -> bool:
-    """Return whether only Kubernetes can have caused a violation. One that has advice is the user's to fix."""
-    always = prop.id in MODEL_PROPERTIES or prop.id in OF_SIMULATED_ETCD
-    return not violation.advice and (always or violation.root in MODEL_ROOTS.get(prop.id, ()))
+    """Return whether only Kubernetes can have caused a violation. One that has a diagnosis is the user's to fix."""
+    always = prop.traits.of_the_model or prop.id in OF_SIMULATED_ETCD
+    return not violation.diagnosis and (always or violation.root in MODEL_ROOTS.get(prop.id, ()))
 
 
 def downgrade_model_bugs(

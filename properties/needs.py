@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from kchaos.check.property import Context, Guarantee, Property, Severity, Violation
+from kchaos.check.diagnosis import Effect, Evidence
+from kchaos.check.property import Context, Guarantee, Property, Severity, Traits, Violation
 from kchaos.check.verdict import AS_A_RESULT, former
 from kchaos.history.record import Mark, Run
 from kchaos.models.api.pods import ended, terminating
@@ -15,15 +16,12 @@ from kchaos.models.needs.graph import Entrance
 from kchaos.models.needs.plan import DNS, NEEDS, NO_NEEDS, Hop, Plan, chain, title
 from kchaos.models.needs.reach import Why
 from kchaos.properties.advice_texts import remedy
-from kchaos.properties.availability import ONLY_POD, Outages
+from kchaos.properties.availability import Outages
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
 from kchaos.properties.single_pod import single_pod_cause
 
 HANGS, HELD = "KC240", "KC241"
-OUTAGES = ("KC202", "KC214", "KC215")
-CONSEQUENCES = (*OUTAGES, "KC069", "KC204", "KC205", "KC206", "KC209", "KC210", "KC216", "KC218")
-"""The rules that a workload breaks when it is held up by another."""
 _POLICIES = (Why.POLICY, Why.DNS_POLICY)
 _FOR_EVER = {WAIT: "never starts", "startup": "never starts", "readiness": "is never ready"}
 _ADVICE: dict[str, str] = {
@@ -65,7 +63,7 @@ class _Hangs(Outages):
 
     def finish(self, t: float) -> Iterable[Violation]:
         for outage in super().finish(t):
-            if outage.severity is not Severity.WARNING or not outage.summary.startswith(ONLY_POD):
+            if outage.severity is not Severity.WARNING or Effect.ONLY_POD_DOWN not in outage.diagnosis.consequences:
                 continue
             found = [
                 (entrance, hops)
@@ -83,18 +81,20 @@ class _Hangs(Outages):
             "until the fault is healed" if outage.figures["unbounded"] else f"for {outage.figures['outage_s']:.0f} s"
         )
         way = chain([*(hop.source for hop in hops), outage.object])
-        advice = single_pod_cause(self.context, outage.object, (), False).advice
+        advice = single_pod_cause(self.context, outage.object, (), False).diagnosis
         return Violation(
             t=outage.t,
             object=outage.object,
-            summary=f"{entrance.name} has {self._pods(entrance)} pods, but hangs on this one: {way}"
+            summary=f"{entrance.name} has {self._pods(entrance)} pods, but depends on this single pod: {way}"
             + (f" (a guess from {guess.need.by})" if guess else "")
             + f". It was {'impaired' if guess else 'down'} {duration} during {describe_faults(self.faults)}",
-            severity=Severity.WARNING if guess else Severity.ERROR,
+            evidence=(Evidence.GUESS,)
+            if guess
+            else tuple(Evidence.SETTINGS for hop in hops if hop.need.basis == "stated"),
             root=f"{entrance.service} {'may hang' if guess else 'hangs'} on one pod",
             formerly=(former("KC202", outage.root, outage.object),) if guess else (),
             figures=outage.figures,
-            advice=remedy("hangs on one pod", how=advice, caller=title((guess or hops[-1]).source)),
+            diagnosis=advice.then(". ", remedy("hangs on one pod", caller=title((guess or hops[-1]).source))),
         )
 
 
@@ -189,7 +189,7 @@ class _Held(UnderFaults):
             root=f"held {workload}",
             cause=cause,
             figures={"unbounded": True, "services": self._services(workload)},
-            advice=remedy(advice, target=title(target)),
+            diagnosis=remedy(advice, target=title(target)),
         )
 
     def _passed_on(self, workload: str, marks: list[Mark]) -> Violation:
@@ -216,12 +216,14 @@ class _Held(UnderFaults):
             t=marks[0].t,
             object=workload,
             summary=f"{data['asker']} fails with {target}{AS_A_RESULT}{effect}",
+            effect=effect,
+            evidence=(Evidence.SETTINGS,) if data["stated"] else (),
             severity=severity,
             root=MULTIPLE_FAULTS if self.multiple_faults else f"{'restarts' if kills else 'unready'} {workload}",
             cause=restarts(workload) if kills and not self.multiple_faults else "",
             figures={"services": self._services(workload), "restarts": len(kills)}
             | ({"outage_s": outage_s} if outage_s else {}),
-            advice=remedy(remedies.get(data["way"], "readiness asks another"), target=target),
+            diagnosis=remedy(remedies.get(data["way"], "readiness asks another"), target=target),
         )
 
     def _services(self, workload: str) -> list[str]:
@@ -233,13 +235,13 @@ def blame_needs(found: Sequence[tuple[Property, Violation]], run: Run) -> list[t
     held = {name: one for prop, one in found if prop.id == HELD for name in _names(one)}
     cold = bool(found) and any(one.data["name"] == COLD_START for one in run.marks("fault"))
 
-    def follows(rule: str, one: Violation) -> bool:
-        if cold and rule in OUTAGES and one.severity is Severity.INFO:
+    def follows(traits: Traits, one: Violation) -> bool:
+        if cold and traits.outage and one.severity is Severity.INFO:
             return True
-        cause = held.get(one.object) if rule in CONSEQUENCES else None
-        return cause is not None and ("unbounded" in cause.figures or rule not in OUTAGES or one.t >= cause.t)
+        cause = held.get(one.object) if HELD in traits.symptom_of else None
+        return cause is not None and ("unbounded" in cause.figures or not traits.outage or one.t >= cause.t)
 
-    return [(prop, one) for prop, one in found if not follows(prop.id, one)]
+    return [(prop, one) for prop, one in found if not follows(prop.traits, one)]
 
 
 def _names(violation: Violation) -> Iterator[str]:
@@ -257,6 +259,7 @@ PROPERTIES = (
         K8S + "workloads/pods/disruptions/#dealing-with-disruptions",
         _Hangs,
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(distance=60, disruption=True, includes="KC202"),
     ),
     declare(
         HELD,
@@ -267,5 +270,6 @@ PROPERTIES = (
         _Held,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=Traits(distance=36),
     ),
 )

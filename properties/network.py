@@ -15,7 +15,7 @@ from ipaddress import ip_address, ip_network
 from itertools import pairwise
 from typing import Any
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import labels, ready
@@ -376,6 +376,7 @@ PROPERTIES = (
         K8S + "workloads/pods/pod-lifecycle/#pod-readiness-gate",
         _Unready,
         Guarantee.WITHOUT_FAULTS,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC049",
@@ -384,6 +385,7 @@ PROPERTIES = (
         "Cluster IPs and node ports are unique. With externalTrafficPolicy Local, traffic never goes to another node.",
         K8S + "services-networking/service/",
         _Addresses,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC050",
@@ -394,6 +396,7 @@ PROPERTIES = (
         _Reach,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC051",
@@ -405,6 +408,7 @@ PROPERTIES = (
         _Leases,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC052",
@@ -415,6 +419,7 @@ PROPERTIES = (
         _Dns,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC054",
@@ -423,5 +428,6 @@ PROPERTIES = (
         "NetworkPolicies are additive: a selected pod gets and sends only the traffic that one of them allows.",
         K8S + "services-networking/network-policies/",
         _Policies,
+        traits=OF_THE_MODEL,
     ),
 )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
-from kchaos.check.property import Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, ended, is_true, labels, terminating
@@ -227,6 +227,7 @@ PROPERTIES = (
         stateless(end=_node_conditions),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC140",
@@ -236,6 +237,7 @@ PROPERTIES = (
         K8S + "architecture/nodes/#heartbeats",
         _Noticed,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC041",
@@ -246,5 +248,6 @@ PROPERTIES = (
         K8S + "scheduling-eviction/taint-and-toleration/#taint-based-evictions",
         _Evictions,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
 )

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, NamedTuple
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Effect, Evidence, advised
 from kchaos.check.property import Context, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import short_id
@@ -17,13 +17,29 @@ from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.node.assumptions import DEFAULTS
 from kchaos.models.node.commands import failure_code
 from kchaos.models.node.probes import impatience
-from kchaos.models.nodescaling.grow import AT_MAXIMUM
-from kchaos.properties.common import Obj, workload_of
+from kchaos.models.snapshot.standing import STANDING
+from kchaos.properties.advice_texts import CONTAINER, remedy
+from kchaos.properties.common import Obj, stated_for, workload_of
+from kchaos.properties.messages import NODE_FULL, Reason, read_message
 
 MAX_PROBE_DELAY_S = 600
 """A readinessProbe's initial delay of this length or more is assumed to be a mistake."""
-NODE_FULL = ("nsufficient", "Too many pods")
-"""What the scheduler says when a node is full."""
+
+
+class Obstacle(NamedTuple):
+    """What keeps pods from running. ``cause`` identifies it, and ``words`` say it as a sentence."""
+
+    cause: str
+    words: str = ""
+    diagnosis: Diagnosis = NO_DIAGNOSIS
+    leads: bool = False
+    """Whether its words begin the summary, and its diagnosis replaces any other. Else the summary tells it already."""
+    evidence: tuple[Evidence, ...] = ()
+
+
+def _unready(kind: str, container: Obj, words: str, *evidence: Evidence) -> Obstacle:
+    diagnosis = remedy(kind, container=container["name"]).leading_to(Effect.NOT_READY)
+    return Obstacle(kind, words, diagnosis, evidence=evidence)
 
 
 # -- coming up ---------------------------------------------------------------------------------------------------------
@@ -35,6 +51,13 @@ def start_s(context: Context, workload: str) -> float:
     return float(table.get(workload.partition("/")[2], table.get("*", DEFAULTS.start_s)))
 
 
+def start_evidence(context: Context, workload: str) -> Evidence:
+    """Return where a workload's start time comes from."""
+    if "start_s" not in stated_for(context.settings, workload):
+        return Evidence.GUESS
+    return Evidence.SNAPSHOT if STANDING in context.settings else Evidence.SETTINGS
+
+
 def _spec(pod: Obj, status: Obj) -> Obj:
     """Return the spec of the container that a status belongs to."""
     groups = [*(pod["spec"].get("containers") or ()), *(pod["spec"].get("initContainers") or ())]
@@ -42,51 +65,55 @@ def _spec(pod: Obj, status: Obj) -> Obj:
     return found
 
 
-def gives_up(context: Context, pod: Obj, status: Obj, workload: str) -> str:
-    """Describe the probe that kills a container before it has started; empty if none does."""
+def gives_up(context: Context, pod: Obj, status: Obj, workload: str) -> Obstacle | None:
+    """Describe the probe that kills a container before it has started; None if none does."""
     ended_ = get(status, "lastState", "terminated") or get(status, "state", "terminated") or {}
     # a server exits with 0 on SIGTERM; for a batch container, 0 means that it is done
     stopped = (137, 143, 0) if pod["spec"].get("restartPolicy", "Always") == "Always" else (137, 143)
     if ended_.get("exitCode") not in stopped or ended_.get("reason") == "OOMKilled":
-        return ""
+        return None
     needs = start_s(context, workload)
     probe = impatience(_spec(pod, status), needs)
     if probe is None or not probe.certain:
-        return ""
-    remedy = "raise its failureThreshold" if probe.kind == "startup" else "add a startupProbe"
-    return (
+        return None
+    change = "raise its failureThreshold" if probe.kind == "startup" else "add a startupProbe"
+    words = (
         f"the {probe.kind} probe gives up after {probe.when}, the container needs {needs:g} s to start (assumed): "
-        f"{remedy}"
+        f"{change}"
     )
+    return _unready(f"too slow for its {probe.kind}Probe", status, words, start_evidence(context, workload))
 
 
-def why_container_unready(context: Context, pod: Obj, status: Obj, workload: str) -> str:
-    """Return why a container is not ready; empty if unknown."""
+def why_container_unready(context: Context, pod: Obj, status: Obj, workload: str) -> Obstacle | None:
+    """Return why a container is not ready; None if unknown."""
     if why := gives_up(context, pod, status, workload):
         return why
     policy = _spec(pod, status).get("restartPolicy", "Always")
     if policy != "Always" and get(status, "state", "terminated") and pod["spec"].get("restartPolicy") == "Always":
-        return f"container {status['name']} has exited, and its own restartPolicy is {policy}"
+        words = f"container {status['name']} has exited, and its own restartPolicy is {policy}"
+        return _unready("a container stays down", status, words)
     reason = str(get(status, "state", "waiting", "reason", default=""))
     delay_s = int(get(_spec(pod, status), "readinessProbe", "initialDelaySeconds", default=0))
     if get(status, "state", "running") and delay_s >= MAX_PROBE_DELAY_S:
-        return f"its readinessProbe does not run before {delay_s} s have passed"
+        return _unready("long probe delay", status, f"its readinessProbe does not run before {delay_s} s have passed")
     if get(status, "lastState", "terminated", "reason") == "OOMKilled":
-        return ", ".join(one for one in (reason, "killed for using more memory than its limit") if one)
-    return reason
+        words = ", ".join(one for one in (reason, "killed for using more memory than its limit") if one)
+        return _unready("out of memory", status, words, Evidence.SETTINGS)
+    return Obstacle("", reason) if reason else None
 
 
-def failing_command(spec: Obj) -> str:
-    """Describe the container of a pod's spec that must complete and can only fail; empty if there is none."""
+def failing_command(spec: Obj) -> Obstacle | None:
+    """Describe the container of a pod's spec that must complete and can only fail; None if there is none."""
     completing = spec.get("containers") if spec.get("restartPolicy", "Always") != "Always" else ()
     for what, containers in (("init container", spec.get("initContainers")), ("container", completing)):
         for one in containers or ():
             if one.get("restartPolicy") != "Always" and (code := failure_code(one)):
-                return f"the command of {what} {one['name']} always exits with {code}"
-    return ""
+                kind = "a command fails" if what == "container" else "an init container fails"
+                return _unready(kind, one, f"the command of {what} {one['name']} always exits with {code}")
+    return None
 
 
-def why_pod_unready(context: Context, pod: Obj, workload: str) -> str:
+def why_pod_unready(context: Context, pod: Obj, workload: str) -> Obstacle:
     """Return why a pod's containers are not ready."""
     if why := failing_command(pod["spec"]):
         return why
@@ -95,7 +122,7 @@ def why_pod_unready(context: Context, pod: Obj, workload: str) -> str:
         *get(pod, "status", "containerStatuses", default=()),
     ]
     found = (why_container_unready(context, pod, one, workload) for one in statuses if not one.get("ready"))
-    return next((reason for reason in found if reason), "not ready")
+    return next((reason for reason in found if reason), Obstacle("", "not ready"))
 
 
 def group_reasons(waits: Iterable[tuple[str, str]]) -> str:
@@ -127,7 +154,11 @@ class CreateFailures:
     def event(self, mark: Mark) -> Iterable[Violation]:
         """Record an event if it reports a failed creation."""
         data = mark.data
-        if data["type"] == "Warning" and data["reason"] in CREATE_FAILURES and "already exists" not in data["message"]:
+        if (
+            data["type"] == "Warning"
+            and data["reason"] in CREATE_FAILURES
+            and not read_message(data["message"]).first(Reason.EXISTS)
+        ):
             obj = self._context.view.get(CREATORS.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
             if obj is not None:
                 self._messages[workload_of(self._context, obj) if controller_of(obj) else short_id(obj)] = data[
@@ -138,10 +169,7 @@ class CreateFailures:
     def why(self, workload: str) -> str:
         """Return why pods of a workload (``Kind/namespace/name``) could not be created; empty if no event says."""
         message = self._messages.get(workload, "")
-        return _FORBIDDEN.sub("", message) if "forbidden: " in message else message
-
-
-_FORBIDDEN = re.compile(r"^.*? forbidden: ")
+        return message.partition(" forbidden: ")[2] or message
 
 
 # -- scheduling --------------------------------------------------------------------------------------------------------
@@ -171,14 +199,19 @@ class ScaleUps:
         """Return whether a workload's pods only wait for nodes that have been ordered."""
         return {one["reason"] for one in self._waiting(workload)} == {"TriggeredScaleUp"}
 
-    def advice(self, workload: str) -> str:
-        """Return advice if the number or the size of nodes keeps the autoscaler from helping, else an empty string."""
+    def diagnosis(self, workload: str) -> Diagnosis:
+        """Return the diagnosis if the number or the size of nodes keeps the autoscaler from helping."""
         for one in self._waiting(workload):
-            if most := one["message"].partition(AT_MAXIMUM)[2].strip(" ()"):
-                return f"a new node would fit it, but {most} is the maximum of --autoscale: raise it"
-            if re.search("Insufficient (cpu|memory)", one["message"]):
-                return "it would not fit on a new node either: lower its requests, or use larger nodes (--node-size)"
-        return ""
+            said = read_message(one["message"])
+            if said.first(Reason.MOST_NODES):
+                text = f"a new node would fit it, but {said.names['most']} is the maximum of --autoscale: raise it"
+                return advised(Reason.MOST_NODES.value, text)
+            if said.names.get("resource") in ("cpu", "memory"):
+                text = "it would not fit on a new node either: lower its requests, or use larger nodes (--node-size)"
+                return advised(
+                    "larger than a node", text, f"{CONTAINER}.resources", reasons=[Reason.INSUFFICIENT.value]
+                )
+        return NO_DIAGNOSIS
 
 
 class Capacity:
@@ -187,7 +220,7 @@ class Capacity:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._nodes: dict[str, tuple[dict[str, int], list[tuple[int, str, dict[str, int]]]]] = {}
-        self._known: dict[tuple[int, tuple[tuple[str, int], ...]], str] = {}
+        self._known: dict[tuple[int, tuple[tuple[str, int], ...]], dict[str, int]] = {}
 
     def _read(self) -> None:
         view = self._context.view
@@ -205,26 +238,31 @@ class Capacity:
                     free[name] -= amount
             held.append((int(pod["spec"].get("priority") or 0), workload_of(self._context, pod), requests))
 
-    def outranked(self, pod: Obj, message: str) -> str:
-        """Describe the higher-priority pods that use the capacity ``pod`` needs; empty if they are not the cause."""
-        if not any(part in message for part in NODE_FULL):
-            return ""
+    def outranked(self, pod: Obj, message: str) -> dict[str, int]:
+        """Return the workloads of higher priority that use the capacity which ``pod`` needs, with their priorities."""
+        if not read_message(message).first(*NODE_FULL):
+            return {}
         if not self._nodes:
             self._read()
         priority = int(pod["spec"].get("priority") or 0)
         requests = {**pod_resources(pod["spec"], "requests"), "pods": 1000}
         key = (priority, tuple(sorted(requests.items())))
         if key not in self._known:
-            self._known[key] = self._describe(priority, requests)
+            self._known[key] = self._above(priority, requests)
         return self._known[key]
 
-    def _describe(self, priority: int, requests: dict[str, int]) -> str:
+    def _above(self, priority: int, requests: dict[str, int]) -> dict[str, int]:
         owners: dict[str, int] = {}
         for free, held in self._nodes.values():
             above = [one for one in held if one[0] > priority]
             room = {name: free.get(name, 0) + sum(one[2].get(name, 0) for one in above) for name in requests}
             if above and all(room[name] >= amount for name, amount in requests.items()):
                 owners.update({owner: rank for rank, owner, _ in above})
+        return owners
+
+    def describe(self, pod: Obj, message: str) -> str:
+        """Describe those workloads; empty if they are not the cause."""
+        owners, priority = self.outranked(pod, message), int(pod["spec"].get("priority") or 0)
         if not owners:
             return ""
         shown = [

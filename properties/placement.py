@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from itertools import chain
 
 from kchaos.canonical import encode
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import ended, labels, terminating, uid
@@ -321,6 +321,7 @@ PROPERTIES = (
         K8S + "kube-scheduler/",
         _Fit,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC138",
@@ -331,6 +332,7 @@ PROPERTIES = (
         K8S + "assign-pod-node/",
         _Rules,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC039",
@@ -340,5 +342,6 @@ PROPERTIES = (
         K8S + "pod-priority-preemption/",
         _Preemption,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
 )

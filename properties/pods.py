@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, is_true, phase, ready
@@ -245,6 +245,7 @@ PROPERTIES = (
         "A pod is bound to one node for life and its phase only advances.",
         "https://github.com/kubernetes/design-proposals-archive/blob/main/storage/pod-safety.md",
         stateless({"pods": _one_node}),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC112",
@@ -253,6 +254,7 @@ PROPERTIES = (
         "The processes of one pod run on one node only.",
         "https://github.com/kubernetes/design-proposals-archive/blob/main/storage/pod-safety.md",
         _RunsOnce,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC013",
@@ -261,6 +263,7 @@ PROPERTIES = (
         "A container stops in this order, with no step early: preStop, SIGTERM, the rest of the grace period, SIGKILL.",
         SAFETY + "#pod-termination",
         _Stopping,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC014",
@@ -269,6 +272,7 @@ PROPERTIES = (
         "A container's restartCount never decreases.",
         SAFETY + "#restart-policy",
         stateless({"pods": _restart_counts}),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC114",
@@ -279,6 +283,7 @@ PROPERTIES = (
         SAFETY + "#restart-policy",
         _BackOff,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC015",
@@ -287,6 +292,7 @@ PROPERTIES = (
         "Init containers run to success before any app container starts.",
         "https://kubernetes.io/docs/concepts/workloads/pods/init-containers/",
         stateless({"pods": _init_first}),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC016",
@@ -296,5 +302,6 @@ PROPERTIES = (
         SAFETY + "#pod-conditions",
         stateless({"pods": _ready_means_ready}),
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
 )

@@ -6,21 +6,27 @@ rollout, a drain or a lost node is enough for that.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from kchaos.check.diagnosis import Effect
 from kchaos.check.property import Context, Guarantee, Property, Severity, Violation
 from kchaos.history.record import Mark
+from kchaos.models.api.ids import named
 from kchaos.models.api.pods import ended, terminating
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
+from kchaos.properties.advice import faults_on
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
+from kchaos.properties.pending_reasons import Obstacle
 
 RULE = "KC212"
 ZONAL = "zonal volume"
 """Root of a pod that waits for the zone of its disk."""
-CONSEQUENCES = ("KC069", "KC201", "KC202", "KC204")
-"""Properties that preemption breaks in turn: recovery, scheduling, availability and rollouts."""
+PREEMPTED = "preempted"
 
 
 class _Preemptor(NamedTuple):
@@ -30,16 +36,15 @@ class _Preemptor(NamedTuple):
     priority_class: str
 
 
-class _Preempted(UnderFaults):
-    """Checks that the replacements of preempted pods can be scheduled."""
+class WithPreemptions(UnderFaults):
+    """A monitor that knows who first preempted a pod of each workload."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._by: dict[str, _Preemptor] = {}
-        self._before_healing: dict[str, tuple[int, int]] = {}
-        """Workload -> how many of its pods had no node before healing, and how many had one."""
 
     def marks(self) -> Handlers:
+        """Also follow the scheduler's events."""
         return {**super().marks(), "event": self._event}
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
@@ -58,6 +63,31 @@ class _Preempted(UnderFaults):
             )
             self._by.setdefault(workload_of(self.context, victim), by)
         return ()
+
+    def preempted(self, workload: str, until_s: float = math.inf) -> Obstacle | None:
+        """Return the cause if a pod of a workload was preempted by that time."""
+        by = self._by.get(workload)
+        if by is None or by.t > until_s:
+            return None
+        found = remedy(PREEMPTED, name=by.priority_class).at(f"PriorityClass//{by.priority_class}")
+        rolled = faults_on(by.workload, self.faults) & faults_with(Trait.ROLLS)
+        if rolled and by.workload.startswith("Deployment/"):
+            # maxSurge: 0 alone does not help, since the new pod is scheduled while the old one still terminates.
+            found = found.then(
+                ". In a rollout, old pods keep their room until they have stopped; with preemptionPolicy: Never, "
+                f"also set maxSurge: 0 and maxUnavailable: 1 on {named(by.workload)}"
+            )
+        words = f"{by.workload.replace('/', ' ', 1)} (priority {by.priority}) preempts it"
+        return Obstacle(f"{PREEMPTED} {workload}", words, found.leading_to(Effect.PREEMPTED), leads=True)
+
+
+class _Preempted(WithPreemptions):
+    """Checks that the replacements of preempted pods can be scheduled."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._before_healing: dict[str, tuple[int, int]] = {}
+        """Workload -> how many of its pods had no node before healing, and how many had one."""
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
         super()._phase(mark)
@@ -78,13 +108,12 @@ class _Preempted(UnderFaults):
         for workload, by in self._by.items():
             missing, placed = self._before_healing.get(workload, (0, 0))
             left, _ = self._pending_and_bound(workload)
-            if not missing + left or not self.was_fully_up(workload):
+            if not missing + left or not self.was_fully_up(workload) or not (why := self.preempted(workload)):
                 continue
             severity = Severity.ERROR if left or not placed else Severity.WARNING if self.planned else Severity.INFO
             ends = "" if left else " while the fault lasts"
-            kind, _, name = by.workload.partition("/")
             text = (
-                f"{kind} {name} (priority {by.priority}) preempts it during {describe_faults(self.faults)}, and"
+                f"{why.words} during {describe_faults(self.faults)}, and"
                 f" {left or missing} of its {self.replicas(workload)} pods can't be rescheduled{ends}"
             )
             yield Violation(
@@ -94,7 +123,8 @@ class _Preempted(UnderFaults):
                 severity=Severity.INFO if self.multiple_faults else severity,
                 root=f"preempted {workload}",
                 figures={"unbounded": bool(left)},
-                advice=remedy("preempted", name=by.priority_class),
+                cause=why.cause,
+                diagnosis=why.diagnosis.leading_to(Effect.NOT_SCHEDULED),
             )
 
 
@@ -104,7 +134,7 @@ def blame_preemption(found: Sequence[tuple[Property, Violation]]) -> list[tuple[
     return [
         (prop, one)
         for prop, one in found
-        if prop.id not in CONSEQUENCES
+        if RULE not in prop.traits.symptom_of
         or one.object not in causes
         or prop.id == causes[one.object][0]
         or causes[one.object][1] > one.severity.rank

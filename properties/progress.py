@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Severity, Violation
+from msgspec.structs import replace
+
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Effect
+from kchaos.check.property import BaseMonitor, Context, Guarantee, Severity, Traits, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, controller_of, ended, is_true, ready, terminating
@@ -13,36 +15,29 @@ from kchaos.models.api.resources import plural_of, plurals
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import SCALED, unfinished_rollout
-from kchaos.properties.advice import (
-    rejection_advice,
-    rollout_advice,
-    scheduling_advice,
-    trim_scheduler_message,
-    zonal_disk_advice,
-)
-from kchaos.properties.advice_texts import API, WAITS, advice_for_message, cause_in_message, remedy
-from kchaos.properties.causes import because, lucky_rollout, obstacle
+from kchaos.properties.advice_texts import remedy
+from kchaos.properties.causes import because, lucky_rollout, obstacle, rollout_advice
 from kchaos.properties.common import Obj, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
 from kchaos.properties.drains import Drains
 from kchaos.properties.jobs import belongs_to_cronjob
+from kchaos.properties.messages import OF_ADMISSION, OF_VOLUMES, Reason, read_message, trim_scheduler_message
 from kchaos.properties.pending_reasons import (
     CREATE_FAILURES,
     Capacity,
     CreateFailures,
+    Obstacle,
     ScaleUps,
     group_reasons,
     why_pod_unready,
 )
 from kchaos.properties.preemption import ZONAL
-from kchaos.properties.unschedulable import placement_advice
+from kchaos.properties.unschedulable import placement_advice, scheduler_message
 
 STALL_REASONS = ("FailedCreate", "FailedScheduling", "FailedAttachVolume", "ReplicaSetCreateError")
 PLURALS = plurals("Pod", "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet")
 NEW_POD_S = 60.0
 """A pod that an autoscaler made this recently may still find room."""
-OUTAGE = re.compile("deadline exceeded|request timed out|connection (refused|lost)")
-"""Errors of a control plane that is down for a moment. They do not explain why a rollout stays stuck."""
 
 
 class _Rollouts(UnderFaults):
@@ -72,10 +67,9 @@ class _Rollouts(UnderFaults):
         if data["type"] != "Warning" or data["reason"] not in STALL_REASONS:
             return self._scale_ups.event(mark)
         on_etcd = self.context.facts.get("etcd") or self.context.facts.get("raft")
-        if "already exists" in data["message"] or (
-            on_etcd and "webhook" not in data["message"] and OUTAGE.search(data["message"])
-        ):
-            return ()
+        said = read_message(data["message"])
+        if said.first(Reason.EXISTS) or (on_etcd and said.first(Reason.UNREACHABLE)):
+            return ()  # a control plane that is down for a moment does not explain why a rollout stays stuck
         obj = self.context.view.get(PLURALS.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
         if obj is not None:
             owner = short_id(obj) if data["kind"] == "Deployment" else workload_of(self.context, obj)
@@ -97,14 +91,13 @@ class _Rollouts(UnderFaults):
             summary=text,
             severity=Severity.INFO,
             root="stuck after a bad template",
-            advice=remedy("behind a broken pod"),
+            diagnosis=remedy("behind a broken pod"),
         )
 
-    def _advice(self, target: str, cause: str, found: Obj) -> str:
-        advice = self._scale_ups.advice(target)
-        if advice and found["kind"] == "Deployment":
-            return remedy("no room for a surge", advice=advice)
-        return advice or rollout_advice(cause, found)
+    def _diagnosis(self, target: str, found: Obj, blocked: Obstacle | None, events: str) -> Diagnosis:
+        if no_new_node := self._scale_ups.diagnosis(target):
+            return rollout_advice(found, no_new_node.leading_to(Effect.NOT_SCHEDULED))
+        return rollout_advice(found, blocked.diagnosis if blocked else NO_DIAGNOSIS, events)
 
     @staticmethod
     def _serves(found: Obj) -> bool:
@@ -138,7 +131,7 @@ class _Rollouts(UnderFaults):
                     summary=text,
                     severity=Severity.ERROR,
                     root=f"{'rollout' if cause else what} {target}",
-                    advice=self._advice(target, cause, found),
+                    diagnosis=self._diagnosis(target, found, blocked, cause),
                 )
                 yield because(blocked, violation)
 
@@ -166,7 +159,7 @@ class _Placed(UnderFaults):
         text, owner = self._text(pod, room), workload_of(self.context, pod)
         if not self.was_fully_up(owner) or self._scale_ups.on_its_way(owner):
             return
-        volume = "volume" in text.lower()
+        volume = read_message(scheduler_message(pod)).first(*OF_VOLUMES)
         alone = self.replicas(owner) < 2
         violation = Violation(
             t=t,
@@ -174,16 +167,15 @@ class _Placed(UnderFaults):
             summary=f"its replacement can't be scheduled during {describe_faults(self.faults)}: {text}",
             severity=Severity.WARNING if volume and alone else Severity.INFO,
             root=ZONAL if volume else f"no place {owner}",
-            advice=self._scale_ups.advice(owner)
-            or (zonal_disk_advice(self.context, owner) if volume else scheduling_advice(text, lost=True)),
+            diagnosis=self._scale_ups.diagnosis(owner)
+            or placement_advice(self.context, pod, scheduler_message(pod), lost=True),
         )
         yield because(obstacle(self.context, owner) if volume and not alone else None, violation)
 
     @staticmethod
     def _text(pod: Obj, room: Capacity) -> str:
-        found = condition(pod, "PodScheduled")
-        message = str(found.get("message", "not scheduled")) if found is not None else "not scheduled"
-        return trim_scheduler_message(message) + room.outranked(pod, message)
+        message = scheduler_message(pod) or "not scheduled"
+        return message + room.describe(pod, message)
 
     def finish(self, t: float) -> Iterable[Violation]:
         if self.faults:
@@ -197,13 +189,16 @@ class _Placed(UnderFaults):
             grown = _follows_load(self.context, owner) and owner not in self._never_placed
             if self._scale_ups.on_its_way(owner) or (grown and self._age_s(pod, t) < NEW_POD_S):
                 continue
+            diagnosis = placement_advice(self.context, pod, scheduler_message(pod))
+            if any(not other.startswith("DaemonSet/") for other in room.outranked(pod, scheduler_message(pod))):
+                diagnosis = diagnosis.then("; if it matters more, give it a higher priorityClassName")
             violation = Violation(
                 t=t,
                 object=owner,
                 summary=summary,
                 severity=Severity.WARNING if grown else Severity.ERROR,
                 root=f"placement {owner}",
-                advice=self._scale_ups.advice(owner) or placement_advice(self.context, pod, summary),
+                diagnosis=self._scale_ups.diagnosis(owner) or diagnosis,
             )
             yield because(blocked[owner], violation)
 
@@ -237,6 +232,7 @@ class _ComesUp(UnderFaults):
     def finish(self, t: float) -> Iterable[Violation]:
         if self.faults:
             return
+        when = "" if self.context.facts.get("unseen_faults") else ", without any fault"
         counts: dict[str, list[int]] = {}
         for pod in self.context.view.table("pods").values():
             if terminating(pod) or ended(pod) or belongs_to_cronjob(self.context, pod):
@@ -252,7 +248,7 @@ class _ComesUp(UnderFaults):
             elif created < want:
                 counts.pop(owner, None)
                 cause = self._failures.why(owner)
-                text = f"{created} of {want} pods are created, without any fault" + (f": {cause}" if cause else "")
+                text = f"{created} of {want} pods are created{when}" + (f": {cause}" if cause else "")
                 if not cause and (waits := _waits(self.context, owner)):  # a StatefulSet waits for each in turn
                     text += f"; the next waits for {waits}"
                 violation = Violation(
@@ -261,24 +257,21 @@ class _ComesUp(UnderFaults):
                     summary=text,
                     severity=Severity.ERROR,
                     root=f"comes up {owner}",
-                    advice=rejection_advice(cause),
                 )
-                yield because(obstacle(self.context, owner, cause), violation)
+                violation = _unjudged(because(obstacle(self.context, owner, cause), violation))
+                yield replace(violation, diagnosis=violation.diagnosis.having(**read_message(cause).names))
         for owner, (up, total) in counts.items():
             if up < total and owner not in pending:
                 waits = _waits(self.context, owner)
-                text = f"{up} of {total} pods are ready, without any fault" + (
-                    f"; still waiting: {waits}" if waits else ""
-                )
+                text = f"{up} of {total} pods are ready{when}" + (f"; still waiting: {waits}" if waits else "")
                 violation = Violation(
                     t=t,
                     object=owner,
                     summary=text,
                     severity=Severity.ERROR,
                     root=f"comes up {owner}",
-                    advice=advice_for_message(WAITS, waits),
                 )
-                yield because(obstacle(self.context, owner), violation)
+                yield _unjudged(because(obstacle(self.context, owner), violation))
 
     def _replicated_workloads(self) -> Iterable[str]:
         """Yield the top-level workloads that have spec.replicas. daemon-per-node checks DaemonSets."""
@@ -286,6 +279,15 @@ class _ComesUp(UnderFaults):
             for obj in self.context.view.table(plural).values():
                 if controller_of(obj) is None and not terminating(obj) and not obj["spec"].get("paused"):
                     yield short_id(obj)
+
+
+def _unjudged(violation: Violation) -> Violation:
+    """Make the verdict unknown if a workload never came up, and that alone does not fail the run."""
+    if violation.severity is Severity.ERROR:
+        return violation
+    return replace(
+        violation, summary=f"{violation.summary}. So it was not checked under faults", figures={"unknown": True}
+    )
 
 
 def _follows_load(context: Context, workload: str) -> bool:
@@ -317,7 +319,7 @@ class _Recovers(BaseMonitor):
         return {"event": self._event, "node-scaling": self._node}
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
-        if mark.data["reason"] in CREATE_FAILURES and cause_in_message(API, mark.data["message"]):
+        if mark.data["reason"] in CREATE_FAILURES and read_message(mark.data["message"]).first(*OF_ADMISSION):
             self._failures.event(mark)
         return self._scale_ups.event(mark)
 
@@ -357,9 +359,7 @@ def _recovered(
                 summary=text,
                 severity=Severity.ERROR,
                 root=f"recovery {workload}",
-                advice=(scale_ups.advice(workload) or scheduling_advice(waits))
-                if unschedulable
-                else rejection_advice(denied),
+                diagnosis=scale_ups.diagnosis(workload) if unschedulable else NO_DIAGNOSIS,
             )
             yield because(obstacle(context, workload, denied), violation)
 
@@ -392,13 +392,10 @@ def _waits(context: Context, workload: str) -> str:
     for pod in context.view.table("pods").values():
         if ready(pod) or workload_of(context, pod) != workload:
             continue
-        found = condition(pod, "PodScheduled")
         if terminating(pod):
             why = f"terminating on {pod['spec'].get('nodeName', 'no node')}"
-        elif found is not None and found["status"] == "False":
-            why = trim_scheduler_message(str(found.get("message", "")))
         else:
-            why = why_pod_unready(context, pod, workload)
+            why = scheduler_message(pod) or why_pod_unready(context, pod, workload).words
         out.append((pod["metadata"]["name"], why))
     return group_reasons(out)
 
@@ -414,6 +411,7 @@ PROPERTIES = (
         _Placed,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=Traits(distance=42, permanent=True, symptom_of=("KC212",)),
     ),
     declare(
         "KC203",
@@ -424,6 +422,7 @@ PROPERTIES = (
         Drains,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=Traits(distance=57, permanent=True, disruption=True),
     ),
     declare(
         "KC204",
@@ -434,6 +433,7 @@ PROPERTIES = (
         _Rollouts,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=Traits(distance=48, permanent=True, symptom_of=("KC212", "KC241")),
     ),
     declare(
         "KC206",
@@ -444,6 +444,7 @@ PROPERTIES = (
         _ComesUp,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=Traits(distance=45, permanent=True, symptom_of=("KC241",)),
     ),
     declare(
         "KC069",
@@ -454,5 +455,6 @@ PROPERTIES = (
         _Recovers,
         Guarantee.ALWAYS,
         liveness=True,
+        traits=Traits(distance=54, permanent=True, symptom_of=("KC212", "KC241")),
     ),
 )

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from kchaos.check.property import Context, Guarantee, Severity, Violation
+from kchaos.check.diagnosis import Diagnosis, Evidence
+from kchaos.check.property import Context, Guarantee, Severity, Traits, Violation
 from kchaos.check.verdict import former
 from kchaos.history.record import Mark
 from kchaos.models.api.tree import Obj, get
@@ -92,7 +93,6 @@ class _GroupQuorum(UnderFaults):
                 if any(one in self.context.facts.get("resized", ()) for one in workloads):
                     continue
                 text += "; judging by their settings they vote together (quorum_with in kchaos.yaml)"
-                severity = Severity.WARNING if severity is Severity.ERROR else severity
                 weaknesses = "+".join(sorted({weakness_of(one["name"]) for one in self.faults}))
                 before = [
                     former("KC202", f"two drains {one}" if self.drains else f"quorum {one} {weaknesses}", one)
@@ -106,16 +106,17 @@ class _GroupQuorum(UnderFaults):
                 root=root,
                 formerly=tuple(before),
                 figures={"outage_s": round(length, 1), "quorum": needs},
-                advice=TWO_AT_ONCE if root == MULTIPLE_FAULTS else _spread_advice(self.context, workloads),
+                evidence=(Evidence.GUESS if group in self._inferred else Evidence.SETTINGS,),
+                diagnosis=TWO_AT_ONCE if root == MULTIPLE_FAULTS else _spread_advice(self.context, workloads),
             )
 
 
-def _spread_advice(context: Context, workloads: Iterable[str]) -> str:
+def _spread_advice(context: Context, workloads: Iterable[str]) -> Diagnosis:
     """Return how to keep the members apart. A required spread can keep one out of its disk's zone for good."""
     objects = filter(None, (workload_object(context, one) for one in workloads))
     mixed = len({_has_a_disk(one) for one in objects}) > 1
     zones = ". For zones write ScheduleAnyway: if required, a member without a disk can take another's zone for good"
-    return remedy("members not spread", zones=zones if mixed else "")
+    return remedy("members not spread").then(zones if mixed else "")
 
 
 def _has_a_disk(workload: Obj) -> bool:
@@ -132,5 +133,6 @@ PROPERTIES = (
         "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/",
         _GroupQuorum,
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(distance=66, outage=True, disruption=True, symptom_of=("KC241",)),
     ),
 )

@@ -6,12 +6,14 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from kchaos.check.property import Property, Severity, Violation
+from kchaos.check.diagnosis import Evidence, advised
+from kchaos.check.property import Property, Severity, Violation, severity_of
 from kchaos.history.record import Run
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import namespace
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.manifests.loaded import path_text
 from kchaos.models.manifests.operated import operated, role_labels
 
 MADE = "made"
@@ -29,19 +31,22 @@ def _told(rule: str, violation: Violation, run: Run) -> Violation:
     obj = _made(violation.object, run)
     if obj is None or (about := operated(obj)) is None:
         return violation
+    violation = violation.resting_on(Evidence.CATALOGUE)
     figures = {**violation.figures, MADE: object_id(obj)}
     if rule == "KC203" and violation.severity is Severity.WARNING and _has_own_budget(about.resource, run):
         return replace(violation, severity=Severity.INFO, figures=figures)  # it holds up a second drain, as it should
     advice = next(iter(about.advice_on(rule, (one.data["name"] for one in run.marks("fault")))), None)
     if advice is None:
         return replace(violation, figures=figures)
+    ident, *path = advice.fix[0].field if advice.fix else (about.resource,)
+    own = advised(violation.diagnosis.kind, advice.say, path_text(tuple(path))).at(str(ident))
     return replace(
         violation,
-        severity=Severity(advice.level) if advice.level else violation.severity,
+        severity=severity_of(Severity(advice.level), violation.evidence) if advice.level else violation.severity,
         root=f"{violation.root or violation.object} in {about.resource}" + f", {advice.level}" * bool(advice.level),
         earlier=(),
         cause=f"{about.resource}, {advice.level}: {advice.say}" if advice.say else violation.cause,
-        advice=advice.say or violation.advice,
+        diagnosis=own.leading_to(*violation.diagnosis.consequences) if advice.say else violation.diagnosis,
         figures=figures | {ADVISED: bool(advice.say)},
     )
 

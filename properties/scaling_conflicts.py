@@ -6,7 +6,9 @@ import itertools
 from collections.abc import Iterable
 from functools import partial
 
-from kchaos.check.property import Guarantee, Severity, Violation
+from kchaos.check.diagnosis import Evidence, advised
+from kchaos.check.property import Guarantee, Severity, Traits, Violation
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import labels, name, namespace
 from kchaos.models.api.selectors import compile_selector
@@ -42,7 +44,11 @@ class _Budget(UnderLoadMonitor):
                     summary=f"no node with its pods can be drained {when}: {scaler} goes down to {scaler.minimum}, "
                     f"and PodDisruptionBudget {name(budget)} has minAvailable: {keeps}",
                     severity=Severity.ERROR if hours else Severity.WARNING,
-                    advice=f"replace minAvailable with maxUnavailable: 1 in PodDisruptionBudget {name(budget)}",
+                    diagnosis=advised(
+                        "PDB at the minimum",
+                        f"replace minAvailable with maxUnavailable: 1 in PodDisruptionBudget {name(budget)}",
+                        "spec.minAvailable",
+                    ).at(object_id(budget)),
                     root=workload,
                     figures={"blocked_hours": hours},
                 )
@@ -78,7 +84,7 @@ class _OneAutoscaler(UnderLoadMonitor):
                             f"{autoscaler(hpa)} measures against, so each undoes the other; "
                             f"at the peak it came to {spans[-1].state.wanted} pods",
                             root=f"vertical {workload}",
-                            advice=f"set {change} in VerticalPodAutoscaler {vpa}",
+                            diagnosis=advised("vertical autoscaler", f"set {change} in VerticalPodAutoscaler {vpa}"),
                             figures={"cause": "vertical autoscaler", "resources": both},
                         )
 
@@ -102,8 +108,11 @@ class _Settles(UnderLoadMonitor):
                     summary=f"under constant load, {scaler} swings between {min(sizes)} and {max(sizes)} pods",
                     # Workers are commonly scaled by their queue, and nobody waits on a connection to them.
                     severity=Severity.INFO if self.judge.plan.targets[workload].shared_queue else Severity.WARNING,
-                    advice="scale on a metric that grows in step with the load, as a queue's length does not; "
-                    f"or raise {scaler.field} in {scaler} to what the load needs",
+                    diagnosis=advised(
+                        "swings",
+                        "scale on a metric that grows in step with the load, as a queue's length does not; "
+                        f"or raise {scaler.field} in {scaler} to what the load needs",
+                    ),
                     root=workload,
                     figures={"turns": len(moves) - 1},
                 )
@@ -118,6 +127,7 @@ PROPERTIES = (
         "https://kubernetes.io/docs/tasks/run-application/configure-pdb/",
         partial(_Budget.of, "KC226"),
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(evidence=(Evidence.SETTINGS,)),
     ),
     declare(
         RIVALS,
@@ -127,6 +137,7 @@ PROPERTIES = (
         "https://github.com/kubernetes/autoscaler/blob/master/vertical-pod-autoscaler/docs/known-limitations.md",
         partial(_OneAutoscaler.of, RIVALS),
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(evidence=(Evidence.SETTINGS,)),
     ),
     declare(
         "KC228",
@@ -136,5 +147,6 @@ PROPERTIES = (
         HPA + "#flapping",
         partial(_Settles.of, "KC228"),
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(evidence=(Evidence.SETTINGS,)),
     ),
 )

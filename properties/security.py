@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.check.property import BaseMonitor, Context, Violation
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.quantity import milli
@@ -248,6 +248,7 @@ PROPERTIES = (
         "and every write is audited.",
         "https://kubernetes.io/docs/concepts/security/controlling-access/",
         _InOrder,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC056",
@@ -257,6 +258,7 @@ PROPERTIES = (
         "nor in a binding without the bind verb. roleRef never changes.",
         _DOCS + "rbac/#privilege-escalation-prevention-and-bootstrapping",
         _NoEscalation,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC057",
@@ -266,6 +268,7 @@ PROPERTIES = (
         f"a revocation is effective within {REVOKED_S:g} s.",
         _DOCS + "rbac/",
         _Granted,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC058",
@@ -274,5 +277,6 @@ PROPERTIES = (
         "Pods comply with their namespace's Pod Security level and LimitRange maximums. Kubelets do not change taints.",
         _DOCS + "admission-controllers/",
         stateless({"pods": _pods, "nodes": _nodes}),
+        traits=OF_THE_MODEL,
     ),
 )

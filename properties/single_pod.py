@@ -8,20 +8,24 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis
 from kchaos.check.property import Context
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import containers, pod_spec
 from kchaos.models.controllers.tainteviction import stay_s
-from kchaos.models.datastores.detect import UNKNOWN, Importance, Store, pod_spec
+from kchaos.models.datastores.detect import UNKNOWN, Importance, Store
 from kchaos.models.faults.catalog import faults_with
+from kchaos.models.manifests.operated import operated
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import (
-    READY_TOO_EARLY,
+    RECREATE_ALONE,
     UNLESS_PINNED,
     can_surge,
-    containers_of,
     data_store,
+    faults_on,
     has_one_node,
     pinned_to,
+    runs_alone,
     single_node_claim,
     strategy_advice,
     two_or_more,
@@ -39,14 +43,14 @@ UNREACHABLE: Obj = {"key": "node.kubernetes.io/unreachable", "effect": "NoExecut
 
 
 class Cause(NamedTuple):
-    """The cause of an outage: the finding's root, its advice, and a ``detail`` to append to the summary.
+    """The cause of an outage: the finding's root, its diagnosis, and a ``detail`` to append to the summary.
 
     ``earlier``: the root of the same finding in results of earlier versions. ``split_from``: the roots that it shared
     with other programs.
     """
 
     root: str
-    advice: str
+    diagnosis: Diagnosis
     earlier: str
     detail: str = ""
     split_from: tuple[str, ...] = ()
@@ -69,17 +73,17 @@ def single_pod_cause(
     faults = list(faults)
     obj, names, earlier = (
         workload_object(context, workload),
-        {one["name"] for one in faults},
+        faults_on(workload, faults),
         _earlier_root(workload, faults),
     )
     if workload.startswith("Pod/"):
-        return Cause(BARE, remedy("a bare pod", more=", with two or more replicas"), earlier)
+        return Cause(BARE, remedy("a bare pod").then(", with two or more replicas"), earlier)
     if obj is None:
-        return Cause("one pod", remedy("one pod", more="run two or more replicas"), earlier)
+        return Cause("one pod", two_or_more(context, workload).then(", ", remedy("one pod")), earlier)
     if held and by_hand:
         return Cause("started by hand", remedy("started by hand"), earlier, BY_HAND)
     if names & faults_with(Trait.ROLLS) and (why := strategy_advice(context, obj)):
-        return Cause(TAKES_ALL, why, "")
+        return Cause(TAKES_ALL, why, "", ": strategy Recreate stops it first" if why.kind == RECREATE_ALONE else "")
     claim = single_node_claim(context, obj)
     surges = can_surge(context, obj)
     if (
@@ -87,9 +91,9 @@ def single_pod_cause(
         and names & faults_with(Trait.ROLLS)
         and surges
         and not claim
-        and not all("readinessProbe" in one for one in containers_of(obj))
+        and not all("readinessProbe" in one for one in containers(obj))
     ):
-        return Cause(TOO_EARLY, READY_TOO_EARLY, "")  # with a probe, a rollout would keep the old pod
+        return Cause(TOO_EARLY, remedy("ready too early"), "")  # with a probe, a rollout would keep the old pod
     if held and names & faults_with(Trait.SILENCES_NODE) and _tolerates_dead_node(obj):
         detail = ": it tolerates an unreachable node, so it stays there"
         return Cause("stays on a dead node", remedy("stays on a dead node"), earlier, detail)
@@ -106,20 +110,29 @@ def single_pod_cause(
         return Cause(
             f"one pod of {kept.program.name}", remedy("one database", how=_second_pod(kept)), earlier, "", before
         )
+    alone = remedy(RECREATE_ALONE) if runs_alone(context, obj) else NO_DIAGNOSIS
     if claim:
-        return Cause("one pod with a disk", remedy("one pod with a disk", claim=claim), earlier)
+        return Cause("one pod with a disk", alone or remedy("one pod with a disk", claim=claim), earlier)
     if place := pinned_to(context, obj, names):
         detail = (
             ""
             if surges or not names & faults_with(Trait.ROLLS)
             else ": a new one can't run beside it on its node (hostPort, hostNetwork or anti-affinity)"
         )
-        more = f", and {two_or_more(context, workload)}{UNLESS_PINNED}"
-        return Cause("kept in one place", remedy("kept in one place", place=place, more=more), earlier, detail)
-    if obj["kind"] == "StatefulSet" or get(obj, "spec", "strategy", "type") == "Recreate":
-        return Cause("meant to run alone", remedy("meant to run alone"), earlier, "", ("one pod",))
-    more = "add a node, and " * has_one_node(context, obj) + two_or_more(context, workload)
-    return Cause("one pod", remedy("one pod", more=more), earlier)
+        more = () if alone else (", and ", two_or_more(context, workload))
+        return Cause(
+            "kept in one place", remedy("kept in one place", place=place).then(*more, UNLESS_PINNED), earlier, detail
+        )
+    second = (
+        two_or_more(context, workload)
+        .after("add a node, and " * has_one_node(context, obj))
+        .then(", ", remedy("one pod"))
+    )
+    if obj["kind"] == "StatefulSet":
+        alone = remedy("meant to run alone")
+    if alone or get(obj, "spec", "strategy", "type") == "Recreate":
+        return Cause("meant to run alone", alone or second, earlier, "", ("one pod",))
+    return Cause("one pod", second, earlier)
 
 
 def _second_pod(kept: Store) -> str:
@@ -142,7 +155,8 @@ def _tolerates_dead_node(obj: Obj) -> bool:
 def _on_a_dead_node(context: Context, obj: Obj) -> Cause | None:
     """Return the cause if the replacement must wait until someone declares the node dead; otherwise None."""
     if obj["kind"] == "StatefulSet":
-        detail = ": nothing replaces a StatefulSet's pod on an unreachable node"
+        whose = "its" if operated(obj) else "a StatefulSet's"
+        detail = f": nothing replaces {whose} pod on an unreachable node"
         return Cause(
             "held by a dead node",
             remedy("held by a dead node", what="its name and its disks"),

@@ -11,7 +11,8 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Property, Severity, Violation
+from kchaos.check.diagnosis import Evidence, advised
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Property, Severity, Traits, Violation
 from kchaos.check.verdict import fingerprints_of
 from kchaos.history.record import Mark
 from kchaos.models.api.tree import get
@@ -25,15 +26,17 @@ from kchaos.models.load.plan import Plan
 from kchaos.models.load.stated import host_and_path, is_host
 from kchaos.models.network.traffic import RATE
 from kchaos.nemesis.fault import Trait
-from kchaos.properties.advice import READY_TOO_EARLY, UNKNOWN, Spread, outage_advice, spread, two_faults_advice
+from kchaos.properties.advice import UNKNOWN, Spread, outage_advice, spread, two_faults_advice
+from kchaos.properties.advice_texts import CONTAINER, remedy
+from kchaos.properties.causes import because
 from kchaos.properties.common import declare
-from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, UnderFaults, describe_faults
+from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, describe_faults
 from kchaos.properties.during_faults import killed_while_starting
+from kchaos.properties.pending_reasons import start_evidence
+from kchaos.properties.preemption import WithPreemptions
 from kchaos.properties.single_pod import single_pod_cause
 
 SITE_UP, OUTAGE, SLOW_BALANCER = "KC215", "KC202", "KC218"
-INCLUDES = {SITE_UP: OUTAGE, SLOW_BALANCER: "KC205"}
-"""The rule whose finding a rule includes. Whoever accepts that one accepts both."""
 EXIT_S = 10
 """The part of the grace period that is left for the process to end, after a preStop sleep."""
 ALL = 0.9999
@@ -84,7 +87,7 @@ class _Period(NamedTuple):
     data: dict[str, Any]
 
 
-class _Entrances(UnderFaults):
+class _Entrances(WithPreemptions):
     """Collects what each entrance lost, and which workloads had no serving or no ready pod."""
 
     def __init__(self, context: Context) -> None:
@@ -145,7 +148,7 @@ class _SiteDown(_Entrances):
             total_s = sum(one.end_s - one.start_s for one in down)
             allowed_s = float(self.settings_of(workloads[0]).get("outage_s", 0.0)) + 1e-6
             if (cut_off or self._stopped.issuperset(workloads)) and total_s > allowed_s:
-                yield self._judge(workloads, down, total_s)
+                yield because(self.preempted(workloads[0], down[0].start_s + 1), self._judge(workloads, down, total_s))
 
     def _judge(self, workloads: list[str], down: list[_Period], total_s: float) -> Violation:
         workload, want, hosts = workloads[0], sum(map(self.replicas, workloads)), down[0].data["hosts"]
@@ -162,12 +165,15 @@ class _SiteDown(_Entrances):
             severity, root = Severity.INFO, MULTIPLE_FAULTS
             advice = two_faults_advice(self.context, workload, self.faults, want)
         elif no_nodes:
-            root, advice = f"balancer {workload}", f"remove the label {EXCLUDED} from nodes in other zones"
+            root, advice = (
+                f"balancer {workload}",
+                advised("no node for the balancer", f"remove the label {EXCLUDED} from nodes in other zones"),
+            )
         elif want < 2:
             cause = single_pod_cause(self.context, workload, self.faults, held)
-            severity, root, advice, detail = Severity.WARNING, cause.root, cause.advice, cause.detail
+            severity, root, advice, detail = Severity.WARNING, cause.root, cause.diagnosis, cause.detail
         elif workload in self._stopped and workload not in self._unready and self.planned:
-            severity, root, advice = Severity.WARNING, TOO_EARLY, READY_TOO_EARLY
+            severity, root, advice = Severity.WARNING, TOO_EARLY, remedy("ready too early")
         else:
             advice = outage_advice(self.context, workload, self.faults, self._before.get(workload, UNKNOWN))
         duration = "until the fault is healed" if held else f"for {total_s:.0f} s"
@@ -178,7 +184,8 @@ class _SiteDown(_Entrances):
             f"{describe_faults(self.faults)}{detail}",
             severity=severity,
             root=root,
-            advice=advice,
+            diagnosis=advice,
+            evidence=(start_evidence(self.context, workload),) if root == TOO_EARLY else (),
             figures={"outage_s": round(total_s, 1), "unbounded": held, "hosts": hosts},
         )
 
@@ -209,9 +216,13 @@ class _LateBalancer(_Entrances):
                 severity=Severity.WARNING,
                 root="balancer outlives pod",
                 figures={"lost_requests": round(lost, 1), "notice_s": notice_s},
-                advice=f"keep the pods serving until then: a preStop hook that first sleeps {safe_wait_s(notice_s)} s, "
-                "within terminationGracePeriodSeconds; or set externalTrafficPolicy: Cluster, which hides the "
-                "clients' addresses",
+                diagnosis=advised(
+                    "balancer outlives pod",
+                    f"keep the pods serving until then: a preStop hook that first sleeps {safe_wait_s(notice_s)} s, "
+                    "within terminationGracePeriodSeconds; or set externalTrafficPolicy: Cluster, which hides the "
+                    "clients' addresses",
+                    "spec.externalTrafficPolicy",
+                ),
             )
 
 
@@ -250,7 +261,11 @@ class _SlowBalancer(_Entrances):
                     **{key: data[key] for key in ("notice_s", "join_s", "missing_label")},
                     "services": [key for key, some in backing.items() if some and set(some) <= set(workloads)],
                 },
-                advice=_slow_balancer_advice(data, early > 0),
+                diagnosis=advised(
+                    "slow balancer",
+                    _slow_balancer_advice(data, early > 0),
+                    f"{CONTAINER}.lifecycle.preStop" if early else "",
+                ).at(next(iter(workloads), "")),
             )
 
 
@@ -274,7 +289,7 @@ def blame_controllers(found: Sequence[tuple[Property, Violation]]) -> list[tuple
     """Drop what a finding about the way in includes: a controller's outage, and the shorter race with kube-proxy."""
     out, dropped = [], []
     for prop, one in found:
-        rule = INCLUDES.get(prop.id, "")
+        rule = prop.traits.includes if prop.id in (SITE_UP, SLOW_BALANCER) else ""
         objects = [one.object, *(f"Service/{key}" for key in one.figures.get("services", ()))] if rule else []
         parts = [
             other
@@ -296,6 +311,7 @@ PROPERTIES = (
         "A request takes the Ingress rule with the longest path, exact before prefix. A wildcard covers one label.",
         K8S + "concepts/services-networking/ingress/#multiple-matches",
         _Routed,
+        traits=OF_THE_MODEL,
     ),
     declare(
         SITE_UP,
@@ -305,6 +321,7 @@ PROPERTIES = (
         K8S + "concepts/services-networking/ingress-controllers/",
         _SiteDown,
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(outage=True, disruption=True, symptom_of=("KC241",), includes="KC202"),
     ),
     declare(
         "KC216",
@@ -314,6 +331,7 @@ PROPERTIES = (
         K8S + "reference/networking/virtual-ips/#traffic-to-terminating-endpoints",
         _LateBalancer,
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(symptom_of=("KC241",), evidence=(Evidence.GUESS,)),
     ),
     declare(
         SLOW_BALANCER,
@@ -323,5 +341,6 @@ PROPERTIES = (
         AWS_DOCS,
         _SlowBalancer,
         Guarantee.WITHOUT_FAULTS,
+        traits=Traits(symptom_of=("KC241",), includes="KC205", evidence=(Evidence.GUESS,)),
     ),
 )

@@ -6,13 +6,12 @@ from collections.abc import Container, Iterator, Sequence
 
 from msgspec.structs import replace
 
+from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.models.snapshot.standing import Standing
 
 UNJUDGED = "unjudged"
 """In the settings: the ids of the objects that only take room."""
-OF_HARM = ("KC202", "KC203", "KC205", "KC214", "KC215", "KC240")
-"""What faults do to a workload. If its pods were not ready before, the other rules would only say that again."""
 _NO_NODE, _IDLE_NODE = "KC201", "KC217"
 _MAY_ACT = " (unless its operator acts on the drain, which kchaos does not know)"
 
@@ -36,14 +35,14 @@ def as_it_stands(
         left_out = one.object in unjudged or one.object in standing.invalid
         if prop.id == _IDLE_NODE or (left_out and (standing.narrowed or not holds_up) and not prop.file):
             continue
-        if standing.only_node and of_nodes and prop.id in (*OF_HARM, _NO_NODE) and not holds_up:
+        if standing.only_node and of_nodes and (prop.traits.disruption or prop.id == _NO_NODE) and not holds_up:
             continue
         if running is not None and running.broken and not prop.file:
-            if prop.id not in OF_HARM:
+            if not prop.traits.disruption:  # the other rules would only say again that its pods are not ready
                 continue
             one = replace(one, cause=not_ready(one.object)) if prop.id != "KC205" else one
         elif holds_up and _is_operated(one, standing):
-            one = replace(one, severity=Severity.WARNING, summary=one.summary + _MAY_ACT)
+            one = replace(one, summary=one.summary + _MAY_ACT).resting_on(Evidence.GUESS)
         yield prop, one
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
+from kchaos.check.diagnosis import NO_DIAGNOSIS
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import available, condition, controller_of, labels, ready, terminating, uid
@@ -293,7 +294,7 @@ class _Identity(BaseMonitor):
                 f"{data['pod'].rpartition('/')[2]} runs on {data['node']} while another pod of the same name still "
                 f"runs on {others[0]}"
             )
-            advice = ""
+            advice = NO_DIAGNOSIS
             if owner is not None and get(owner, "spec", "template", "spec", "terminationGracePeriodSeconds") == 0:
                 text += ": with a grace period of 0 a pod is deleted without waiting for its node"
                 advice = remedy("zero grace period")
@@ -302,7 +303,7 @@ class _Identity(BaseMonitor):
                 object=short_id(owner) if owner is not None else f"Pod/{data['pod']}",
                 summary=text,
                 root="two of one ordinal",
-                advice=advice,
+                diagnosis=advice,
             )
 
 
@@ -369,6 +370,7 @@ PROPERTIES = (
         "https://kubernetes.io/docs/tasks/run-application/force-delete-stateful-set-pod/",
         _Identity,
         Guarantee.UNTIL_FORCED,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC026",
@@ -379,6 +381,7 @@ PROPERTIES = (
         DOCS + "#deployment-and-scaling-guarantees",
         _Ordered,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC027",
@@ -389,6 +392,7 @@ PROPERTIES = (
         stateless(end=_converge),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC028",
@@ -399,6 +403,7 @@ PROPERTIES = (
         DOCS + "#rolling-updates",
         _Rolling,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC029",
@@ -407,5 +412,6 @@ PROPERTIES = (
         "A StatefulSet's PVCs survive scale-down and deletion unless its retention policy says otherwise.",
         DOCS + "#persistentvolumeclaim-retention",
         stateless({"persistentvolumeclaims": _claims}),
+        traits=OF_THE_MODEL,
     ),
 )

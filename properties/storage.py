@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.check.property import Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, Context, Guarantee, Violation
 from kchaos.history.record import Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import ended
@@ -113,6 +113,7 @@ PROPERTIES = (
         "A PVC and a PersistentVolume are bound one-to-one, and the binding never changes.",
         K8S + "#binding",
         stateless({"persistentvolumeclaims": _volumes, "persistentvolumes": _rebound}),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC145",
@@ -122,6 +123,7 @@ PROPERTIES = (
         K8S + "#access-modes",
         _Attached,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC245",
@@ -130,5 +132,6 @@ PROPERTIES = (
         "A PVC is not removed while a pod uses it. Only users delete a volume whose reclaim policy is Retain.",
         K8S + "#storage-object-in-use-protection",
         stateless({"persistentvolumeclaims": _in_use, "persistentvolumes": _retained}),
+        traits=OF_THE_MODEL,
     ),
 )

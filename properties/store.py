@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from operator import attrgetter
 from typing import Any
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.resources import BY_PLURAL
@@ -38,7 +39,7 @@ def _wrong_answer(mark: Mark, key: str, text: str, root: str) -> Violation:
         object=_id(data["resource"], key),
         summary=f"{data['server']} (on member {data['member']}) {text}",
         root=root,
-        advice=_ADVICE,
+        diagnosis=advised("wrong store", _ADVICE),
         figures={"server": data["server"], "member": data["member"]},
     )
 
@@ -170,7 +171,9 @@ class _Kept(_Versions):
 
 def _loss(mark: Mark, name: str, text: str) -> Violation:
     figures: dict[str, Any] = {"member": mark.data["member"], "lost": True}
-    return Violation(t=mark.t, object=name, summary=text, root="lost", advice=_LOSS_ADVICE, figures=figures)
+    return Violation(
+        t=mark.t, object=name, summary=text, root="lost", diagnosis=advised("lost write", _LOSS_ADVICE), figures=figures
+    )
 
 
 class _Current(_Versions):
@@ -256,10 +259,22 @@ class _Recovers(BaseMonitor):
         late = f"{mark.data['after_s']:.0f} s after the last fault"
         if not mark.data["working"]:
             text = f"an API server is not ready, or no controller manager or scheduler leads, {late}"
-            yield Violation(t=mark.t, object="control plane", summary=text, root="not working", advice=_ADVICE)
+            yield Violation(
+                t=mark.t,
+                object="control plane",
+                summary=text,
+                root="not working",
+                diagnosis=advised("wrong store", _ADVICE),
+            )
         for node, service in mark.data["stale_rules"]:
             text = f"its rules on {node} differ from the store {late}"
-            yield Violation(t=mark.t, object=f"Service/{service}", summary=text, root="rules", advice=_ADVICE)
+            yield Violation(
+                t=mark.t,
+                object=f"Service/{service}",
+                summary=text,
+                root="rules",
+                diagnosis=advised("wrong store", _ADVICE),
+            )
 
 
 _CONCEPTS = "https://kubernetes.io/docs/reference/using-api/api-concepts/"

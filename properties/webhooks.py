@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
-from kchaos.check.property import Context, Guarantee, Severity, Violation
+from kchaos.check.diagnosis import Diagnosis
+from kchaos.check.property import Context, Guarantee, Severity, Traits, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import controller_of
 from kchaos.models.api.resources import plurals
 from kchaos.models.api.tree import get
 from kchaos.properties.advice import workload_object
 from kchaos.properties.advice_texts import remedy
-from kchaos.properties.causes import FAILED_WEBHOOK
 from kchaos.properties.common import Obj, declare, workload_of, workloads_in
 from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
 from kchaos.properties.foreign_pods import Catch, own_label
+from kchaos.properties.messages import Reason, read_message
 
 MIN_REPORTED_S = 15.0
 """A shorter time without new pods is not reported."""
@@ -40,8 +41,8 @@ class _FailClosed(UnderFaults):
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
-        found = FAILED_WEBHOOK.search(data["message"]) if data["reason"] == "FailedCreate" else None
-        if found is None:
+        found = read_message(data["message"]) if data["reason"] == "FailedCreate" else None
+        if found is None or not found.first(Reason.WEBHOOK_FAILS):
             return ()
         owner = self.context.view.get(_PLURALS.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
         if owner is not None:
@@ -51,7 +52,7 @@ class _FailClosed(UnderFaults):
                 if above
                 else f"{data['kind']}/{data['namespace']}/{data['name']}"
             )
-            self._since.setdefault((found[1], head), mark.t)
+            self._since.setdefault((found.names["webhook"], head), mark.t)
         return ()
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
@@ -79,7 +80,7 @@ class _FailClosed(UnderFaults):
                     severity=Severity.INFO,
                     root=f"away {hook}",
                     cause=f"webhook {hook}",
-                    advice=remedy("a webhook of one pod"),
+                    diagnosis=remedy("a webhook of one pod"),
                 )
 
     def _blocked_permanently(self, hook: str, t: float) -> Iterator[Violation]:
@@ -125,7 +126,7 @@ class _FailClosed(UnderFaults):
             summary=text,
             root=f"webhook {hook}",
             cause=f"webhook {hook}",
-            advice=advice,
+            diagnosis=advice.having(webhook=hook),
         )
 
     def _lacks_no_pod(self, workload: str) -> bool:
@@ -147,7 +148,7 @@ class _FailClosed(UnderFaults):
             ring[at] = server
         return ring
 
-    def _sparing(self, backend: str) -> str:
+    def _sparing(self, backend: str) -> Diagnosis:
         """Return how to spare the backend's pods. Excluding a shared namespace would spare all the others too."""
         space, own = backend.split("/")[1], workload_object(self.context, backend)
         others = [one for one in workloads_in(self.context, space) if one is not own]
@@ -186,5 +187,6 @@ PROPERTIES = (
         _FailClosed,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=Traits(distance=39, permanent=True),
     ),
 )

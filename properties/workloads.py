@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
+from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.intstr import scaled
@@ -423,6 +423,7 @@ PROPERTIES = (
         stateless(end=_replicasets_converge),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC117",
@@ -432,6 +433,7 @@ PROPERTIES = (
         "pkg/controller/controller_utils.go, ControllerExpectations",
         _Surplus,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC018",
@@ -440,6 +442,7 @@ PROPERTIES = (
         "At most one controller owns an object.",
         "pkg/controller/controller_ref_manager.go",
         stateless(everywhere(_one_controller)),
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC020",
@@ -449,6 +452,7 @@ PROPERTIES = (
         "https://kubernetes.io/docs/concepts/workloads/controllers/replicaset/#scaling-a-replicaset",
         _Victims,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC021",
@@ -458,6 +462,7 @@ PROPERTIES = (
         DEPLOY + "#rolling-update-deployment",
         _RolloutBounds,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC022",
@@ -467,6 +472,7 @@ PROPERTIES = (
         DEPLOY + "#recreate-deployment",
         _Recreate,
         Guarantee.AS_SEEN,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC023",
@@ -477,6 +483,7 @@ PROPERTIES = (
         stateless(end=_history),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
     declare(
         "KC024",
@@ -487,5 +494,6 @@ PROPERTIES = (
         _Deadline,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+        traits=OF_THE_MODEL,
     ),
 )

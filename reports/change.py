@@ -58,12 +58,17 @@ def headline(change: ChangeResult) -> str:
             f"no edit was found that helps ({tried}{early}): {counts(change.before)} "
             f"{'remains' if sum(change.before) == 1 else 'remain'}"
         )
+    if change.not_confirmed:
+        expected = f"the search expects {counts(change.after)} to remain of {counts(change.before)}"
+        return f"not confirmed by a fresh run, as {change.not_confirmed}: {expected} ({tried}{early})"
     done, all_ = change.level1
     level1 = f"level 1 passes {done}/{all_}"
-    if change.after == (0, 0):
+    if change.after == (0, 0) and not change.doubts:
         size, word = (change.lines, "line") if change.lines else (len(change.edits), "edit")
         return f"{plural(size, word)}, and nothing is left to fix: {level1} ({tried}{early})"
-    verdict = "the verdict is pass" if change.passes else "not enough to pass"
+    verdict = (
+        "the verdict is pass" if change.passes else "the verdict is unknown" if change.doubts else "not enough to pass"
+    )
     return f"{verdict}: {_gain(change)}; {level1} ({tried}{early})"
 
 

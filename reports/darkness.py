@@ -9,7 +9,6 @@ from rich.console import Console
 from rich.text import Text
 
 from kchaos.check.verdict import Finding
-from kchaos.engine.campaign.examples import OF
 from kchaos.engine.results.result import Result
 from kchaos.harness.words import line_width, wrapped
 from kchaos.models.faults.certificates import EXPIRY, TARGETS
@@ -83,8 +82,7 @@ def _effects(row: Row) -> str:
 
 
 def _label(finding: Finding) -> str:
-    name, _, target = finding.fault.partition(OF)
-    return target if name == EXPIRY else name
+    return next((step.target if step.do == EXPIRY else step.do for step in finding.steps), finding.fault)
 
 
 def _rank(finding: Finding) -> tuple[bool, int, str]:

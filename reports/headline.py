@@ -8,12 +8,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from kchaos.check.property import Severity
-from kchaos.check.verdict import AS_A_RESULT, Finding, fingerprint, with_consequences
-from kchaos.engine.campaign.examples import NO_FAULT, OF
+from kchaos.check.verdict import Finding, fingerprint, with_consequences
+from kchaos.engine.campaign.examples import NO_FAULT
 from kchaos.engine.findings.order import SINGLE_POD, commonness
 from kchaos.engine.results.load import ZONE
 from kchaos.engine.results.result import PropertyResult, Result
 from kchaos.harness.replay_command import WITH, read
+from kchaos.harness.words import first_clause
 from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
 from kchaos.properties.recipes import MADE
 from kchaos.reports import entrances
@@ -35,7 +36,6 @@ _GENERIC = re.compile(
 """Parts of a path that do not identify an application: dots, globs and conventional folder names."""
 BELOW = 4
 """How many consequences an entry lists."""
-_DETAILS = re.compile(r"\. (?=[A-Z0-9])|; ")
 _EXTENSION = re.compile(r"\.(ya?ml|json|tgz)$", re.IGNORECASE)
 
 
@@ -56,7 +56,7 @@ class Entry(NamedTuple):
         if not self.single_pods:
             return with_clusters(self.worst)
         names = _names(self.worst, *self.others)[1:]
-        text = with_clusters(self.worst).partition("; also during")[0].partition(" (and ")[0]
+        text = with_clusters(self.worst, self.worst.example_summary)
         return text + (f". Also with one pod: {first_few(names)}" if names else "")
 
     @property
@@ -85,7 +85,7 @@ def consequences(finding: Finding, others: Sequence[Finding] = (), most: int = B
     """Return lines on what else a finding's cause leads to, without saying the cause again."""
     lines = [
         f"also {one.id}{f' {object_label(one)}' if one.object != finding.object else ''}: "
-        + _DETAILS.split(with_clusters(one).rpartition(AS_A_RESULT)[2])[0]
+        + first_clause(one.effect or with_clusters(one))
         for one in (*finding.consequences, *others)
         if one.severity is not Severity.INFO or finding.severity is Severity.INFO
         if one.id != "KC327"  # it would only say what the run has shown
@@ -109,10 +109,10 @@ def object_label(finding: Finding) -> str:
     return f"{kind} {rest.strip('/')}".strip()
 
 
-def with_clusters(finding: Finding) -> str:
+def with_clusters(finding: Finding, instead: str = "") -> str:
     """Return a finding's summary, after the clusters or the application in which it was found if there are several."""
     where = first_few(finding.clusters, 5) or finding.application
-    return f"in {where}: {finding.summary}" if where else finding.summary
+    return (f"in {where}: " if where else "") + (instead or finding.summary)
 
 
 def anchor(finding: Finding) -> str:
@@ -215,7 +215,7 @@ def overload(result: Result) -> str:
     if not errors:
         return ""
     worst = max(errors, key=lambda one: one.figures["lost_requests"] + one.figures["slow_requests"])
-    fault = worst.fault.partition(OF)[0]
+    fault = worst.steps[0].do if worst.steps else NO_FAULT
     what = "fails requests" if worst.figures["lost_requests"] >= worst.figures["slow_requests"] else "is too slow"
     return f"{worst.object.rpartition('/')[2]} {what} {_UNDER_LOAD.get(fault, f'during {fault} at the peak')}"
 

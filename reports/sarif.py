@@ -19,9 +19,10 @@ from urllib.parse import quote
 from kchaos.check.property import Property, Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.result import PropertyResult, Result
+from kchaos.engine.rules import INPUT, all_rules
 from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
-from kchaos.models.manifests.notes import BY_ID, Rule
+from kchaos.models.manifests.notes import Rule
 from kchaos.models.manifests.source import RENDERED
 from kchaos.reports.etcd.cluster_summary import LISTED, SCOPE
 from kchaos.reports.headline import consequences, gaps, headline, replay_label, with_clusters
@@ -58,7 +59,7 @@ def sarif(result: Result, folder: Path, root: Path) -> bytes:
         **(ON_ETCD if result.store is not None else {}),
         **of_clusters(result),
         **of_upgrades(result),
-        **BY_ID,
+        **{rule.id: rule for rule in all_rules(INPUT)},
         **{one.id: one for one in result.properties},
     }
     rules = sorted({**dict.fromkeys(known), **used})

@@ -18,7 +18,9 @@ from kchaos.engine.results.repository import outages_only
 from kchaos.engine.results.result import NO_REQUESTS, Result
 from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.harness.replay_command import replay_command
+from kchaos.harness.words import unsaid
 from kchaos.models.manifests.controls import replace_controls
+from kchaos.models.manifests.notes import UNFETCHED
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import alerts, change, darkness, entrances, load, snapshots, upgrade, versions
@@ -111,7 +113,11 @@ def _unknowns(result: Result) -> list[list[Finding]]:
     """Return what is unknown, grouped by what helps."""
     groups: dict[str, list[Finding]] = {}
     for one in result.findings:
-        if one.figures.get("unknown") and not one.accepted and not (result.unfetched and "--fetch" in one.advice):
+        if (
+            one.figures.get("unknown")
+            and not one.accepted
+            and not (result.unfetched and one.diagnosis.kind == UNFETCHED)
+        ):
             groups.setdefault(one.advice or one.summary, []).append(one)
     return list(groups.values())
 
@@ -119,7 +125,7 @@ def _unknowns(result: Result) -> list[list[Finding]]:
 def _reasons(result: Result, console: Console) -> None:
     first = 1 if result.verdict == "unknown" else 0  # the headline already has the first reason
     _say(console, [f"  {one}" for one in result.reasons[first:5] if result.verdict != "pass"], "magenta")
-    hints = [f"  → {one.advice}{_place(one)}" for one, *_ in _unknowns(result) if one.advice not in one.summary]
+    hints = [f"  → {one.advice}{_place(one)}" for one, *_ in _unknowns(result) if unsaid(one.advice, one.summary)]
     _say(console, hints, most=5)
     _say(console, [summary.unfetched(result.unfetched, result.command)], "magenta")
 

@@ -16,9 +16,11 @@ import click
 import msgspec
 import yaml
 
+from kchaos.check.property import Property
 from kchaos.cli import cli
 from kchaos.engine.inputs.settings.read import schema
 from kchaos.engine.results.result import Result
+from kchaos.engine.rules import GROUPS, all_rules
 from kchaos.etcd.checkers.run_format import MARKS
 from kchaos.etcd.faults.catalog import catalog as etcd_catalog
 from kchaos.etcd_campaigns.real.result import EtcdResult
@@ -28,18 +30,9 @@ from kchaos.models.api.changes import Change, changes
 from kchaos.models.clusters.faults import KINDS as LOSSES
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd import own_kinds
-from kchaos.models.manifests.notes import RULES
 from kchaos.models.node.topology import Topology
 from kchaos.nemesis.fault import Kind
 from kchaos.operators.result.document import OperatorResult
-from kchaos.properties import store
-from kchaos.properties.catalog import CATALOG
-from kchaos.properties.clusters.declared import BY_ID as OF_CLUSTERS
-from kchaos.properties.etcd import ETCD
-from kchaos.properties.etcd.auth import GRANTED
-from kchaos.properties.operator.declared import ORACLES
-from kchaos.properties.raft.alone import SIMULATED
-from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
 from kchaos.scenario import Scenario
 from kchaos.sim.noise import Deviations, Seeded
 
@@ -174,22 +167,11 @@ def _faults() -> Iterator[str]:
 def _properties() -> Iterator[str]:
     yield "# Property reference"
     yield "Each name links to its source. Brackets say when the real system guarantees the property."
-    on_etcd = {one.id: one for one in store.PROPERTIES}
-    of_etcd = {GRANTED.id: GRANTED, **ETCD}
-    groups = {
-        "Kubernetes": CATALOG,
-        "Upgrades": OF_UPGRADES,
-        "Several clusters": OF_CLUSTERS,
-        "Real etcd": of_etcd,
-        "Kubernetes on etcd": on_etcd,
-        "Simulated etcd": SIMULATED,
-    }
-    for title, properties in {**groups, "Controllers under test": ORACLES}.items():
+    for title in GROUPS:
         yield f"## {title}"
-        for _, one in sorted(properties.items()):
-            yield f"- **{one.id}** {_source(one.name, one.source)} ({one.guarantee.value}): {one.claim}"
-    yield "## Input files"
-    yield from (f"- **{one.id}** {_source(one.name, one.source)}: {one.claim}" for one in RULES)
+        for one in sorted(all_rules(title), key=lambda rule: rule.id):
+            guarantee = f" ({one.guarantee.value})" if isinstance(one, Property) else ""
+            yield f"- **{one.id}** {_source(one.name, one.source)}{guarantee}: {one.claim}"
 
 
 def _source(name: str, source: str) -> str:

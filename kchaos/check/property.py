@@ -6,12 +6,13 @@ those, so other entries cost it nothing.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from enum import StrEnum
 from typing import Any, Protocol
 
 import msgspec
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Evidence
 from kchaos.history.record import CORRUPTION, Entry, Mark, Write
 from kchaos.history.view import View
 
@@ -27,6 +28,35 @@ class Severity(StrEnum):
     def rank(self) -> int:
         """Return 0 for the worst."""
         return ("error", "warning", "info").index(self.value)
+
+
+def severity_of(harm: Severity, evidence: Collection[Evidence]) -> Severity:
+    """Return the severity of a finding that would do this harm. What rests on a guess is at most a warning."""
+    return Severity.WARNING if harm is Severity.ERROR and Evidence.GUESS in evidence else harm
+
+
+class Traits(msgspec.Struct, frozen=True, kw_only=True):
+    """What other code must know about a rule. Each rule declares this beside its check."""
+
+    evidence: tuple[Evidence, ...] = ()
+    """What all of its findings rest on, besides the objects."""
+    distance: int = 100
+    """How far from a cause its findings are. Of several with one cause, the nearest is shown first."""
+    permanent: bool = False
+    """Its problems do not end by themselves, so they have no duration."""
+    outage: bool = False
+    """It is broken while too few pods serve."""
+    disruption: bool = False
+    """It says what a fault does to a workload's users or to maintenance."""
+    symptom_of: tuple[str, ...] = ()
+    """The rules whose violation on the same object explains a violation of this one."""
+    includes: str = ""
+    """The rule whose finding this one includes. Accepting that one also accepts this one."""
+    of_the_model: bool = False
+    """No manifest can break it, but only Kubernetes or its model."""
+
+
+NO_TRAITS, OF_THE_MODEL = Traits(), Traits(of_the_model=True)
 
 
 class Guarantee(StrEnum):
@@ -50,7 +80,11 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     """The root cause. Violations of one property with the same root are one finding."""
     earlier: tuple[str, ...] = ()
     """Roots from older versions, still used by stored results, corpora and accepted findings."""
-    advice: str = ""
+    diagnosis: Diagnosis = NO_DIAGNOSIS
+    evidence: tuple[Evidence, ...] = ()
+    """What it rests on, besides the objects and the evidence of its rule."""
+    effect: str = ""
+    """The summary without its cause, if it begins with that."""
     figures: dict[str, Any] = {}
     please_report: bool = False
     """Whether this is a bug in the models of kchaos, which users cannot fix."""
@@ -60,6 +94,16 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     """Findings of older versions, any of which may have included this. See :func:`kchaos.check.verdict.former`."""
     cause: str = ""
     """Identifies what led to it. Violations of any properties with the same cause are one finding."""
+
+    @property
+    def advice(self) -> str:
+        """Return what to change, in words."""
+        return self.diagnosis.advice
+
+    def resting_on(self, *evidence: Evidence) -> Violation:
+        """Return it with more evidence, and with the severity that follows from all of it."""
+        evidence = tuple(dict.fromkeys((*self.evidence, *evidence)))
+        return msgspec.structs.replace(self, evidence=evidence, severity=severity_of(self.severity, evidence))
 
 
 class Context:
@@ -127,6 +171,12 @@ class Property(msgspec.Struct, frozen=True, kw_only=True):
     monitor: Callable[[Context], Monitor]
     file: str = ""
     line: int = 0
+    traits: Traits = NO_TRAITS
+
+
+def as_document(prop: Property, violation: Violation) -> dict[str, Any]:
+    """Return a violation as the JSON of commands has it."""
+    return {"id": prop.id, "property": prop.name, **msgspec.to_builtins(violation), "advice": violation.advice}
 
 
 _Handler = Callable[[Any], Iterable[Violation]]
@@ -172,11 +222,11 @@ class Monitors:
         elif isinstance(entry, Write):
             for prop, on_write in self._writes.get(entry.resource, ()):
                 for violation in on_write(entry):
-                    self.violations.append((prop, violation))
+                    self.violations.append((prop, violation.resting_on(*prop.traits.evidence)))
         else:
             for prop, on_mark in self._marks.get(entry.what, ()):
                 for violation in on_mark(entry):
-                    self.violations.append((prop, violation))
+                    self.violations.append((prop, violation.resting_on(*prop.traits.evidence)))
         for view in self._views:
             view.apply(entry)
 
@@ -188,5 +238,5 @@ class Monitors:
         """Run the final checks and return all violations in the order found."""
         for prop, monitor in self._all:
             for violation in monitor.finish(t):
-                self.violations.append((prop, violation))
+                self.violations.append((prop, violation.resting_on(*prop.traits.evidence)))
         return self.violations

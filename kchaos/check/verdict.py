@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from enum import StrEnum
 from typing import Any
 
 import msgspec
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Evidence
 from kchaos.check.property import Severity, Violation
 from kchaos.errors import ExitCode
 
@@ -37,6 +38,15 @@ def compose(verdicts: Iterable[Verdict]) -> Verdict:
     if Verdict.UNKNOWN in found or not found:
         return Verdict.UNKNOWN
     return Verdict.PASS
+
+
+class FaultStep(msgspec.Struct, frozen=True):
+    """A step of the example that shows a finding."""
+
+    do: str
+    """Name of the fault or operation."""
+    target: str = ""
+    """What it acts on."""
 
 
 class Finding(msgspec.Struct, frozen=True, kw_only=True):
@@ -102,6 +112,25 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
     """The other findings with the same cause, which the same change fixes. They have no story."""
     weight: int = 0
     """How much ``object`` matters to users, by a guess. Of several affected objects, the weightiest is shown."""
+    diagnosis: Diagnosis = NO_DIAGNOSIS
+    """The cause as data. Programs should read this, since the sentences may be reworded."""
+    evidence: tuple[Evidence, ...] = ()
+    """What it rests on: ``files`` or ``snapshot``, and any of ``kchaos.yaml``, ``catalogue`` and ``guess``."""
+    steps: tuple[FaultStep, ...] = ()
+    """The steps that ``fault`` describes."""
+    example_summary: str = ""
+    """The summary of that example alone, if ``summary`` adds other faults or objects."""
+    effect: str = ""
+    """The summary without its cause, if it begins with that."""
+
+    def worded(self, change: Callable[[str], str]) -> Finding:
+        """Return it with the same change in both forms of its summary."""
+        alone = self.example_summary and change(self.example_summary)
+        return msgspec.structs.replace(self, summary=change(self.summary), example_summary=alone)
+
+    def diagnosed(self, diagnosis: Diagnosis) -> Finding:
+        """Return it with another diagnosis, and with the advice of that."""
+        return msgspec.structs.replace(self, diagnosis=diagnosis, advice=diagnosis.advice)
 
     def among(self, known: Collection[str]) -> bool:
         """Return whether the fingerprints include this finding's own, a former one, or all earlier ones."""

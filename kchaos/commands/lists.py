@@ -11,23 +11,18 @@ import click
 from rich.console import Console
 from rich.table import Table
 
+from kchaos.check.property import Property
 from kchaos.engine.inputs.settings.read import FILE, load_settings
 from kchaos.engine.inputs.settings.read import schema as settings_schema
+from kchaos.engine.rules import INPUT, all_rules
 from kchaos.etcd.faults.catalog import catalog as etcd_catalog
 from kchaos.etcd.faults.target import SYMBOLS
 from kchaos.models.clusters.faults import KINDS as OF_CLUSTERS
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd import etcd_catalog as catalog_on_etcd
 from kchaos.models.faults.symbolic_targets import symbols_for
-from kchaos.models.manifests.notes import RULES
 from kchaos.nemesis.fault import Catalog
-from kchaos.properties.catalog import CATALOG
-from kchaos.properties.clusters.declared import PROPERTIES as OF_THE_WHOLE
-from kchaos.properties.etcd.auth import GRANTED
-from kchaos.properties.operator.declared import ORACLES
-from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
 from kchaos.properties.user.declared import Declared, property_of
-from kchaos.reports.rules import ON_ETCD
 
 
 def faults(as_json: bool, system: str = "kubernetes") -> int:
@@ -76,12 +71,8 @@ def _of_simulated_etcd() -> Catalog[Any]:
 
 def properties(as_json: bool, config: Path | None = None) -> int:
     """List properties and the loader's rules; those that kchaos.yaml declares come first."""
-    from kchaos.properties.raft.alone import SIMULATED
-
-    declared = user_properties(config)
-    built_in = [*CATALOG.values(), *OF_UPGRADES.values(), *OF_THE_WHOLE, GRANTED, *ON_ETCD.values()]
-    built_in += [*SIMULATED.values(), *ORACLES.values()]
-    known = [*(property_of(one) for one in declared), *built_in]
+    known = [*map(property_of, user_properties(config)), *(rule for rule in all_rules() if isinstance(rule, Property))]
+    of_input = sorted(all_rules(INPUT), key=lambda rule: rule.id)
     if as_json:
         rows = [
             {
@@ -96,12 +87,12 @@ def properties(as_json: bool, config: Path | None = None) -> int:
         ]
         rows += [
             {"id": r.id, "name": r.name, "claim": r.claim, "source": r.source, "guarantee": "always", "liveness": False}
-            for r in RULES
+            for r in of_input
         ]
         click.echo(json.dumps(rows, indent=2))
         return 0
     listed = [(p.id, p.name, p.claim, "" if p.file else p.guarantee.value) for p in known]
-    _print(("id", "name", "claim", "guaranteed"), [*listed, *((r.id, r.name, r.claim, "of input") for r in RULES)])
+    _print(("id", "name", "claim", "guaranteed"), [*listed, *((r.id, r.name, r.claim, "of input") for r in of_input)])
     return 0
 
 

@@ -99,9 +99,11 @@ def execute(request: RunRequest, listener: Listener | None = None) -> RunOutput:
     return _conclude(request, *_run_campaign(request, listener), listener)
 
 
-def execute_verdict_only(request: RunRequest) -> Result:
+def execute_verdict_only(request: RunRequest, listener: Listener | None = None) -> Result:
     """Return only the verdict and findings, without stories, shrinking or changed assumptions."""
-    prepared, found, _ = _run_campaign(request, Listener())
+    prepared, found, _ = _run_campaign(request, listener or Listener())
+    if found.done.interrupted and listener is not None:
+        raise Terminated if found.done.terminated else KeyboardInterrupt
     return build_result(request, prepared, found)[1]
 
 

@@ -30,6 +30,7 @@ from kchaos.engine.lint.user_properties import refuse_unknown_keys
 from kchaos.engine.lint.webhooks import mismatched_webhooks
 from kchaos.engine.request import Listener, Prepared, RunRequest
 from kchaos.engine.results.user_properties import never_exercised
+from kchaos.engine.rules import declared_notes
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.parts import is_large
 from kchaos.engine.simulation.system import build, inputs_of
@@ -110,6 +111,7 @@ class InputNotes:
             *program_notes(loaded, around, settings),
             *need_notes(loaded, needs),
             *late_job_notes(loaded.manifests),
+            *declared_notes(loaded),
             *(() if is_large(system) else placement_notes(loaded, prepared.cluster_nodes, booted, public)),
             *directory_notes(loaded.manifests, booted),
             *route_notes(loaded, system, booted),
@@ -131,7 +133,8 @@ class InputNotes:
     def with_jobs(self, done: CampaignRun) -> list[Note]:
         """Return those known at once, and those about Jobs."""
         loaded, booted = self._prepared.loaded, self._prepared.booted
-        return [*self._first, *job_notes(loaded, booted, jobs_hit_by_faults(done.examples), self._later), *self._later]
+        jobs = job_notes(loaded, booted, jobs_hit_by_faults(done.examples), self._later, self._prepared.system.settings)
+        return [*self._first, *jobs, *self._later]
 
     def after(self, done: CampaignRun) -> list[Note]:
         """Return all notes."""

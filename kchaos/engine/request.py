@@ -24,7 +24,7 @@ from kchaos.harness.system.cache import Cache
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT, Features, features
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import NOT_IN_INPUT, Note
 from kchaos.models.recipes.apply import with_recipes
 from kchaos.properties.user.declared import Declared
 from kchaos.scenario import Scenario
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from kchaos.engine.inputs.snapshot import RealCluster
     from kchaos.engine.modes.clusters.inputs.layout_file import Clusters
 
-_LACKING = ("which is not in the input", "which the input does not use")
 _OF_READING = ("KC301", "KC302", "KC303", "KC304", "KC305", "KC307", "KC308", "KC309", "KC311")
 """Not KC306: what has no pods may be for several clusters."""
 
@@ -153,7 +152,7 @@ class RunRequest(NamedTuple):
         """Return the notes that hold whatever the other applications of the folder are."""
         own = []
         for one in notes:
-            if self.part is not None and one.rule == "KC315" and one.message.endswith(_LACKING):
+            if self.part is not None and one.rule == "KC315" and one.diagnosis.kind == NOT_IN_INPUT:
                 self.part.unused.append(one)
             elif not self.only_reads(booted) or one.rule in _OF_READING:
                 own.append(one)

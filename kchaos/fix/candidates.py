@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
+from kchaos.check.diagnosis import Effect
+from kchaos.engine.rules import traits_of
 from kchaos.fix.edits import Op
 from kchaos.fix.recipes import (
     autoscalers,
@@ -29,7 +31,11 @@ from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.notes import FIXABLE
 from kchaos.properties.catalog import CATALOG
+from kchaos.properties.causes import SURGE_OVER_QUOTA
 from kchaos.properties.load_causes import Cause
+from kchaos.properties.messages import Reason
+from kchaos.properties.preemption import PREEMPTED
+from kchaos.properties.unschedulable import CLOSED_DOMAIN
 from kchaos.properties.upgrades.declared import BY_ID as OF_THE_WAY
 
 Recipe = Callable[[str, Weakness, EditedObjects], Iterator[Option]]
@@ -69,8 +75,19 @@ _BY_CAUSE: tuple[tuple[Cause, Recipe, str], ...] = (
     (Cause.LATE, autoscalers.scale_up_freely, _HPA + "#default-behavior"),
     (Cause.TARGET, autoscalers.scale_up_freely, _HPA + "#default-behavior"),
     (Cause.TOO_FEW, placement.spread_evenly, _SPREAD),
-    (Cause.NO_ROOM, placement.make_room, _PLACING),
+    (Cause.NO_ROOM, placement.relax_anti_affinity, _PLACING),
+    (Cause.NO_ROOM, placement.relax_spread, _SPREAD),
 )
+
+BY_DIAGNOSIS: dict[str, tuple[Recipe, ...]] = {
+    CLOSED_DOMAIN: (placement.honor_taints, placement.relax_spread),
+    "spread needs more domains": (placement.relax_spread,),
+    Reason.SPREAD: (placement.relax_spread,),
+    Reason.ANTI_AFFINITY: (placement.relax_anti_affinity,),
+    Reason.OTHERS_ANTI_AFFINITY: (placement.relax_anti_affinity,),
+    SURGE_OVER_QUOTA: (rollouts.raise_quota,),
+}
+"""Recipes for a kind of cause, whichever rule it breaks. They edit the object that the diagnosis names."""
 
 TABLE: tuple[Row, ...] = (
     # a selector catches foreign pods
@@ -103,17 +120,8 @@ TABLE: tuple[Row, ...] = (
     Row("KC202", placement.spread, K8S + "concepts/scheduling-eviction/topology-spread-constraints/"),
     Row("KC202", replicas.second_replica, K8S + "concepts/workloads/pods/disruptions/#dealing-with-disruptions"),
     Row("KC202", pdbs.add_pdb, K8S + "tasks/run-application/configure-pdb/"),
-    Row("KC202", replicas.shared_volume, K8S + "concepts/storage/persistent-volumes/#access-modes"),
-    Row("KC201", replicas.shared_volume, K8S + "concepts/storage/persistent-volumes/#access-modes"),
     # a probe kills a container that starts slowly
     Row("KC210", probes.startup, _PROBES + "#startup-probe"),
-    # a pod cannot be scheduled
-    Row(
-        "KC201",
-        placement.relax_anti_affinity,
-        K8S + "concepts/scheduling-eviction/assign-pod-node/#inter-pod-affinity-and-anti-affinity",
-    ),
-    Row("KC201", placement.relax_spread, K8S + "concepts/scheduling-eviction/topology-spread-constraints/"),
     # requests are lost during planned operations
     Row(
         "KC205",
@@ -131,19 +139,12 @@ TABLE: tuple[Row, ...] = (
     Row("KC328", rollouts.need_no_spare_node, _ROLLING),
     Row("KC329", placement.keep_spread, _SPREAD),
     # a rollout never ends
-    Row("KC204", rollouts.raise_quota, K8S + "concepts/policy/resource-quotas/"),
     Row(
         "KC204",
         rollouts.stop_old_pod_first,
         K8S + "concepts/workloads/controllers/deployment/#rolling-update-deployment",
     ),
     Row("KC204", rollouts.recreate, K8S + "concepts/workloads/controllers/deployment/#recreate-deployment"),
-    Row(
-        "KC204",
-        placement.relax_anti_affinity,
-        K8S + "concepts/scheduling-eviction/assign-pod-node/#inter-pod-affinity-and-anti-affinity",
-    ),
-    Row("KC204", placement.relax_spread, K8S + "concepts/scheduling-eviction/topology-spread-constraints/"),
     # a database loses its data with its pod
     Row("KC213", volumes.persistent_volume, K8S + "concepts/storage/persistent-volumes/"),
     # a webhook keeps its own pods from coming back
@@ -191,10 +192,15 @@ TABLE: tuple[Row, ...] = (
 def options(weakness: Weakness, scene: EditedObjects) -> list[Option]:
     """Return the possible fixes of a weakness, best first: keeps the user's intent, needs nothing, adds fewest pods."""
     found: dict[str, Option] = {}
-    if weakness.rule in ("KC215", "KC240"):  # the outage of a controller or dependency is mended like any other
+    if (
+        traits_of(weakness.rule).includes == "KC202"
+    ):  # the outage of a controller or dependency is mended like any other
         weakness = weakness._replace(rule="KC202")
     rule = weakness.rule if weakness.rule in (*CATALOG, *FIXABLE, *OF_THE_WAY) else USER_RULE
-    for row in TABLE:
+    diagnosis = weakness.diagnosis
+    # After a preemption, or if a budget only waits for a pod without a node, the usual edits would miss the cause.
+    indirect = diagnosis.kind == PREEMPTED or diagnosis.consequences == (Effect.NOT_SCHEDULED, Effect.NOT_EVICTED)
+    for row in () if indirect else TABLE:
         if row.rule != rule or row.cause not in ("", weakness.cause):
             continue
         # all workloads behind a Service get the same change
@@ -202,6 +208,8 @@ def options(weakness: Weakness, scene: EditedObjects) -> list[Option]:
             for one in row.recipe(subject, weakness, scene):
                 before = found.get(one.name)
                 found[one.name] = one if before is None else one._replace(edits=(*before.edits, *one.edits))
+    for recipe in BY_DIAGNOSIS.get(diagnosis.kind, ()) if diagnosis.object in scene.objects else ():
+        found |= {one.name: one for one in recipe(diagnosis.object, weakness, scene)}
     some = [one for one in found.values() if one.edits]
     ordinary = ("", placement.ZONE_LABELS)  # clouds label nodes with their zones
     some.sort(key=lambda one: (bool(one.gives_up), one.needs not in ordinary, _added_pods(one, scene)))

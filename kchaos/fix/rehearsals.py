@@ -47,14 +47,18 @@ class Rehearsals:
         given = self._question.upgrade.old
         return {one.id: one.obj for one in self._load(given.texts)} if given is not None else {}
 
+    def patched(self, draft: Draft) -> RunRequest:
+        """Return the request to run the patched input. Raises EditRefused."""
+        question, render = self._question, self._question.upgrade.render
+        return question._replace(
+            texts=self._edited(question.texts, draft.edits),
+            upgrade=question.upgrade._replace(render=render and self._renderer(render, draft.edits)),
+        )
+
     def findings(self, draft: Draft, prepared: Prepared) -> list[Finding]:
         """Return what the way to a booted draft shows, as findings without examples. Raises EditRefused."""
         if self._latest is None or self._latest[0] != draft.edits:
-            question, render = self._question, self._question.upgrade.render
-            edited = question._replace(
-                texts=self._edited(question.texts, draft.edits),
-                upgrade=question.upgrade._replace(render=render and self._renderer(render, draft.edits)),
-            )
+            question, edited = self._question, self.patched(draft)
             try:
                 found = rehearse(edited, prepared, InputNotes(question, prepared).at_once)
             except InvalidScenario as error:

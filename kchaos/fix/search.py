@@ -15,6 +15,7 @@ from kchaos.engine.campaign.examples import Case, Example
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.suggested_change import MinimumResult
 from kchaos.fix.candidates import LOAD_RULES, options
+from kchaos.fix.confirmation import new_errors, would_cause
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.files import Draft
 from kchaos.fix.kustomize import refuse_unpatchable
@@ -102,7 +103,7 @@ class Search:
             if not self._carry_load(attempt) and not changed:
                 return
             attempt = self._level1(self._draft())
-            if _harm(attempt) < _harm(self._best) and not self._new_errors(attempt.findings):
+            if _harm(attempt) < _harm(self._best) and not new_errors(self._base.findings, attempt.findings):
                 self._best_picks = tuple(self._chosen.values())
                 self._prefer(attempt)
             else:
@@ -213,7 +214,7 @@ class Search:
             if uncovered and has_recipe(one, with_old=True) and self._next(weak, scene):
                 self._uncovered.add(weak.key)
                 continue
-            self._refused[_would_cause(one)] = None
+            self._refused[would_cause(one)] = None
             for pick in blamed:
                 self._fail(pick)
             return True
@@ -289,7 +290,7 @@ class Search:
             alone += needed if len(needed) > 1 else []
         if len(kept) < len(edits):
             attempt = self._level1(self._base.draft.with_edits(kept))
-            if _harm(attempt) <= _harm(self._best) and not self._new_errors(attempt.findings):
+            if _harm(attempt) <= _harm(self._best) and not new_errors(self._base.findings, attempt.findings):
                 self._prefer(attempt)
 
     def _subjects(self, edit: Edit) -> list[str]:
@@ -338,11 +339,7 @@ class Search:
 
 def _open(attempt: Attempt) -> list[Weakness]:
     """Return the weaknesses that recipes may fix: those of the input, and the simulated ones that need no load."""
-    of_input = [
-        Weakness(one.id, one.object, one.object, one.severity, one.summary, (), (), one.fingerprint)
-        for one in attempt.findings
-        if one.id in FIXABLE
-    ]
+    of_input = [Weakness.of(one, one.object) for one in attempt.findings if one.id in FIXABLE]
     of_the_way = _of_the_way(one for one in attempt.findings if has_recipe(one, with_old=True))
     return [*of_the_way, *of_input, *(one for one in attempt.weak if one.rule not in LOAD_RULES)]
 
@@ -350,9 +347,9 @@ def _open(attempt: Attempt) -> list[Weakness]:
 def _of_the_way(findings: Iterable[Finding]) -> list[Weakness]:
     """Return the weaknesses of the install and the upgrade. They have no cases: only a rehearsal shows them."""
     return [
-        Weakness(one.id, one.fingerprint, name, one.severity, one.summary, (), (), one.fingerprint, figures)
+        Weakness.of(one, name)
         for one in sorted(findings, key=lambda one: one.severity.rank)
-        if one.id in OF_THE_WAY and (figures := {**one.figures, "cause": one.cause})
+        if one.id in OF_THE_WAY
         for name in one.affected
     ]
 
@@ -373,14 +370,10 @@ def _harm(attempt: Attempt) -> tuple[int, int, int]:
 
 
 def _introduced(attempt: Attempt, base: Attempt) -> list[str]:
-    """Describe the static findings that the edits introduce."""
+    """Describe the static findings and the errors that the edits introduce."""
     before = {one.fingerprint for one in base.findings}
     new = [one for one in attempt.findings if not one.examples and one.fingerprint not in before]
-    return [_would_cause(one) for one in new]
-
-
-def _would_cause(one: Finding) -> str:
-    return f"a change that would cause {one.id} of {one.object}: {one.summary}"
+    return [would_cause(one) for one in (*new, *new_errors(base.findings, attempt.findings))]
 
 
 def _worst(weak: Sequence[Weakness]) -> dict[tuple[str, str], Severity]:

@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 import msgspec
 
+from kchaos.check.diagnosis import Effect
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict
-from kchaos.engine.campaign.examples import Example
+from kchaos.engine.campaign.examples import CaseKind, Example
+from kchaos.engine.pipeline import execute_verdict_only
 from kchaos.engine.request import Prepared, RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.engine.upgrade.sides import with_hooks
 from kchaos.errors import HarnessError
+from kchaos.fix.confirmation import SEARCH_SHARE, as_left, by_hand, confirmed
 from kchaos.fix.cost import daily_cost, played_day
 from kchaos.fix.edits import Op
 from kchaos.fix.files import Draft, editable, encoded
@@ -28,7 +32,6 @@ from kchaos.harness.system.signals import Terminated
 from kchaos.models.api.tree import at
 from kchaos.models.datastores.detect import stores
 from kchaos.models.manifests.load import Text
-from kchaos.properties.load_causes import SMALLEST
 
 SECONDS = 120.0
 """How long the search may take."""
@@ -58,9 +61,9 @@ def suggest(
 ) -> ChangeResult:
     """Search for a fix. ``tick`` is called with the number of examples run so far."""
     budget = question.budget
-    seconds, at_least = min(SECONDS, budget.left_s()), 0
+    seconds, at_least = min(SECONDS, SEARCH_SHARE * budget.left_s()), 0
     if answer.prepared.system.load.targets:
-        seconds = budget.left_s() if budget.seconds else SECONDS
+        seconds = SEARCH_SHARE * budget.left_s() if budget.seconds else SECONDS
         at_least = 0 if budget.seconds else SWEEPS * answer.done.level1[1] + TRIALS
     meter = Meter(budget.examples, seconds, tick, at_least=at_least)
     hooks, known = hooks_to_edit(question, answer), [one for one in answer.result.findings if one.known]
@@ -90,22 +93,23 @@ def suggest(
         result = msgspec.structs.replace(
             result, **_changed(question, base, found, places), **daily_cost(base, found.best, days)
         )
-    return msgspec.structs.replace(
+    result = msgspec.structs.replace(
         result, commands=tuple(manual), stopped=stopped, terminated=terminated, examples=meter.examples
     )
+    patched = partial(lab.rehearsals.patched, found.best.draft)
+    return confirmed(result, answer.result, found.best.findings, patched, execute_verdict_only)
 
 
 def _left(base: Attempt, found: FixSearchResult, lab: Lab, question: RunRequest) -> ChangeResult:
     """Return how far the search got, and what is left."""
     best = found.best
-    instead = " (a larger --budget lets the search go on)" if found.stopped == "budget" else ""
-    advice = {one.fingerprint: one.advice.replace(f" ({SMALLEST})", instead) for one in best.findings}
+    smallest = " (a larger --budget lets the search go on)" if found.stopped == "budget" else ""
     lines = [
         f"{one.rule} {one.object}: "
-        f"{one.summary}{_why_no_second_pod(one, best) or by_hand(advice.get(one.fingerprint, ''))}"
+        f"{one.summary}{_why_no_second_pod(one, best) or by_hand(one.diagnosis.having(smallest=smallest).advice)}"
         for one in best.weak
     ]
-    lines += [f"{one.id} {one.object}: {one.summary}{by_hand(one.advice)}" for one in best.findings if not one.examples]
+    lines += [as_left(one) for one in best.findings if not one.examples]
     still = {one.fingerprint for one in best.findings}
     fixed = tuple(one.fingerprint for one in base.findings if one.fingerprint not in still)
     return ChangeResult(
@@ -138,21 +142,16 @@ def _gone(before: Attempt, after: Attempt) -> tuple[str, ...]:
     return tuple(f"{rule} of {name}" for rule, name in dict.fromkeys(there) if (rule, name) not in left)
 
 
-def by_hand(advice: str) -> str:
-    """Format the advice of a finding that the edits could not fix."""
-    return f" → by hand: {advice}" if advice else ""
-
-
 def _why_no_second_pod(one: Weakness, best: Attempt) -> str:
     """Explain why no second replica is suggested although the rule calls for one."""
     draft, own = best.draft, best.prepared.system.settings["programs"]
-    found = draft.objects.get(one.object)
+    found = draft.objects.get(one.object) if Effect.ONLY_POD_DOWN in one.diagnosis.consequences else None
     kept = next((one for one in stores(found.obj, {}, own) if one.single), None) if found is not None else None
-    if one.rule == "KC202" and kept is not None and "its only pod" in one.summary:
+    if kept is not None:
         image = kept.image.rpartition("/")[2].partition("@")[0].partition(":")[0]
         return f" (no second pod is suggested: {image} keeps data of its own)"
     volume = EditedObjects(draft.objects, {}).node_data(one.object) if found is not None else ""
-    if one.rule == "KC202" and volume and "its only pod" in one.summary:
+    if volume:
         return f" (no second pod is suggested: its volume {volume} keeps data on its node)"
     return ""
 
@@ -160,7 +159,7 @@ def _why_no_second_pod(one: Weakness, best: Attempt) -> str:
 def _changed(question: RunRequest, base: Attempt, found: FixSearchResult, places: FixLocations) -> dict[str, Any]:
     """Return the result fields for the change itself: its description, diff and cost."""
     best = found.best
-    level1 = best.done.examples
+    level1 = [one for one in best.done.examples if one.case.sort is CaseKind.LEVEL1]
     clean = [
         one for one in level1 if not any(violation.severity is not Severity.INFO for _, violation in one.violations)
     ]
@@ -169,7 +168,7 @@ def _changed(question: RunRequest, base: Attempt, found: FixSearchResult, places
         "pods": _pods(best.prepared) - _pods(base.prepared),
         "nodes": len(best.prepared.booted.image.nodes) - len(base.prepared.booted.image.nodes),
         "minimums": found.minimums,
-        "level1": (len(clean), len(best.done.examples)),
+        "level1": (len(clean), len(level1)),
     }
 
 

@@ -15,19 +15,20 @@ from kchaos.check.verdict import (
     known_from,
 )
 from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants
-from kchaos.engine.campaign.rounds import CampaignRun, campaign
+from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
 from kchaos.engine.campaign.runners import Runner
-from kchaos.engine.campaign.sweep import Sweep, parse_faults, sweep
+from kchaos.engine.campaign.sweep import parse_faults, sweep
 from kchaos.engine.findings.grouping import accepted, findings_from_examples, findings_from_notes
 from kchaos.engine.findings.order import order
 from kchaos.engine.findings.weights import weights
 from kchaos.engine.preparation import InputNotes, assemble
-from kchaos.engine.request import Prepared, RunRequest
+from kchaos.engine.request import Listener, Prepared, RunRequest
 from kchaos.engine.simulation.boot import Boot
 from kchaos.fix.files import Draft
 from kchaos.fix.rehearsals import Rehearsals
 from kchaos.fix.weakness import EditedObjects, Weakness
 from kchaos.fix.yaml_edits import EditRefused
+from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import IN_PROCESS
 from kchaos.harness.system.signals import Terminated
 from kchaos.models.faults.catalog import catalog
@@ -81,6 +82,28 @@ class Meter:
         self._tick(self.examples)
 
 
+class MeteredRun(Listener):
+    """Counts the examples of a whole run on a meter."""
+
+    def __init__(self, meter: Meter) -> None:
+        self._meter = meter
+        self._left = self.level1 = self.clean = 0
+
+    def planned(self, level1: int, total: int) -> None:
+        """Note how many will run."""
+        self._left = total
+
+    def ran(self, one: Example) -> None:
+        """Count one. Raises BudgetSpent."""
+        self._left -= 1
+        if one.case.sort is CaseKind.LEVEL1:
+            self.level1 += 1
+            self.clean += all(violation.severity is Severity.INFO for _, violation in one.violations)
+        self._meter.ran(one)
+        if self._left > 0:
+            self._meter.check()
+
+
 class Attempt(NamedTuple):
     """A draft with its level 1 results."""
 
@@ -123,7 +146,7 @@ class Lab:
         self._boot_s = 0.0
         self._known = known_from([*known, *(question.baseline[1].findings if question.baseline is not None else ())])
         self._hooks = hooks
-        self._rehearsals = Rehearsals(question, prepared)
+        self.rehearsals = Rehearsals(question, prepared)
         self._unedited: list[Finding] = []
         """What the rehearsal of the user's own files shows."""
 
@@ -137,11 +160,13 @@ class Lab:
             if (name := f"HorizontalPodAutoscaler/{key}") not in own
         }
         tables, programs = booted.image.store.tables, self._prepared.system.settings["programs"]
-        objects, old = {**draft.objects, **scalers}, self._rehearsals.old
+        objects, old = {**draft.objects, **scalers}, self.rehearsals.old
         if self._prepared.loaded.written:
             loaded = self._loaded(draft)
             objects |= {one.id: one for one in (*loaded.custom, *loaded.manifests) if one.made or one.id in objects}
-        return EditedObjects(objects, booted.backing, self.question.kubernetes, tables, programs, old)
+        return EditedObjects(
+            objects, booted.backing, self.question.kubernetes, tables, programs, old, self._prepared.system.settings
+        )
 
     def _loaded(self, draft: Draft) -> Loaded:
         before = self._prepared.loaded.written or self._prepared.loaded
@@ -195,21 +220,25 @@ class Lab:
         return out
 
     def level1(self, draft: Draft) -> Attempt:
-        """Run all of level 1. Raises KeyboardInterrupt, or Terminated, if that was interrupted."""
+        """Run level 1, and the likely pairs of the edited cluster, in which pods may have moved.
+
+        Raises KeyboardInterrupt, or Terminated, if that was interrupted.
+        """
         prepared = self.boot(draft)
         prepared = prepared._replace(loaded=prepared.loaded._replace(notes=self._read_again(draft)))
         chosen = parse_faults(self.question.faults, catalog(self.question.members))
         plan = sweep(prepared.system, prepared.booted, chosen, self.question.seed)
+        total = planned(plan, BudgetOption(), None)
 
         def ran(one: Example) -> None:
             self.meter.ran(one)
-            if one.number < len(plan.level1) - 1:
+            if one.number < total - 1:
                 self.meter.check()
 
         done = campaign(
             prepared.system,
             prepared.booted,
-            Sweep(plan.level1, ()),
+            plan,
             seed=self.question.seed,
             pool=self.question.pool,
             progress=ran,
@@ -239,7 +268,7 @@ class Lab:
     def rehearsed(self, draft: Draft, prepared: Prepared) -> list[Finding]:
         """Return the findings of the first install and the upgrade. What can't be rehearsed mends none of them."""
         try:
-            found = [one for one in self._rehearsals.findings(draft, prepared) if self._counts(one)]
+            found = [one for one in self.rehearsals.findings(draft, prepared) if self._counts(one)]
         except EditRefused:
             return self._unedited
         if not draft.edits:
@@ -277,5 +306,14 @@ def _weakness(key: tuple[str, str, str], members: list[tuple[Example, Violation]
     faults = tuple(dict.fromkeys(step.do for one, _ in members for step in one.steps))
     first = tuple(cases.values())[:CASES]
     return Weakness(
-        rule, root, name, worst.severity, worst.summary, faults, first, fingerprint(rule, root), worst.figures
+        rule,
+        root,
+        name,
+        worst.severity,
+        worst.summary,
+        faults,
+        first,
+        fingerprint(rule, root),
+        worst.figures,
+        worst.diagnosis,
     )

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 
+from kchaos.check.diagnosis import Effect
 from kchaos.engine.campaign.examples import Case, CaseKind, label_of
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.suggested_change import MinimumResult
@@ -120,7 +121,7 @@ class LoadSearch:
         self._hard = [case, *(one for one in self._hard if one != case)]
 
     def _counts(self, one: Weakness) -> bool:
-        alone = one.rule == "KC202" and "its only pod" in one.summary  # a minimum of one does not survive
+        alone = Effect.ONLY_POD_DOWN in one.diagnosis.consequences  # a minimum of one does not survive
         return one.object == self._workload and (one.rule in LOAD_RULES or alone)
 
     def _boot(self, draft: Draft) -> Prepared:

@@ -5,18 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis
 from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import Case
+from kchaos.engine.rules import rule_of
 from kchaos.fix.edits import Edit
 from kchaos.fix.yaml_edits import FieldPath
-from kchaos.models.api.selectors import compile_selector
+from kchaos.models.api.selectors import budget_selects
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import DEFAULT
-from kchaos.models.api.workloads import workload_id
+from kchaos.models.api.workloads import containers, pod_path, workload_id
 from kchaos.models.autoscaling.autoscalers import autoscaler, keda_autoscalers
 from kchaos.models.manifests.load import Manifest
-from kchaos.models.manifests.notes import BY_ID
+from kchaos.models.manifests.notes import Rule
 from kchaos.models.programs.catalogue import Program
+from kchaos.properties.advice import must_run_alone
 from kchaos.properties.upgrades.declared import BY_ID as OF_THE_WAY
 
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController")
@@ -37,6 +41,13 @@ class Weakness(NamedTuple):
     fingerprint: str = ""
     figures: Mapping[str, Any] = {}
     """Those of the violation that ``summary`` is from."""
+    diagnosis: Diagnosis = NO_DIAGNOSIS
+
+    @classmethod
+    def of(cls, finding: Finding, name: str, faults: tuple[str, ...] = ()) -> Weakness:
+        """Return the weakness of one object of a finding. It has no cases."""
+        found = cls(finding.id, finding.fingerprint, name, finding.severity, finding.summary, faults, ())
+        return found._replace(fingerprint=finding.fingerprint, figures=finding.figures, diagnosis=finding.diagnosis)
 
     @property
     def cause(self) -> str:
@@ -78,6 +89,12 @@ class EditedObjects(NamedTuple):
     """The entries of ``programs`` in kchaos.yaml."""
     old: Mapping[str, Obj] = {}
     """The objects of the version that is upgraded from."""
+    settings: Mapping[str, Any] = {}
+    """What kchaos.yaml expects of the workloads."""
+
+    def runs_alone(self, workload: str) -> bool:
+        """Return whether no edit may let two pods of a workload run at once."""
+        return must_run_alone(self.obj(workload) or {}, (hpa for _, hpa in self.scalers(workload)), self.settings)
 
     def obj(self, ident: str) -> Obj | None:
         """Return an object of the files, None if it is not there."""
@@ -87,7 +104,7 @@ class EditedObjects(NamedTuple):
     def subjects(self, weakness: Weakness) -> tuple[str, ...]:
         """Return what would be edited: the workloads behind a Service, else the object itself."""
         kind, _, rest = weakness.object.partition("/")
-        itself = kind != "Service" or weakness.rule in BY_ID or weakness.rule in OF_THE_WAY
+        itself = kind != "Service" or isinstance(rule_of(weakness.rule), Rule) or weakness.rule in OF_THE_WAY
         found = (weakness.object,) if itself else self.backing.get(rest, ())
         return tuple(one for one in found if one in self.objects)
 
@@ -114,9 +131,7 @@ class EditedObjects(NamedTuple):
         return [
             (ident, one)
             for ident, one in found
-            if ident.split("/")[1] == space
-            and labels
-            and compile_selector(get(one, "spec", "selector", default={}))(labels)
+            if labels and budget_selects({**one, "metadata": {"namespace": ident.split("/")[1]}}, space, labels)
         ]
 
     def claim(self, workload: str) -> tuple[str, Obj] | None:
@@ -199,13 +214,6 @@ class EditedObjects(NamedTuple):
         return False
 
 
-def pod_path(obj: Obj) -> tuple[str, ...]:
-    """Return where an object's pod spec is."""
-    if obj["kind"] == "CronJob":
-        return ("spec", "jobTemplate", "spec", "template", "spec")
-    return ("spec",) if obj["kind"] == "Pod" else ("spec", "template", "spec")
-
-
 def _writes(obj: Obj, volume: str) -> bool:
     """Return whether any container of an object may write to a volume."""
     spec = get(obj, *pod_path(obj), default={})
@@ -229,11 +237,9 @@ def label_selector(obj: Obj) -> Obj:
     return found
 
 
-def containers(obj: Obj) -> list[tuple[FieldPath, Obj]]:
+def container_paths(obj: Obj) -> list[tuple[FieldPath, Obj]]:
     """Return (path, container) of an object's containers."""
-    path = pod_path(obj)
-    found = get(obj, *path, "containers", default=())
-    return [((*path, "containers", i), one) for i, one in enumerate(found) if isinstance(one, dict)]
+    return [((*pod_path(obj), "containers", index), one) for index, one in enumerate(containers(obj))]
 
 
 def probe_handler(container: Obj, port: Any = None) -> Obj | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import sys
 import textwrap
@@ -38,3 +39,13 @@ def wrapped(text: str, start: str, indent: int, width: int | None = None) -> lis
         break_on_hyphens=False,
     )
     return lines or [start.rstrip()]
+
+
+def first_clause(text: str) -> str:
+    """Shorten any text for a line of a list: up to its first full stop or semicolon."""
+    return re.split(r"\. (?=[A-Z0-9])|; ", text)[0]
+
+
+def unsaid(words: str, text: str) -> str:
+    """Return words to show beside any text, or nothing if they would only repeat it."""
+    return "" if words in text else words

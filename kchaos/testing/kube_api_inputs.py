@@ -35,8 +35,7 @@ def _read(text: Text, namespace: str) -> tuple[Obj, ...]:
         if (note.rule, note.level) == ("KC308", "warning"):
             warnings.warn(str(note), stacklevel=2)
         if note.level == "error" and note.object not in read:  # of the others, the API server is the judge
-            message = note.message.partition("; kchaos goes on")[0]
-            raise InvalidScenario(message, location=Location(note.file, note.line), hint=note.hint)
+            raise InvalidScenario(note.fact, location=Location(note.file, note.line), hint=note.hint)
     return tuple(one.obj for one in manifests)
 
 

@@ -91,7 +91,7 @@ class BringUp:
                         return f"the container {status['name']} of {workload} is in {reason}: {said}", hint
                 if not certain:
                     why = get(pod, "status", "conditions", default=[{}])[-1].get("message")
-                    return f"{name(pod)}: {why or why_pod_unready(Context(view), pod, workload)}", ""
+                    return f"{name(pod)}: {why or why_pod_unready(Context(view), pod, workload).words}", ""
         for event in (mark.data for mark in self._live.recorder.so_far().marks("event")):
             by_policy = any(word in event["message"] for word in ("denied", "violates", "Policy"))
             if event["reason"] == "FailedCreate" and event["namespace"] in spaces and (by_policy or not certain):

@@ -14,8 +14,9 @@ from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.simulation.system import build
 from kchaos.errors import InvalidScenario
-from kchaos.models.api.ids import object_id
+from kchaos.models.api.ids import given_namespace, object_id
 from kchaos.models.api.tree import as_mapping
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.snapshot.standing import STANDING
@@ -75,7 +76,18 @@ def case_of(name: str, system: System, booted: Boot, now: FinishedRun, saved: Fi
     around = [one for one in old["context"] if STANDING not in old and object_id(one) not in known]
     inputs = {**system.inputs, "context": [*around, *system.context]}  # other nodes or neighbours are no fix
     control = saved if now is saved else run_like(saved, inputs, now.scenario.steps)
-    return Case(name, system, booted, list(_concrete(now)), _claims(name, saved), control)
+    case = Case(name, system, booted, list(_concrete(now)), _claims(name, saved), control)
+    if now is saved or STANDING not in old:
+        return case
+    # The files start afresh. If that alone cures the snapshot's own objects, the files prove nothing.
+    spaces = set(map(given_namespace, system.objects))
+    same = [
+        one
+        for one in old["objects"]
+        if object_id(one) in known or (given_namespace(one) in spaces and not pod_spec(one))
+    ]
+    afresh = run_like(saved, inputs | {"objects": same}, now.scenario.steps)
+    return case if case.shown_by(afresh) == case.shown_by(saved) else case._replace(control=saved)
 
 
 def run_like(other: FinishedRun, inputs: Mapping[str, Any], steps: Iterable[Step]) -> FinishedRun:

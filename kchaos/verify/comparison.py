@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from kchaos.check.property import Severity, Violation
-from kchaos.models.api.tree import get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.deploy.readiness import stored
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.verify.case import RULES, Found, is_zone_drain
@@ -63,7 +63,7 @@ class Comparison:
     def only_looks_up(self, workload: str) -> bool:
         """Return whether a workload's pods are Ready before they serve, and no request has shown when they did."""
         booted = self._plan.forecast.booted
-        containers = get(stored(self._plan.forecast.view.get, workload), "spec", "template", "spec", "containers")
+        containers = pod_spec(stored(self._plan.forecast.view.get, workload)).get("containers", ())
         probed = any(booted.backing[service] == (workload,) for service in self._real.probed)
         return bool(containers) and not probed and not any(one.get("readinessProbe") for one in containers)
 

@@ -20,6 +20,7 @@ from kchaos.models.deploy.release import Version, is_served, version_of
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.manifests.operated import operated
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
+from kchaos.models.manifests.redact import HASH
 from kchaos.models.needs.plan import NEEDS
 from kchaos.models.snapshot.standing import STANDING
 from kchaos.scenario import Step
@@ -132,6 +133,8 @@ class Stage:
                 raise _not_in_place(
                     f"the upgrade changes {ident}, and no Secret, claim, custom or cluster-wide object is written"
                 )
+            if obj != before.objects.get(ident) and HASH.search(str(obj)):
+                raise _not_in_place(f"the upgrade changes {ident}, and a scenario has hashes for some of its values")
 
 
 def _not_in_place(why: str) -> InvalidScenario:
@@ -217,7 +220,8 @@ class Copy(Stage):
         others = [one for one in (*system.objects, *system.context) if object_id(one) not in self._known]
         lacks += ["neighbours"] * any(one["kind"] in WORKLOADS for one in others)
         lacks += sorted({one["kind"] for one in others if one in system.objects} - {*KINDS, *_NO_LOSS})
-        lacks += ["pods in the snapshot's states and places"] * (STANDING in system.inputs)
+        original = self.case.control.scenario.inputs if self.case.control else system.inputs
+        lacks += ["pods in the snapshot's states and places"] * (STANDING in original)
         lacks += ["programs that need each other (--real-images)"] * (self.options.stand_ins and NEEDS in system.inputs)
         what, detail = "fix" if fixed else "cause", f": a copy has no {', no '.join(lacks)}" * bool(lacks)
         return f"copying drops the {what}{detail}. Use --in-place on a cluster that runs these objects"

@@ -11,6 +11,7 @@ from kchaos.models.api.ids import short_id
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj, diff, put
+from kchaos.models.manifests.redact import HASH
 from kchaos.verify.api import Api
 from kchaos.verify.changes import changes_between, written
 from kchaos.verify.journal import LABEL, NAME, Entry, Journal
@@ -75,6 +76,8 @@ class Writer:
                     continue
                 if not (changes := tuple(changes_between(live, wanted))):
                     return live
+                if {*HASH.findall(str(wanted))} - {*HASH.findall(str(live))}:
+                    raise HarnessError(f"the run is stopped: {short_id(live)} would get a hash in place of a value")
                 for one in changes:
                     if self._written.get((place, one.path), one.before) != one.before:
                         field = f"{'.'.join(one.path)} of {short_id(live)}"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.datastores.detect import Store, pod_spec
+from kchaos.models.api.workloads import pod_spec
+from kchaos.models.datastores.detect import Store
 
 SIZE = "10Gi"
 """An initial size; only the owner knows how much is needed."""

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.manifests.redact import hashed
 from kchaos.models.programs.catalogue import Data, Program, built_in
 from kchaos.models.programs.containers import HIDDEN, Configs, Container, holds, mappings, running
@@ -134,13 +135,6 @@ def store(
 ) -> Store | None:
     """Return the workload's most important data store, or None if it has no known store."""
     return next(iter(stores(obj, configs, own, unknown)), None)
-
-
-def pod_spec(obj: Obj) -> Obj:
-    """Return the pod's spec of a workload or Pod."""
-    template = get(obj, "spec", "template", "spec")
-    found = template if isinstance(template, dict) else get(obj, "spec", default={})
-    return found if isinstance(found, dict) else {}
 
 
 def _layout(program: Program, data: Data, image: str) -> tuple[Data, bool, bool]:

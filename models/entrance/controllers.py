@@ -13,9 +13,8 @@ from typing import NamedTuple
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import labels
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.api.workloads import SCALED
+from kchaos.models.api.workloads import SCALED, pod_spec
 from kchaos.models.cluster.webhook_backends import backed
-from kchaos.models.datastores.detect import pod_spec
 from kchaos.models.entrance.gateway_schema import Gateway
 from kchaos.models.manifests.redact import hashed
 from kchaos.models.programs.catalogue import built_in

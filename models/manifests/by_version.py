@@ -16,6 +16,8 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Features, gates
 from kchaos.models.openapi.builtin import KIND_GATES
 
+WITHOUT_FIELD = "; kchaos goes on without the field"
+
 
 class Lacking(NamedTuple):
     """A field or an apiVersion that a version lacks, as a note tells it."""
@@ -25,6 +27,8 @@ class Lacking(NamedTuple):
     path: str
     message: str
     hint: str
+    goes_on: str = ""
+    """How a run goes on all the same."""
 
 
 def unserved(obj: Obj, label: str, features: Features) -> Lacking | None:
@@ -33,11 +37,8 @@ def unserved(obj: Obj, label: str, features: Features) -> Lacking | None:
     if by_kind(api_version, kind) is None and (gone := REMOVED.get((api_version, kind))):
         since, instead, also = gone
         hint = f"write apiVersion: {instead}" + (f"; {also}" if also else "") if instead else also
-        text = (
-            f"{label} uses {api_version}, which Kubernetes {since} removed: {features.version} refuses it, "
-            f"and the application runs without it"
-        )
-        return Lacking("KC303", "error", "apiVersion", text, hint)
+        text = f"{label} uses {api_version}, which Kubernetes {since} removed: {features.version} refuses it"
+        return Lacking("KC303", "error", "apiVersion", text, hint, ", and the application runs without it")
     name = f"{api_version}/{kind}"
     since_minor = next((minor for minor in RELEASES if name in types(minor).kinds), OLDEST)
     if since_minor == OLDEST:
@@ -73,11 +74,10 @@ def unknown_fields(obj: Obj, features: Features) -> Iterator[Lacking]:
         return
     for path in _unknown(struct, obj, features.minor):
         having = [f"1.{minor}" for minor in RELEASES if path not in _unknown(struct, obj, minor)]
-        text = (
-            f"Kubernetes {features.version} has no field {path}: "
-            "kubectl apply refuses the object; kchaos goes on without the field"
+        text = f"Kubernetes {features.version} has no field {path}: kubectl apply refuses the object"
+        yield Lacking(
+            "KC304", "error", path, text, f"remove it, or use Kubernetes {' or '.join(having)}", WITHOUT_FIELD
         )
-        yield Lacking("KC304", "error", path, text, f"remove it, or use Kubernetes {' or '.join(having)}")
 
 
 def _unknown(struct: str, obj: Obj, minor: int) -> list[str]:

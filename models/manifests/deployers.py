@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
+from kchaos.models.api.tree import get
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import group_of, pod_creator, signs_of_pods, why_no_pods
 from kchaos.models.manifests.loaded import Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import UNFETCHED, Note
 from kchaos.models.manifests.source import Text
 
 RENDER_IT = "render it elsewhere and give the output"
@@ -46,4 +47,12 @@ def with_pods(
 def unread_note(ident: str, text: Text, file: str, line: int) -> Note:
     """Return the note that says why what a deployer's object deploys was not read."""
     message = replace_controls(f"{ident.partition('/')[0]} {ident.rpartition('/')[2]}: {text.skipped}")
-    return Note("KC311", "unknown", file, line, message, replace_controls(text.hint or RENDER_IT), ident)
+    note = Note("KC311", "unknown", file, line, message, replace_controls(text.hint or RENDER_IT), ident)
+    return note.caused_by(UNFETCHED if text.remote else "not read", why=replace_controls(text.skipped))
+
+
+def podless_note(why: str, several: Sequence[Manifest], ident: str) -> Note:
+    """Report custom resources that do not affect the verdict, in one note per reason: there may be hundreds."""
+    one, more = several[0], f" and {len(several) - 1} more" if len(several) > 1 else ""
+    message = replace_controls(f"{one.obj['kind']} {get(one.obj, 'metadata', 'name', default='')}{more}: {why}")
+    return Note("KC311", "info", one.file, one.line, message, "", ident).caused_by("no pods", why=why)

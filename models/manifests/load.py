@@ -16,10 +16,17 @@ from kchaos.models.api.resources import RESOURCES, by_kind
 from kchaos.models.api.schema import QUOTE_IT, schema_errors
 from kchaos.models.api.tree import Obj, as_mapping, drop, get, put
 from kchaos.models.api.versions import DEFAULT, Features
-from kchaos.models.manifests.by_version import Lacking, dropped_fields, unknown_fields, unknown_kind, unserved
+from kchaos.models.manifests.by_version import (
+    WITHOUT_FIELD,
+    Lacking,
+    dropped_fields,
+    unknown_fields,
+    unknown_kind,
+    unserved,
+)
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import is_custom, is_namespaced
-from kchaos.models.manifests.deployers import RENDER_IT, with_pods
+from kchaos.models.manifests.deployers import RENDER_IT, podless_note, with_pods
 from kchaos.models.manifests.edits import with_namespace, without_field
 from kchaos.models.manifests.encrypted import SOPS, as_decrypted, encryption_tool, is_opaque
 from kchaos.models.manifests.hooks import hook_of, why_left_out
@@ -27,7 +34,7 @@ from kchaos.models.manifests.loaded import Loaded as Loaded
 from kchaos.models.manifests.loaded import Manifest as Manifest
 from kchaos.models.manifests.lookalikes import in_row
 from kchaos.models.manifests.non_objects import SKIPPED_KUSTOMIZATION, explain_non_object, is_configuration
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import UNFETCHED, Note
 from kchaos.models.manifests.openshift import is_template, process
 from kchaos.models.manifests.origin import Origin
 from kchaos.models.manifests.parts import Part, parts
@@ -121,7 +128,7 @@ class _Loader:
         custom, podless, absent = with_pods(once, texts, self._customs, beside)
         self._notes += absent
         self._notes += self._variables.notes("info" if self._stand_ins else "warning")  # clients would see them
-        self._report_custom(podless)
+        self._notes += (podless_note(why, several, self._ident(several[0].obj)) for why, several in podless.items())
         if self._sops_objects:
             file, line, first = self._sops_objects[0]
             more = f" and {len(self._sops_objects) - 1} more" if len(self._sops_objects) > 1 else ""
@@ -146,8 +153,20 @@ class _Loader:
             tuple(self._upgrade_jobs),
         )
 
-    def _note(self, rule: str, level: str, file: str, line: int, message: str, hint: str = "", obj: str = "") -> None:
-        note = Note(rule, level, file, line, replace_controls(message), replace_controls(hint), obj)
+    def _note(
+        self,
+        rule: str,
+        level: str,
+        file: str,
+        line: int,
+        message: str,
+        hint: str = "",
+        obj: str = "",
+        goes_on: str = "",
+    ) -> None:
+        fact = replace_controls(message)
+        note = Note(rule, level, file, line, fact + goes_on, replace_controls(hint), obj)
+        note = note.caused_by("", fact=fact) if goes_on else note
         self._notes.append(self._placed(note))
 
     def _placed(self, note: Note) -> Note:
@@ -167,6 +186,7 @@ class _Loader:
                 self._note("KC301", "info", source.name, source.line, f"skipped: {source.skipped}", source.hint)
             elif not (source.deployed and source.deployed.object):
                 self._note("KC311", "unknown", source.name, source.line, source.skipped, source.hint or RENDER_IT)
+                self._notes[-1] = self._notes[-1].caused_by(UNFETCHED if source.remote else "not read")
             return
         if source.deployed and (not source.data or source.data.isspace()):
             return
@@ -347,12 +367,9 @@ class _Loader:
             found += wrong
         for one in found:
             at = line_of(node, one.path)
-            rest = (
-                ": kubectl apply refuses the object; kchaos goes on without the field"
-                if one.unknown
-                else f", so {label} can't be read"
-            )
+            rest = ": kubectl apply refuses the object" if one.unknown else f", so {label} can't be read"
             level, rest = ("warning", ": oc drops it") if template and one.unknown else ("error", rest)
+            goes_on = WITHOUT_FIELD if one.unknown and not template else ""
             written = text_of(node, one.path) if one.hint.startswith(QUOTE_IT) else ""  # `n` is false, `1.10` is 1.1
             summary, hint = one.message, redact_hint(one.path, kind, f'{QUOTE_IT}"{written}"' if written else one.hint)
             if not one.unknown and placeholder_at(text, at - self._above):
@@ -362,7 +379,9 @@ class _Loader:
                     f"{redact_problem(text, at - self._above, lookalike.message)}: {summary}",
                     lookalike.hint,
                 )
-            self._note("KC304" if one.unknown else "KC305", level, file, at, summary + rest, hint, self._ident(obj))
+            self._note(
+                "KC304" if one.unknown else "KC305", level, file, at, summary + rest, hint, self._ident(obj), goes_on
+            )
         if wrong:
             return
         for one in reversed(found):  # all of them unknown fields
@@ -406,8 +425,8 @@ class _Loader:
         return obj
 
     def _lacking(self, lacking: Lacking, file: str, node: Any, obj: Obj) -> None:
-        rule, level, path, message, hint = lacking
-        self._note(rule, level, file, line_of(node, path), message, hint, self._ident(obj))
+        rule, level, path, message, hint, goes_on = lacking
+        self._note(rule, level, file, line_of(node, path), message, hint, self._ident(obj), goes_on)
 
     def _manifest(self, obj: Obj, file: str, line: int, node: Any, hook: str = "") -> Manifest:
         obj = redact(obj, self._stand_ins) if self._stand_ins else obj
@@ -438,14 +457,6 @@ class _Loader:
             self.custom.append(self._manifest(obj, file, line, node)._replace(home=self._home))
             return
         self._lacking(unknown_kind(obj), file, node, obj)
-
-    def _report_custom(self, podless: Mapping[str, Sequence[Manifest]]) -> None:
-        """Report custom resources that do not affect the verdict, in one note per reason: there may be hundreds."""
-        for summary, several in podless.items():
-            one = several[0]
-            more = f" and {len(several) - 1} more" if len(several) > 1 else ""
-            name = f"{one.obj['kind']} {get(one.obj, 'metadata', 'name', default='')}"
-            self._note("KC311", "info", one.file, one.line, f"{name}{more}: {summary}", "", self._ident(one.obj))
 
     def _ident(self, obj: Obj) -> str:
         meta = obj.get("metadata")

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from yaml.representer import SafeRepresenter
 
+from kchaos.check.diagnosis import Diagnosis
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import FieldPath, Obj, at, get
 from kchaos.models.manifests.notes import Note
@@ -139,7 +140,8 @@ class Manifest(NamedTuple):
     def note(self, rule: str, level: str, path: str, message: str, hint: str = "", about: str = "") -> Note:
         """Return a note at a field, about this object unless ``about`` names another."""
         file, line, value, _ = self.place(path)
-        return Note(rule, level, file, line, message, hint, about or self.id, set_by=value and f"set by {value}")
+        found = Note(rule, level, file, line, message, hint, about or self.id, set_by=value and f"set by {value}")
+        return found._replace(diagnosis=Diagnosis(field=path, object=self.id))
 
     def text(self, path: str) -> str:
         """Return a field's original text, even if it is redacted in the object. Never print or store it."""

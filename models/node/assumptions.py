@@ -56,6 +56,8 @@ class Assumptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     """Other workloads (namespace/name) whose pods are members of the same group: ``quorum`` counts them all."""
     manual_start: bool = False
     """A restarted container serves only after a manual step (unsealing a vault), done once the fault is healed."""
+    side_by_side: bool = False
+    """Two pods may run at once, though it has one replica with strategy Recreate. It only changes advice and fixes."""
     calls: tuple[ApiCall, ...] = ()
     """The requests that its running pods send to the API server."""
 

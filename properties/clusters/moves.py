@@ -7,13 +7,15 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import Severity, Violation
 from kchaos.models.api.requests import requests_of
 from kchaos.models.api.tree import get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.autoscaling.autoscalers import autoscalers
 from kchaos.models.clusters.hub.records import Binding
 from kchaos.models.clusters.links import hub_reaches, hub_region
-from kchaos.models.datastores.detect import Importance, pod_spec
+from kchaos.models.datastores.detect import Importance
 from kchaos.properties.clusters.advice import (
     claims_advice,
     is_plain,
@@ -25,9 +27,9 @@ from kchaos.properties.clusters.advice import (
 from kchaos.properties.clusters.outages import groups
 from kchaos.properties.clusters.tracker import Copies, Loss, RunTracker, serving
 from kchaos.properties.common import MAX_LAG_S
+from kchaos.properties.messages import NODE_FULL, read_message
 
 _ROOM = re.compile(r"room for (\d+) of (?:the )?(\d+) replicas")
-_FULL = re.compile(r"Insufficient|Too many pods")
 
 
 class Shortage(NamedTuple):
@@ -86,7 +88,9 @@ def _pending(course: RunTracker, workload: str, loss: Loss) -> Iterator[Shortage
         ):
             continue
         nodes = f"give {member.name} more nodes on which its pods may run, or relax their affinity and spread rules"
-        advice = "" if _FULL.search(copy.why) else claims_advice(course, workload, [member.name]) or nodes
+        advice = (
+            "" if read_message(copy.why).first(*NODE_FULL) else claims_advice(course, workload, [member.name]) or nodes
+        )
         what = f"{copy.pending} of the {copy.wanted} pods that {member.name} was to run stayed Pending"
         spans = course.spans(workload, loss, lambda copies: any(one.pending for one in copies.values()))
         yield Shortage(
@@ -243,7 +247,9 @@ def healed(course: RunTracker) -> Iterator[Violation]:
         else:
             continue
         summary = f"{text}, though all faults are healed"
-        yield Violation(t=course.end_s, object=ident, summary=summary, root=f"{root} {ident}", advice=advice)
+        yield Violation(
+            t=course.end_s, object=ident, summary=summary, root=f"{root} {ident}", diagnosis=advised(root, advice)
+        )
 
 
 def _incomplete(course: RunTracker, workload: str, before: Copies, end: Copies, scaled: bool) -> str:

@@ -8,15 +8,17 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import Context, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import given_namespace, object_id
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.clusters.dns_names import SERVING, by_id
 from kchaos.models.clusters.faults import KINDS, losses_of
 from kchaos.models.clusters.layout import Layout
 from kchaos.models.clusters.links import Losses, running
-from kchaos.models.datastores.detect import Store, pod_spec, store
+from kchaos.models.datastores.detect import Store, store
 from kchaos.models.karmada.division import strategy_of
 from kchaos.models.karmada.policies import policy_for
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
@@ -217,4 +219,4 @@ class RunTracker(UnderFaults):
         """Return a violation. If it took two faults at once, it is information."""
         if self.multiple_faults:
             return Violation(root=MULTIPLE_FAULTS, severity=Severity.INFO, **rest)
-        return Violation(root=root, severity=severity, advice=advice, **rest)
+        return Violation(root=root, severity=severity, diagnosis=advised("", advice), **rest)

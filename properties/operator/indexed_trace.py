@@ -167,12 +167,15 @@ class IndexedTrace:
         what = f"{kind} {name}" if call.name else call.resource or "a path"
         return f"{call.verb} of {f'the {call.subresource} of ' if call.subresource else ''}{what}"
 
-    def after(self, sentence: str) -> str:
-        """Return a sentence that begins with the faults, if any: ``After a crash at "create pods", ...``."""
+    def after(self, sentence: str) -> tuple[str, str]:
+        """Return a sentence after its faults, if any (``After a crash at "create pods", ...``), and without them."""
         if not self.faults:  # it is compared with other such runs
             sentence = sentence.replace("a run without faults", "other runs").replace("without faults", "in other runs")
-            return f"{sentence[0].upper()}{sentence[1:]}."
-        return f"After {' and '.join(dict.fromkeys(map(self._cause, self.trace.faults)))}, {sentence}."
+            return f"{sentence[0].upper()}{sentence[1:]}.", ""
+        return (
+            f"After {' and '.join(dict.fromkeys(map(self._cause, self.trace.faults)))}, {sentence}.",
+            sentence.rstrip("."),
+        )
 
     def _cause(self, fault: Fault) -> str:
         cause = _CAUSES[fault.kind]
@@ -204,7 +207,7 @@ class IndexedTrace:
         self,
         prop: Property,
         about: Write | tuple[str, Obj] | None,
-        summary: str,
+        summary: str | tuple[str, str],
         *,
         root: str,
         advice: str,
@@ -220,12 +223,14 @@ class IndexedTrace:
             table, obj, call, t = about.resource, about.obj, self._calls.get(about.rv), about.t
         elif about is not None:
             table, obj = about
+        summary, effect = (summary, "") if isinstance(summary, str) else summary
         return Problem(
             id=prop.id,
             name=prop.name,
             severity=severity,
             object=object_id(obj) if obj is not None else "Process//controller",
             summary=summary,
+            effect=effect,
             root=root,
             advice=advice,
             operation=operation,

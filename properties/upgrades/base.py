@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from kchaos.check.diagnosis import Diagnosis, Evidence
 from kchaos.check.property import Context, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.pods import ended, terminating
@@ -77,7 +78,14 @@ class DuringUpgrade(UnderFaults):
         return {mark.data["object"]: mark for mark in self.done if mark.data["state"] in states}
 
     def violation(
-        self, t: float, ident: str, summary: str, advice: str, certain: bool = True, root: str = "", **figures: Any
+        self,
+        t: float,
+        ident: str,
+        summary: str,
+        diagnosis: Diagnosis,
+        certain: bool = True,
+        root: str = "",
+        **figures: Any,
     ) -> Violation:
         """Return an error, or a warning if it is not certain. A figure ``field`` says which line to show."""
         supposed = _SUPPOSED.get(self.args.get("supposed", ""), "")
@@ -85,9 +93,10 @@ class DuringUpgrade(UnderFaults):
             t=t,
             object=ident,
             summary=supposed + summary,
-            severity=Severity.ERROR if certain and not supposed else Severity.WARNING,
+            severity=Severity.ERROR if certain else Severity.WARNING,
             root=root or ident,
-            advice=advice,
+            diagnosis=diagnosis.at(diagnosis.object, diagnosis.field or figures.get("field", "")),
+            evidence=(Evidence.GUESS,) if supposed else (),
             cause=figures.pop("cause", ""),
             figures={name: value for name, value in figures.items() if value},
         )

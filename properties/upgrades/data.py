@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import Context, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import given_name, given_namespace, named
@@ -59,7 +60,19 @@ class Data(DuringUpgrade):
                     summary = f"{renamed}{path} starts empty: it is on the new {named(new)}; {named(old)} {fate}"
                     advice = f"keep the name of {named(ident if old.endswith('-N') else old)}, or copy the data first"
                     field = "metadata.name" if new.endswith("-N") and successor != ident else field
-                    yield old, self.violation(t, successor, summary, advice, True, old, field=field, unbounded=True)
+                    yield (
+                        old,
+                        self.violation(
+                            t,
+                            successor,
+                            summary,
+                            advised("claim replaced", advice),
+                            True,
+                            old,
+                            field=field,
+                            unbounded=True,
+                        ),
+                    )
 
     def _deleted(self, mark: Mark, obj: Obj) -> Iterator[Violation]:
         ident, kind, release = mark.data["object"], obj["kind"], self.release(mark)
@@ -82,7 +95,7 @@ class Data(DuringUpgrade):
         stays = f". The new version still has {some(map(named, users))}" if users else ""
         certain = bool(users) and ident not in self._retained
         summary, about = f"{how} {named(ident)}: {lost}{stays}", ident if ident in self.after.objects else ""
-        advice = _advice(release, mark.data["state"])
+        advice = advised("deleted with its data", _advice(release, mark.data["state"]))
         yield self.violation(mark.t, about or next(iter(users), ident), summary, advice, certain, ident, unbounded=True)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kchaos.check.property import Guarantee, Property
+from kchaos.check.property import NO_TRAITS, Guarantee, Property, Traits
 from kchaos.properties.common import declare
 from kchaos.properties.upgrades.data import Data
 from kchaos.properties.upgrades.progress import Interruptions, Order, Progress, Rollback
@@ -19,6 +19,7 @@ _CLAIMS = (
         "The API server and the deployer accept every change from the old version to the new one.",
         K8S + "concepts/workloads/controllers/deployment/#label-selector-updates",
         Refusals,
+        Traits(distance=6),
     ),
     (
         ORDER,
@@ -26,6 +27,7 @@ _CLAIMS = (
         "No hook, wave or release waits for something that its deployer applies only after it.",
         "https://helm.sh/docs/topics/charts_hooks/#hooks-and-the-release-lifecycle",
         Order,
+        Traits(distance=9),
     ),
     (
         ENDS,
@@ -33,6 +35,7 @@ _CLAIMS = (
         "The hooks and rollouts of an upgrade finish.",
         K8S + "concepts/workloads/controllers/deployment/#failed-deployment",
         Progress,
+        Traits(distance=21),
     ),
     (
         DATA,
@@ -40,6 +43,7 @@ _CLAIMS = (
         "An upgrade deletes no claim, Namespace or CRD, and puts no empty claim in the place of a full one.",
         K8S + "concepts/storage/persistent-volumes/#reclaiming",
         Data,
+        Traits(distance=12),
     ),
     (
         REQUESTS,
@@ -47,6 +51,7 @@ _CLAIMS = (
         "Labels, ports, names and replicas change in an order in which every Service keeps its pods.",
         K8S + "concepts/services-networking/service/#field-spec-ports",
         Requests,
+        NO_TRAITS,
     ),
     (
         RESTARTS,
@@ -54,6 +59,7 @@ _CLAIMS = (
         "During and after an upgrade, what running pods mount and read still exists.",
         K8S + "tasks/configure-pod-container/configure-pod-configmap/#restrictions",
         Restarts,
+        Traits(distance=18),
     ),
     (
         SETTINGS,
@@ -61,6 +67,7 @@ _CLAIMS = (
         "Pods are replaced when a ConfigMap or Secret that they read at their start changes.",
         "https://helm.sh/docs/howto/charts_tips_and_tricks/#automatically-roll-deployments",
         Settings,
+        NO_TRAITS,
     ),
     (
         ROLLBACK,
@@ -68,6 +75,7 @@ _CLAIMS = (
         "The old version can be put back, after an upgrade and from its middle.",
         "https://helm.sh/docs/helm/helm_rollback/",
         Rollback,
+        NO_TRAITS,
     ),
     (
         INTERRUPTED,
@@ -75,9 +83,10 @@ _CLAIMS = (
         "An upgrade survives a drain, a lost node and a killed deployer.",
         K8S + "concepts/workloads/pods/disruptions/#pod-disruption-budgets",
         Interruptions,
+        NO_TRAITS,
     ),
 )
 BY_ID: dict[str, Property] = {
-    ident: declare(ident, "", name, claim, source, monitor, Guarantee.WITHOUT_FAULTS)
-    for ident, name, claim, source, monitor in _CLAIMS
+    ident: declare(ident, "", name, claim, source, monitor, Guarantee.WITHOUT_FAULTS, traits=traits)
+    for ident, name, claim, source, monitor, traits in _CLAIMS
 }

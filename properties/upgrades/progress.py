@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Evidence, advised
 from kchaos.check.property import Context, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import named, object_id
@@ -18,9 +19,7 @@ from kchaos.models.deploy import phases
 from kchaos.models.deploy.readiness import keys_of, lacking, needed_id, unhealthy
 from kchaos.models.deploy.release import Release, Version, made_by_jobs
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
-from kchaos.properties.advice import rollout_advice
-from kchaos.properties.advice_texts import WAITS, advice_for_message
-from kchaos.properties.causes import obstacle
+from kchaos.properties.causes import obstacle, rollout_advice
 from kchaos.properties.common import workload_of
 from kchaos.properties.disruption import Handlers, describe_faults
 from kchaos.properties.pending_reasons import CreateFailures, failing_command
@@ -41,7 +40,13 @@ class Order(DuringUpgrade):
         release, ident, needs = self.release(mark), data["object"], data["needs"]
         if not ident:
             summary = f"{release.name} and {needs} wait for each other, so neither is ever applied"
-            yield self.violation(mark.t, release.name, summary, "take one of them out of dependsOn", unbounded=True)
+            yield self.violation(
+                mark.t,
+                release.name,
+                summary,
+                advised("releases in a ring", "take one of them out of dependsOn", "spec.dependsOn"),
+                unbounded=True,
+            )
         elif data["comes"]:
             obj = self.after.objects[ident]
             guess = needs in self.after.waits.get(ident, ())
@@ -55,7 +60,9 @@ class Order(DuringUpgrade):
             fields = (one.path for pods in pods_of([(obj, None)]) for one in needs_of(pods) if one.name in needs)
             advice, root = self._advice(release, ident, needs, data["comes"]), f"{ident} {needs}"
             field = next(fields, "metadata.annotations")
-            yield self.violation(mark.t, ident, summary, advice, not assumed, root, field=field, needs=needs)
+            diagnosis = advised("needs a later phase", advice, "metadata.annotations", needs=needs)
+            found = self.violation(mark.t, ident, summary, diagnosis, True, root, field=field, needs=needs)
+            yield found.resting_on(Evidence.GUESS) if assumed else found
 
     @staticmethod
     def _class_of(claim: Obj) -> str:
@@ -90,10 +97,11 @@ class _Stall:
     """Why a workload or a hook does not get on."""
 
     words: str
-    advice: str = ""
+    diagnosis: Diagnosis
     cause: str = ""
     field: str = ""
     outcome: str = "never ends"
+    evidence: tuple[Evidence, ...] = ()
 
 
 class _Stalls(DuringUpgrade):
@@ -141,32 +149,41 @@ class _Stalls(DuringUpgrade):
             return _Stall(f"{why}, because its pods need {words}", advice, f"lacks {needs}", need.path)
         refusal = self._failures.why(ident) or self._warnings.get(ident, "")
         if (blocked := obstacle(self.context, ident, refusal)) is not None:
-            message = f"{refusal} {blocked.words}"
-            advice = rollout_advice(message, obj) if ident in before.objects and obj["kind"] in ROLLED else ""
-            advice = blocked.advice if blocked.leads else advice or blocked.advice
-            return _Stall(f"{why}, because {blocked.words}", advice, blocked.cause)
+            rolls = ident in before.objects and obj["kind"] in ROLLED and not blocked.leads
+            advice = rollout_advice(obj, blocked.diagnosis, refusal) if rolls else blocked.diagnosis
+            return _Stall(f"{why}, because {blocked.words}", advice, blocked.cause, evidence=blocked.evidence)
         if obj["kind"] == CLAIM:
-            advice = "remove the claim if no pod mounts it, or give it a StorageClass that binds at once"
-            return _Stall("no pod mounts it, and most StorageClasses bind a claim only for its first pod", advice)
+            advice = advised(
+                "unused claim", "remove the claim if no pod mounts it, or give it a StorageClass that binds at once"
+            )
+            return _Stall(
+                "no pod mounts it, and most StorageClasses bind a claim only for its first pod",
+                advice,
+                evidence=(Evidence.GUESS,),
+            )
         for pods in pods_of([(obj, None)]):
-            if words := failing_command(pods.spec):
-                return _Stall(words, advice_for_message(WAITS, words), field=pods.path, outcome="fails")
+            if fails := failing_command(pods.spec):
+                return _Stall(fails.words, fails.diagnosis, field=pods.path, outcome="fails")
         if obj["kind"] not in ROLLED:
             return None  # nothing says how long a hook takes
-        return _Stall(f"{why}. {refusal}".removesuffix(". "), rollout_advice(refusal, obj))
+        return _Stall(f"{why}. {refusal}".removesuffix(". "), rollout_advice(obj, NO_DIAGNOSIS, refusal))
 
 
-def missing(ident: str, key: str, after: Version, deleted: Mapping[str, Mark]) -> tuple[str, str]:
+def missing(ident: str, key: str, after: Version, deleted: Mapping[str, Mark]) -> tuple[str, Diagnosis]:
     """Return the words for an object or a key that pods lack, and the advice."""
     what = named(ident)
     if key:
-        return f"the key {key} of {what}, which is gone", "keep that key for one more release, or give it a new name"
+        return f"the key {key} of {what}, which is gone", advised(
+            "key removed", "keep that key for one more release, or give it a new name"
+        )
     if ident in deleted and deleted[ident].data["state"] == "pruned":
-        return f"{what}, which is pruned", f"keep {what}, or write its new name wherever it is used"
+        return f"{what}, which is pruned", advised(
+            "object removed", f"keep {what}, or write its new name wherever it is used"
+        )
     if ident in after.objects:
         advice = f"take hook-succeeded out of the delete policy of {what}, or make it an ordinary object"
-        return f"{what}, a hook that is not there at that time", advice
-    return f"{what}, which is gone", f"keep {what}"
+        return f"{what}, a hook that is not there at that time", advised("hook deleted", advice)
+    return f"{what}, which is gone", advised("object removed", f"keep {what}")
 
 
 class Progress(_Stalls):
@@ -176,9 +193,11 @@ class Progress(_Stalls):
         """Judge the end. After a refusal, that is what counts."""
         if mark.data["state"] == "settled" and not self.did("refused"):
             for ident, stall in self.stalls(self.before, self.after):
-                summary, certain = f"the {mark.data['way']} {stall.outcome}: {stall.words}", not ident.startswith(CLAIM)
+                summary = f"the {mark.data['way']} {stall.outcome}: {stall.words}"
                 figures = {"cause": stall.cause, "field": stall.field, "unbounded": True}
-                yield self.violation(mark.t, ident, summary, stall.advice, certain, "", **figures)
+                yield self.violation(mark.t, ident, summary, stall.diagnosis, True, "", **figures).resting_on(
+                    *stall.evidence
+                )
             for ident in self.did("changed"):
                 yield from self._behind_a_broken_pod(mark.t, ident)
             yield from self._made_only_at_install(mark.t) if mark.data["way"] == "upgrade" else ()
@@ -194,7 +213,7 @@ class Progress(_Stalls):
                 summary = (
                     f"the upgrade never ends: its pods need {named(made)}, which {named(job)} makes only at an install"
                 )
-                advice = f"make {named(job)} and what it needs pre-upgrade hooks too"
+                advice = advised("made only at install", f"make {named(job)} and what it needs pre-upgrade hooks too")
                 yield self.violation(
                     t, object_id(pods.owner), summary, advice, False, cause=f"lacks {made}", unbounded=True
                 )
@@ -214,7 +233,9 @@ class Progress(_Stalls):
         if why and not any(_unknown_keys(new, self.after)) and not any(_DELETES.search(str(job)) for job in jobs):
             summary = f"the upgrade may never end: its old pods {why}, and a StatefulSet waits for them to be ready"
             advice = "after the upgrade, delete the pod that is not ready: it comes back with the new template"
-            yield self.violation(t, ident, summary, advice, False, f"old pod of {ident}", unbounded=True)
+            yield self.violation(
+                t, ident, summary, advised("behind a broken pod", advice), False, f"old pod of {ident}", unbounded=True
+            )
 
 
 def _unknown_keys(workload: Obj, version: Version) -> Iterator[str]:
@@ -237,10 +258,16 @@ class Rollback(_Stalls):
             words, _, field, cause = explained(refused, self.after.objects.get(ident), self.before.objects[ident])
             advice = f"ship the change of {field or named(ident)} in a release of its own, and never go back past that"
             yield self.violation(
-                refused.t, ident, f"{when} is refused: {words}", advice, False, field=field, cause=cause
+                refused.t,
+                ident,
+                f"{when} is refused: {words}",
+                advised("no way back", advice),
+                False,
+                field=field,
+                cause=cause,
             )
         for ident, stall in () if self.did("refused") else self.stalls(self.after, self.before):
-            yield self.violation(mark.t, ident, f"{when} {stall.outcome}: {stall.words}", stall.advice, False)
+            yield self.violation(mark.t, ident, f"{when} {stall.outcome}: {stall.words}", stall.diagnosis, False)
 
 
 class Interruptions(_Stalls):
@@ -288,5 +315,7 @@ class Interruptions(_Stalls):
                 summary = f"none of its pods served for {seconds:.0f} s during {during}"
                 advice = "add a PodDisruptionBudget, and spread its pods over nodes"
                 advice += "; roll with maxUnavailable: 0" * workload.startswith("Deployment/")
-                found = self.violation(t, workload, summary, advice, False, outage_s=round(seconds, 1))
+                found = self.violation(
+                    t, workload, summary, advised("unguarded rollout", advice), False, outage_s=round(seconds, 1)
+                )
                 yield found if self.planned else replace(found, severity=Severity.INFO)

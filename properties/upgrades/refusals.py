@@ -2,51 +2,53 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from kchaos.check.diagnosis import Diagnosis, Evidence, advised
 from kchaos.check.property import Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import named
 from kchaos.models.api.tree import Obj, get, leaves
-from kchaos.models.deploy.deployment import NO_DEFINITION, NOT_OWNED
+from kchaos.properties.messages import Message, Reason, read_message, trim_refusal
+from kchaos.properties.refusal_advice import holder_of, refusal_advice
 from kchaos.properties.upgrades.base import DuringUpgrade, some
 
-_RECREATE = "delete the {kind} just before the upgrade"
-_ADVICE = (
-    (NOT_OWNED, "a hook or Job made it, not helm: give it a new name, or upgrade once with --take-ownership"),
-    (NO_DEFINITION, "move the CRD to crds/ or to a chart of its own, or make the resource a post-install hook"),
-    ("already exists", "add before-hook-creation to its helm.sh/hook-delete-policy"),
-    ("conflict", "leave `replicas` out: the autoscaler owns it. Or upgrade with --force-conflicts"),
-    ("duplicate entries", "keep one of the entries: a server-side apply takes each key once"),
-    ("storedVersions", "keep that version in the CRD with `storage: false` until all objects are migrated"),
-    ("rollingUpdate: ", "write `rollingUpdate: null` with a client-side apply, or patch the live strategy first"),
-    ("can not be less than", "a claim never shrinks: keep its size, or copy the data to a new claim"),
-    ("support resize", "keep its size, or set allowVolumeExpansion: true in its StorageClass"),
-    ("^Job", "a Job never changes: make it a hook that is created anew, or put a version into its name"),
-    ("^Pod ", "a Pod hardly changes: run it under a Deployment, or give it a new name"),
-    ("^(Secret|ConfigMap)", "give it a new name, and write that where it is used"),
-    (
-        r"^StatefulSet.* \[?spec(: Forbidden|\.(volumeClaimTemplates|serviceName|podManagementPolicy): Invalid)",
-        "keep {field} as it was, or run `kubectl delete statefulset {name} --cascade=orphan` just before the upgrade. "
-        "Existing claims do not follow a changed template",
+_BY_REASON = {
+    Reason.NOT_OWNED: "a hook or Job made it, not helm: give it a new name, or upgrade once with --take-ownership",
+    Reason.NO_DEFINITION: "move the CRD to crds/ or to a chart of its own, or make the resource a post-install hook",
+    Reason.EXISTS: "add before-hook-creation to its helm.sh/hook-delete-policy",
+    Reason.FIELD_CONFLICT: "leave `replicas` out: the autoscaler owns it. Or upgrade with --force-conflicts",
+    Reason.DUPLICATE_KEYS: "keep one of the entries: a server-side apply takes each key once",
+    Reason.STORED_VERSION: "keep that version in the CRD with `storage: false` until all objects are migrated",
+    Reason.STALE_STRATEGY: "write `rollingUpdate: null` with a client-side apply, or patch the live strategy first",
+    Reason.SHRINKS: "a claim never shrinks: keep its size, or copy the data to a new claim",
+    Reason.NO_RESIZE: "keep its size, or set allowVolumeExpansion: true in its StorageClass",
+}
+_IMMUTABLE = {
+    "Job": "a Job never changes: make it a hook that is created anew, or put a version into its name",
+    "Pod": "a Pod hardly changes: run it under a Deployment, or give it a new name",
+    **dict.fromkeys(("Secret", "ConfigMap"), "give it a new name, and write that where it is used"),
+    **dict.fromkeys(
+        ("PersistentVolume", "PersistentVolumeClaim"), "keep {field} as it was, or copy the data to a new claim"
     ),
-    ("spec.selector", "keep the selector as it was, and put new labels into the pod template only, under other keys. "
-     "Else give the {kind} a new name"),
-    ("^PersistentVolume", "keep {field} as it was, or copy the data to a new claim"),
-    ("immutable|cannot change|may not change", "keep {field} as it was, or " + _RECREATE),
-)  # fmt: skip
+    "StatefulSet": "keep {field} as it was, or run `kubectl delete statefulset {name} --cascade=orphan` just before "
+    "the upgrade. Existing claims do not follow a changed template",
+}
+_SELECTOR = (
+    "keep the selector as it was, and put new labels into the pod template only, under other keys. "
+    "Else give the {kind} a new name"
+)
+_ANY_FIELD = "keep {field} as it was, or delete the {kind} just before the upgrade"
+_OF_SERVER_SIDE = (Reason.FIELD_CONFLICT, Reason.UNTYPED, Reason.STALE_STRATEGY)
 _MUTABLE = ("replicas", "ordinals", "template", "updateStrategy", "revisionHistoryLimit", "minReadySeconds")
-_FIELD = re.compile(r"(?:is invalid: \[?|^)([\w.\[\]]+): ")
-_DUMP = re.compile(r"Invalid value: (?:[\w.]*\{.*\}|\[.*\]): ")
 
 
 class Refusal(NamedTuple):
     """A refusal in words, and the field that it is about."""
 
     words: str
-    advice: str
+    diagnosis: Diagnosis
     field: str
     cause: str = ""
     """Set if one change mends this in several objects."""
@@ -55,19 +57,28 @@ class Refusal(NamedTuple):
 def explained(mark: Mark, old: Obj | None, new: Obj) -> Refusal:
     """Return a refusal with the field that has changed, in place of the server's dump of it."""
     kind, _, name = mark.data["object"].split("/")
-    why = mark.data["why"]
-    path = found[1] if (found := _FIELD.search(why)) else "spec.replicas" if "conflict" in why else ""
+    said, words = read_message(mark.data["why"]), trim_refusal(mark.data["why"])
+    path = "spec.replicas" if said.first(Reason.FIELD_CONFLICT) else said.field
     field, change = _change(old, new, path)
-    words = _DUMP.sub("", why.rpartition(" is invalid: ")[2]).partition("\n")[0].rstrip("\xa0 ")
-    words = re.sub(
-        r"updates to statefulset spec for fields other than.*", "this part of a StatefulSet is immutable", words
-    )
     nulls = (f"spec.{key}" for key, value in get(new, "spec", default={}).items() if value is None)
     if not field and path and (null := next((one for one in nulls if one.startswith(path)), "")):
         words += f" ({null} is null, which clears what the server has filled in)"
-        return Refusal(words, f"leave {null} out when it has no value, or write the one that it has", null, null)
-    advice = next((text for pattern, text in _ADVICE if re.search(pattern, f"{kind} {why}")), "")
-    return Refusal(words[:300] + change, advice.format(kind=kind, name=name, field=field or path), field or path)
+        return Refusal(
+            words,
+            advised("null clears a field", f"leave {null} out when it has no value, or write the one that it has"),
+            null,
+            null,
+        )
+    if reason := said.first(*_BY_REASON):
+        diagnosis = advised(reason.value, _BY_REASON[reason])
+    elif said.first(Reason.IMMUTABLE):
+        template = _SELECTOR if path == "spec.selector" and kind != "Job" else _IMMUTABLE.get(kind, _ANY_FIELD)
+        diagnosis = Diagnosis(
+            Reason.IMMUTABLE.value, template, values={"kind": kind, "name": name, "field": field or path}
+        )
+    else:
+        diagnosis = refusal_advice(mark.data["object"], mark.data["why"])
+    return Refusal(words[:300] + change, diagnosis, field or path)
 
 
 def _change(old: Obj | None, new: Obj, path: str) -> tuple[str, str]:
@@ -93,20 +104,31 @@ class Refusals(DuringUpgrade):
     def step(self, mark: Mark) -> Iterable[Violation]:
         """Judge the end."""
         for ident, refused in self.did("refused").items() if mark.data["state"] == "settled" else ():
-            release, why = self.release(refused), refused.data["why"]
+            release, said = self.release(refused), read_message(refused.data["why"])
             words, advice, field, cause = explained(refused, self.before.objects.get(ident), self.after.objects[ident])
-            only_helm4 = release.guessed and release.deployer == "helm4" and self._of_server_side(ident, why)
+            if holder := self._holder(ident, said):
+                words += f" (the old {named(holder)} still holds it)"
+                how = (
+                    "free it there in an earlier release"
+                    if holder in self.after.objects
+                    else "keep that name, or delete it first"
+                )
+                advice = advised(
+                    advice.kind, f"{named(holder)} is still in place when this is applied: {how}", holder=holder
+                )
+            only_helm4 = release.guessed and release.deployer == "helm4" and said.first(*_OF_SERVER_SIDE)
             summary = f"{refused.data['by']} can't apply it: {words}. {self._left(ident)}"
             summary += ". helm 3, and helm 4 on a release of helm 3, would go on (--deployer)" if only_helm4 else ""
-            certain = not only_helm4 and "failed calling webhook" not in why
             root = f"{ident} {'spec' if cause else field.partition('[')[0]}" if refused.data.get("reason") else ident
-            yield self.violation(
-                refused.t, ident, summary, advice, certain, root, field=field, cause=cause, unbounded=True
+            found = self.violation(
+                refused.t, ident, summary, advice, True, root, field=field, cause=cause, unbounded=True
             )
+            yield found.resting_on(Evidence.GUESS) if only_helm4 or said.first(Reason.WEBHOOK_FAILS) else found
 
-    def _of_server_side(self, ident: str, why: str) -> bool:
-        recreates = get(self.after.objects[ident], "spec", "strategy", "type") == "Recreate"
-        return "conflict" in why or "typed patch object" in why or (recreates and "rollingUpdate" in why)
+    def _holder(self, ident: str, said: Message) -> str:
+        """Return the old object that has what only one may have, if the new version would have freed that."""
+        was, now = (holder_of(ident, said, version.objects.values()) for version in (self.before, self.after))
+        return "" if now else was
 
     def _left(self, refused: str) -> str:
         written = self.did("created", "changed")

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import Context, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import given_namespace, named, object_id
@@ -21,8 +22,11 @@ from kchaos.models.manifests.pod_templates import Pods, pods_of, serving_ports
 from kchaos.models.network.traffic import RATE
 from kchaos.properties.upgrades.base import DuringUpgrade, some
 
+NEW_SELECTOR = "selector changes first"
+
 
 class _Cause(NamedTuple):
+    kind: str
     words: str
     advice: str
     field: str
@@ -99,7 +103,9 @@ class Requests(DuringUpgrade):
         minor = get(service, "spec", "clusterIP") == "None" or all(map(_stops, _behind(service, self.before)))
         figures = {"field": cause.field, "lost_requests": lost, "unbounded": bool(gap.share)}
         summary = f"{cause.words}: {effect}"
-        return self.violation(gap.first_s, ident, summary, cause.advice, bool(gap.share) or not minor, "", **figures)
+        return self.violation(
+            gap.first_s, ident, summary, advised(cause.kind, cause.advice), bool(gap.share) or not minor, "", **figures
+        )
 
     def _names(self, t: float) -> Iterator[Violation]:
         """Report the Services that are pruned while pods call them."""
@@ -112,7 +118,14 @@ class Requests(DuringUpgrade):
                 summary = f"{named(ident)} is pruned, but the settings of {some(map(named, callers))} name it"
                 advice = f"keep {named(ident)} beside the new one for one more release"
                 advice = "write the new name there, and " + advice if still else advice
-                yield self.violation(mark.t, callers[0], f"{summary}: calls fail {when}", advice, bool(still), ident)
+                yield self.violation(
+                    mark.t,
+                    callers[0],
+                    f"{summary}: calls fail {when}",
+                    advised("Service pruned", advice),
+                    bool(still),
+                    ident,
+                )
 
     def _size(self, entry: Write) -> Iterable[Violation]:
         """Report a workload that shrinks because ``replicas`` is taken out of its manifest."""
@@ -130,7 +143,14 @@ class Requests(DuringUpgrade):
                 "or let the autoscaler change it under a server-side apply. Else remove it at a quiet hour"
             )
             advice = advice if scaler else "keep replicas, or add the autoscaler that is to set it"
-            yield self.violation(entry.t, ident, summary, advice, bool(scaler and scaler.minimum > now), field="spec")
+            yield self.violation(
+                entry.t,
+                ident,
+                summary,
+                advised("replicas removed", advice, "spec.replicas"),
+                bool(scaler and scaler.minimum > now),
+                field="spec",
+            )
 
 
 def _behind(service: Obj, version: Version) -> list[Pods]:
@@ -168,10 +188,12 @@ def _cause(ident: str, before: Version, after: Version) -> _Cause | None:
         label = next(f"{key}: {value}" for key, value in selector.items() if were[0].labels.get(key) != value)
         words = f"its selector changes to {label}, a label that no running pod of {were[0].display_name} has"
         advice = "put the label on the pods in one release, and into the selector in the next"
-        return _Cause(words, advice, "spec.selector")
+        return _Cause(NEW_SELECTOR, words, advice, "spec.selector")
     if not are:
         words = f"its selector stays, but no new pod has the labels of {were[0].display_name}"
-        return _Cause(words, "keep those labels on the pods, or remove the Service too", "spec.selector")
+        return _Cause(
+            "labels removed", words, "keep those labels on the pods, or remove the Service too", "spec.selector"
+        )
     old_ports, new_ports = _declared(were), _declared(are)
     for index, (port, target) in enumerate(_targets(new).items()):
         earlier, field = _targets(old).get(port), f"spec.ports[{index}].targetPort"
@@ -179,8 +201,13 @@ def _cause(ident: str, before: Version, after: Version) -> _Cause | None:
             side = "running" if target in new_ports else "new"
             words = f"port {port} goes to targetPort {target}, which the {side} pods of {were[0].display_name} lack"
             advice = "name the port alike in old and new pods, and write that name as targetPort, a release ahead"
-            return _Cause(words, advice, field, frozenset([target]))
+            return _Cause("port changes", words, advice, field, frozenset([target]))
     if not any(object_id(pods.owner) in after.objects for pods in were):
         words = f"{were[0].display_name} is pruned before {are[0].display_name}, which takes its place, is ready"
-        return _Cause(words, "add the new workload in one release, and remove the old one in the next", "spec.selector")
+        return _Cause(
+            "pruned too early",
+            words,
+            "add the new workload in one release, and remove the old one in the next",
+            "spec.selector",
+        )
     return None

@@ -8,23 +8,26 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from msgspec.structs import replace
 
 from kchaos.canonical import encode
+from kchaos.check.diagnosis import Evidence, advised
 from kchaos.check.property import Context, Severity, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.container_settings import variables_of
 from kchaos.models.api.ids import given_namespace, named
 from kchaos.models.api.pods import uid
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.api.workloads import ROLLED, pod_template
+from kchaos.models.api.workloads import ROLLED, containers, pod_template
 from kchaos.models.datastores.detect import Lifetime
 from kchaos.models.deploy.phases import hooks_of, weight
 from kchaos.models.deploy.readiness import keys_of, lacking, needed_id
 from kchaos.models.deploy.release import Version
 from kchaos.models.manifests.pod_templates import CLAIM, Need, Pods, needs_of, pods_of
-from kchaos.properties.advice import containers_of, data_store
+from kchaos.properties.advice import data_store
 from kchaos.properties.upgrades.base import DuringUpgrade, some
 from kchaos.properties.upgrades.progress import missing
 
 _RESTARTS = re.compile(rb"reloader\.stakater\.com|wave\.pusher\.com")
 _RELOADS = re.compile(rb"(?i)reload|watch|k8s-sidecar")
+STALE = "pods keep old settings"
 _LATER = {
     "argo-cd": "give it the sync option PruneLast=true",
     "flux": "keep it for one more release",
@@ -89,7 +92,14 @@ class Restarts(DuringUpgrade):
                     f"until the rollout has replaced them ({self._until_s.get(needs, t) - mark.t:.0f} s here), its old "
                     f"pods can't start again, nor can `kubectl rollout undo` bring them back: they need {words}"
                 )
-                found = self.violation(mark.t, ident, summary, advice if need.key else later, False, f"old {needs}")
+                found = self.violation(
+                    mark.t,
+                    ident,
+                    summary,
+                    advice if need.key else advised("pruned too early", later),
+                    False,
+                    f"old {needs}",
+                )
                 yield replace(found, severity=Severity.INFO) if self.args.get("supposed") == "prune" else found
 
 
@@ -112,7 +122,15 @@ class Settings(DuringUpgrade):
                     f"wave {waves[1]}: if they need the new one the sync never ends, and else nothing restarts them"
                 )
                 advice = f"give {named(source)} a sync-wave of {waves[0]} or less"
-                yield self.violation(t, ident, summary, advice, False, source, cause=f"content of {source}")
+                yield self.violation(
+                    t,
+                    ident,
+                    summary,
+                    advised("settings in a later wave", advice),
+                    False,
+                    source,
+                    cause=f"content of {source}",
+                )
 
     def step(self, mark: Mark) -> Iterable[Violation]:
         """Judge the end."""
@@ -155,8 +173,14 @@ class Settings(DuringUpgrade):
             f"or change it inside {store.program.name} first"
         )
         return self.violation(
-            t, ident, summary, advice, False, f"{ident} read once", cause=f"content of {source or ident}"
-        )
+            t,
+            ident,
+            summary,
+            advised("read only once", advice),
+            False,
+            f"{ident} read once",
+            cause=f"content of {source or ident}",
+        ).resting_on(Evidence.CATALOGUE)
 
     def _stale(self, ident: str, pods: Pods, changed: Mapping[str, Mark]) -> Iterator[Violation]:
         needs = list(needs_of(pods))
@@ -179,24 +203,21 @@ class Settings(DuringUpgrade):
             summary = f"{some(keys)} of {named(source)} changes, and nothing restarts its pods: {why}"
             advice = f"put a checksum of {named(source)} into an annotation of the pod template, or into its name"
             figures = {"cause": f"content of {source}", "field": need.path}
-            yield self.violation(changed[source].t, ident, summary, advice, False, source, **figures)
+            yield self.violation(
+                changed[source].t, ident, summary, advised(STALE, advice, source=source), False, source, **figures
+            )
 
 
 def _variables(workload: Obj, container: str, version: Version) -> dict[str, tuple[str, object]]:
     """Return the known variables of a container, each as the object that it comes from, if any, and its value."""
-    found: dict[str, tuple[str, object]] = {}
-    for spec in (one for one in containers_of(workload) if one.get("name") == container):
-        for kind, field in (("ConfigMap", "configMap"), ("Secret", "secret")):
-            home = f"{kind}/{given_namespace(workload)}/"
-            for one in spec.get("envFrom") or ():
-                source = f"{home}{get(one, f'{field}Ref', 'name')}"
-                found |= {key: (source, value) for key, value in keys_of(version.objects.get(source)).items()}
-            for one in spec.get("env") or ():
-                source = f"{home}{get(one, 'valueFrom', f'{field}KeyRef', 'name')}"
-                if value := keys_of(version.objects.get(source)).get(get(one, "valueFrom", f"{field}KeyRef", "key")):
-                    found[one["name"]] = (source, value)
-        found |= {one["name"]: ("", one["value"]) for one in spec.get("env") or () if one.get("value")}
-    return found
+
+    def entries(kind: str, name: str) -> dict[str, tuple[str, object]]:
+        source = f"{kind}/{given_namespace(workload)}/{name}"
+        return {key: (source, value) for key, value in keys_of(version.objects.get(source)).items()}
+
+    spec = next((one for one in containers(workload) if one.get("name") == container), {})
+    found = {name: entry or ("", item.get("value")) for name, entry, _, item in variables_of(spec, entries)}
+    return {name: entry for name, entry in found.items() if entry[1]}
 
 
 def _by_sub_path(pods: Pods, need: Need) -> bool:

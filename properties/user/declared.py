@@ -16,7 +16,8 @@ from typing import Any, Literal, Protocol, get_args
 
 import msgspec
 
-from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Property, Severity, Violation
+from kchaos.check.diagnosis import Evidence, advised
+from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Property, Severity, Traits, Violation
 from kchaos.history.record import Entry, Mark, Write
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
@@ -112,6 +113,7 @@ def property_of(one: Declared) -> Property:
         monitor=MonitorFactory(one),
         file=one.file,
         line=one.line,
+        traits=Traits(evidence=(Evidence.SETTINGS,)),
     )
 
 
@@ -257,7 +259,11 @@ class _Monitor(ABC):
             summary=text,
             severity=Severity.INFO if beyond else declared.severity,
             root=declared.id,
-            advice=f"{self._faults.most} faults at once are more than the property covers" if beyond else "",
+            diagnosis=advised(
+                "two faults at once" if beyond else "",
+                f"{self._faults.most} faults at once are more than the property covers" if beyond else "",
+                details=details,
+            ),
         )
 
     def _named(self) -> str:
@@ -286,7 +292,7 @@ class _Monitor(ABC):
                 summary=f"{self.declared.title}: can't be decided at {self._since(at)}: {why}",
                 severity=Severity.INFO,
                 root=f"{self.declared.id} {UNDECIDED}",
-                advice=_ADVICE[isinstance(self.declared.says, str)],
+                diagnosis=advised("no value", _ADVICE[isinstance(self.declared.says, str)]),
                 figures={UNDECIDED: True},
             )
 

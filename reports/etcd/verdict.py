@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from kchaos.etcd_campaigns.real.result import EtcdFinding, EtcdResult, FaultLine
+from kchaos.harness.words import first_clause
 from kchaos.reports.etcd.words import count
 
 LISTED = 6
@@ -59,7 +60,7 @@ def consequences(finding: EtcdFinding) -> list[str]:
         first.setdefault(one.id, one)
         times[one.id] += one.times
     return [
-        f"{ident} {one.property}, {count(times[ident], 'time')}: {one.summary.partition('; ')[0]}"
+        f"{ident} {one.property}, {count(times[ident], 'time')}: {first_clause(one.summary)}"
         for ident, one in first.items()
     ]
 

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, advised
 from kchaos.check.property import Severity
+from kchaos.engine.rules import rule_of
 from kchaos.fix.candidates import TABLE, USER_RULE, options
 from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.models.manifests.load import Text, load
-from kchaos.models.manifests.notes import BY_ID
-from kchaos.properties.catalog import CATALOG
-from kchaos.properties.upgrades.declared import BY_ID as OF_THE_WAY
+from kchaos.properties.advice_texts import remedy
 
 POD = "{labels: {app: w}}, spec: {containers: [{name: c, image: IMAGE, ports: [{containerPort: 80}]}]}"
 
@@ -29,7 +31,7 @@ def offered(
     text: str,
     rule: str,
     *faults: str,
-    summary: str = "",
+    diagnosis: Diagnosis = NO_DIAGNOSIS,
     root: str = "",
     subject: str = "Deployment/default/w",
     version: str = "1.34",
@@ -38,10 +40,10 @@ def offered(
     objects = {one.id: one for one in load([Text("a.yaml", text.encode())]).manifests}
     assert subject in objects or subject.startswith("Service/")
     scene = EditedObjects(objects, {"default/w": ("Deployment/default/w",)}, version)
-    return options(Weakness(rule, root, subject, Severity.ERROR, summary, faults, ()), scene)
+    return options(Weakness(rule, root, subject, Severity.ERROR, "", faults, (), diagnosis=diagnosis), scene)
 
 
-def descriptions(text: str, *arguments: str, **more: str) -> list[str]:
+def descriptions(text: str, *arguments: str, **more: Any) -> list[str]:
     objects = {one.id: one.obj for one in load([Text("a.yaml", text.encode())]).manifests}
     return [
         f"{edit.describe(objects[edit.object])}"
@@ -60,7 +62,7 @@ def budget(spec: str) -> str:
 def test_every_row_names_a_rule_and_a_source() -> None:
     """The table reads as documentation."""
     assert all(
-        row.rule in (*CATALOG, *BY_ID, *OF_THE_WAY, USER_RULE)
+        (row.rule == USER_RULE or rule_of(row.rule))
         and row.source.startswith(("https://kubernetes.io/docs/", "https://helm.sh/docs/"))
         and row.recipe.__doc__
         for row in TABLE
@@ -210,7 +212,12 @@ def test_a_webhook_gives_up_its_neighbours() -> None:
     """Excluding a namespace also excludes the other workloads in it."""
 
     def first(text: str) -> Option:
-        return offered(text, "KC208", summary="h.example.com", subject="ValidatingWebhookConfiguration//h")[0]
+        return offered(
+            text,
+            "KC208",
+            diagnosis=advised("", "", webhook="h.example.com"),
+            subject="ValidatingWebhookConfiguration//h",
+        )[0]
 
     assert (first(workload() + HOOK).name, first(workload() + HOOK).gives_up) == (
         "exclude its own namespace",
@@ -229,7 +236,7 @@ def test_a_rollout_brings_new_pods_first() -> None:
     spec = "  replicas: 1\n  strategy: {rollingUpdate: {maxUnavailable: 1, maxSurge: 0}}\n"
     found = offered(workload(spec), "KC202", "rollout")[0]
     assert [edit.value for edit in found.edits] == [0, 1]
-    recreate = offered(workload("  strategy: {type: Recreate}\n"), "KC202", "rollout")
+    recreate = offered(workload("  replicas: 2\n  strategy: {type: Recreate}\n"), "KC202", "rollout")
     assert [option.gives_up for option in recreate if option.name == "a rolling update"] == [
         "the guarantee that two versions never run at once"
     ]
@@ -266,7 +273,12 @@ def test_new_probes_copy_existing_probes() -> None:
 
 def test_a_quota_grows_by_one_pod_and_keeps_its_quotes() -> None:
     quota = '---\napiVersion: v1\nkind: ResourceQuota\nmetadata: {name: q}\nspec: {hard: {pods: "3", cpu: "4"}}\n'
-    found = offered(workload("  replicas: 3\n") + quota, "KC204", "rollout", summary="exceeded quota: q")
+    found = offered(
+        workload("  replicas: 3\n") + quota,
+        "KC204",
+        "rollout",
+        diagnosis=remedy("a surge over quota", resource="pods").at("ResourceQuota/default/q"),
+    )
     assert [edit.value for edit in found[0].edits] == ["4"]
     assert found[1].gives_up == "one pod of capacity during a rollout"
-    assert not [one for one in offered(workload() + quota, "KC204", "rollout", summary="waits") if "quota" in one.name]
+    assert not [one for one in offered(workload() + quota, "KC204", "rollout") if "quota" in one.name]

@@ -215,11 +215,10 @@ def test_no_second_database() -> None:
 
 @pytest.mark.slow
 def test_a_shared_disk_is_not_packed_on_one_node() -> None:
-    """Two pods on one ReadWriteOnce PVC would share a node, so only a ReadWriteMany volume is offered."""
+    """Two pods on one ReadWriteOnce PVC would share a node, and the access modes of a claim can't be changed."""
     text = (SITUATIONS / "zonal-volume.yaml").read_text(encoding="utf-8")
     change = change_of(*campaign_of(text, "node-power-loss,zone-power-loss"))
-    assert change.needs and "ReadWriteMany" in change.needs[0] and change.gives_up
-    assert change.pods == 1 and change.nodes == 0
+    assert not change.found and change.left
 
 
 @pytest.mark.slow

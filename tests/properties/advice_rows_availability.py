@@ -102,6 +102,14 @@ AVAILABILITY_ROWS = (
         app("StatefulSet", 2),
         step("rollout", "StatefulSet/default/web"),
     ),
+    setup_row(
+        "Recreate with one pod",
+        "KC202",
+        app(replicas=1, strategy={"type": "Recreate"}),
+        {},
+        {"settings": {"defaults": {"outage_s": 60}}},
+        ROLLOUT,
+    ),
     row(
         "unready endpoints",
         "KC205",

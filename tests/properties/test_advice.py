@@ -15,14 +15,14 @@ from kchaos.properties.advice import (
     no_recovery_advice,
     outage_advice,
     quorum_advice,
-    rollout_advice,
-    scheduling_advice,
-    trim_scheduler_message,
     two_faults_advice,
 )
+from kchaos.properties.causes import refused, rollout_advice
 from kchaos.properties.drain_advice import drain_advice
+from kchaos.properties.messages import trim_scheduler_message
+from kchaos.properties.pending_reasons import Obstacle
 from kchaos.properties.single_pod import single_pod_cause
-from kchaos.properties.unschedulable import placement_advice
+from kchaos.properties.unschedulable import placement_advice, scheduling_advice
 
 ROLLOUT = [{"name": "rollout", "args": {}}]
 NODE = [{"name": "node-power-loss", "args": {}, "planned": False}]
@@ -56,7 +56,7 @@ def context(obj: dict[str, Any]) -> Context:
     ],
 )
 def test_a_rollout_that_stops_all_pods(strategy: dict[str, Any], container: dict[str, Any], expected: str) -> None:
-    assert expected in outage_advice(context(deployment(strategy, container)), "Deployment/shop/web", ROLLOUT)
+    assert expected in outage_advice(context(deployment(strategy, container)), "Deployment/shop/web", ROLLOUT).advice
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,7 @@ def test_a_shared_claim_can_not_be_spread(modes: list[str], expected: str) -> No
         {},
         {},
     )
-    assert expected in outage_advice(found, "Deployment/shop/web", NODE)
+    assert expected in outage_advice(found, "Deployment/shop/web", NODE).advice
 
 
 @pytest.mark.parametrize(
@@ -85,7 +85,7 @@ def test_a_shared_claim_can_not_be_spread(modes: list[str], expected: str) -> No
 def test_only_what_is_missing_is_advised(container: dict[str, Any], wanted: str, unwanted: str) -> None:
     advice = lost_requests_advice(
         context(deployment({"rollingUpdate": {"maxUnavailable": 0}}, container)), ["Deployment/shop/web"]
-    )
+    ).advice
     assert wanted in advice and unwanted not in advice
 
 
@@ -101,7 +101,7 @@ def test_only_what_is_missing_is_advised(container: dict[str, Any], wanted: str,
     ],
 )
 def test_placement(message: str, expected: str) -> None:
-    advice = scheduling_advice(message)
+    advice = scheduling_advice(message).advice
     assert expected in advice if expected else advice == ""
 
 
@@ -118,7 +118,7 @@ def test_a_daemon_is_blamed_for_its_sidecars_port_of_the_same_protocol(restarts,
     spec = {"containers": [{"ports": [{"hostPort": 53}]}]}
     pod = {"kind": "Pod", "metadata": {"name": "web", "namespace": "shop"}, "spec": spec}
     view = View({"nodes": {"n": {"metadata": {"name": "n"}}}, "pods": {"shop/dns-1": daemon}})
-    advice = placement_advice(Context(view, {}, {}), pod, "free ports")
+    advice = placement_advice(Context(view, {}, {}), pod, "1 node(s) didn't have free ports").advice
     assert advice.startswith("DaemonSet dns holds hostPort 53") == blamed
 
 
@@ -132,7 +132,7 @@ def test_a_daemon_is_blamed_for_its_sidecars_port_of_the_same_protocol(restarts,
             "minAvailable: 3) allows no disruption of 3 pods",
         ),
         ({"maxUnavailable": 1}, {"desiredHealthy": 2, "expectedPods": 3}, {"web": 2}, "fix the 1 not ready"),
-        ({"maxUnavailable": 1}, {"desiredHealthy": 2, "expectedPods": 3}, {"web": 3}, "drain one node at a time"),
+        ({"maxUnavailable": 1}, {"desiredHealthy": 2, "expectedPods": 3}, {"web": 3}, "uncordon each node"),
         (
             {"maxUnavailable": 1},
             {"desiredHealthy": 5, "expectedPods": 6},
@@ -159,7 +159,12 @@ def test_a_budget_that_blocks(
         return {"kind": "Pod", "metadata": meta}
 
     meta = {"name": "b", "namespace": "shop"}
-    budget = {"metadata": meta, "spec": {"selector": {"matchLabels": {"app": "web"}}, **spec}, "status": status}
+    budget = {
+        "kind": "PodDisruptionBudget",
+        "metadata": meta,
+        "spec": {"selector": {"matchLabels": {"app": "web"}}, **spec},
+        "status": status,
+    }
     other = {
         "metadata": {**meta, "name": "a"},
         "spec": {"selector": {"matchLabels": {"app": "db"}}, "minAvailable": 1},
@@ -168,7 +173,7 @@ def test_a_budget_that_blocks(
     pods = {f"shop/{name}-1": pod(name, "db" if name == "db" else "web") for name in ("web", "api", "db")}
     facts = {"ready_before": {f"StatefulSet/shop/{name}": count for name, count in ready.items()}}
     found = Context(View({"poddisruptionbudgets": {"shop/a": other, "shop/b": budget}, "pods": pods}), {}, facts)
-    assert expected in drain_advice(found, pods["shop/web-1"])
+    assert expected in drain_advice(found, pods["shop/web-1"], drains=2).advice
 
 
 @pytest.mark.parametrize(
@@ -180,12 +185,15 @@ def test_a_budget_that_blocks(
     ],
 )
 def test_a_stuck_rollout(cause: str, expected: str) -> None:
-    assert expected in rollout_advice(cause, deployment())
+    assert (
+        expected
+        in rollout_advice(deployment(), (refused("Deployment/shop/web", cause) or Obstacle("")).diagnosis, cause).advice
+    )
 
 
 def test_a_bare_pod_is_not_recreated() -> None:
-    assert "run it as a Deployment or StatefulSet" in no_recovery_advice("Pod/shop/web")
-    assert no_recovery_advice("Deployment/shop/web") == ""
+    assert "run it as a Deployment or StatefulSet" in no_recovery_advice("Pod/shop/web").advice
+    assert no_recovery_advice("Deployment/shop/web").advice == ""
 
 
 @pytest.mark.parametrize(
@@ -204,7 +212,7 @@ def test_a_daemon_set_that_stops_all_pods(value: Any, expected: str) -> None:
         "status": {"desiredNumberScheduled": 6},
     }
     found = Context(View({"daemonsets": {"shop/web": daemon}}), {}, {})
-    advice = outage_advice(found, "DaemonSet/shop/web", ROLLOUT)
+    advice = outage_advice(found, "DaemonSet/shop/web", ROLLOUT).advice
     assert expected in advice and "maxUnavailable: 0" not in advice
 
 
@@ -212,12 +220,16 @@ def test_two_faults_at_once() -> None:
     """A PDB helps only against two drains, and only with at least two pods."""
     drains = [{"name": "drain", "args": {}}] * 2
     found, web = context(deployment()), "Deployment/shop/web"
-    assert "add a PodDisruptionBudget" in two_faults_advice(
-        found, web, drains, 3
-    ) and "add a PodDisruptionBudget" in quorum_advice(found, web, drains)
-    assert "Budget" not in two_faults_advice(found, web, drains, 1) + two_faults_advice(
-        found, web, [*ROLLOUT, *NODE], 3
-    ) + quorum_advice(found, web, [*ROLLOUT, *NODE])
+    assert (
+        "add a PodDisruptionBudget" in two_faults_advice(found, web, drains, 3).advice
+        and "add a PodDisruptionBudget" in quorum_advice(found, web, drains).advice
+    )
+    assert (
+        "Budget"
+        not in two_faults_advice(found, web, drains, 1).advice
+        + two_faults_advice(found, web, [*ROLLOUT, *NODE], 3).advice
+        + quorum_advice(found, web, [*ROLLOUT, *NODE]).advice
+    )
 
 
 @pytest.mark.parametrize(
@@ -228,7 +240,8 @@ def test_an_existing_pdb_is_not_advised_again(container: dict[str, Any], most: i
     """A PDB counts ready pods, and without a probe pods are ready before they serve."""
     budget = {
         "metadata": {"name": "web", "namespace": "shop"},
-        "spec": {},
+        "kind": "PodDisruptionBudget",
+        "spec": {"selector": {}},
         "status": {"expectedPods": 3, "desiredHealthy": 3 - most},
     }
     found = Context(
@@ -238,7 +251,7 @@ def test_an_existing_pdb_is_not_advised_again(container: dict[str, Any], most: i
         {},
         {},
     )
-    advice = quorum_advice(found, "Deployment/shop/web", [{"name": "drain", "args": {}}] * 2)
+    advice = quorum_advice(found, "Deployment/shop/web", [{"name": "drain", "args": {}}] * 2).advice
     assert expected in advice if expected else not advice
 
 
@@ -254,8 +267,8 @@ def test_an_existing_pdb_is_not_advised_again(container: dict[str, Any], most: i
 def test_no_spread_advice_for_pods_that_are_spread(fault: str, before: Spread, expected: str) -> None:
     faults = [{"name": fault, "args": {}}]
     for advice in (
-        quorum_advice(context(deployment()), "Deployment/shop/web", faults, before),
-        outage_advice(context(deployment()), "Deployment/shop/web", faults, before),
+        quorum_advice(context(deployment()), "Deployment/shop/web", faults, before).advice,
+        outage_advice(context(deployment()), "Deployment/shop/web", faults, before).advice,
     ):
         assert expected in advice and bool(expected) == bool(advice)
 
@@ -274,7 +287,7 @@ def test_an_autoscaler_gets_a_higher_minimum_instead_of_more_replicas() -> None:
         {},
         {},
     )
-    advice = single_pod_cause(found, "Deployment/shop/web", NODE, False).advice
+    advice = single_pod_cause(found, "Deployment/shop/web", NODE, False).diagnosis.advice
     assert "minReplicas: 2 in HorizontalPodAutoscaler web" in advice and "run two" not in advice
 
 
@@ -293,13 +306,13 @@ def test_keda_gets_a_higher_minimum_instead_of_more_replicas() -> None:
         {},
         {},
     )
-    advice = single_pod_cause(found, "Deployment/shop/web", NODE, False).advice
+    advice = single_pod_cause(found, "Deployment/shop/web", NODE, False).diagnosis.advice
     assert "set minReplicaCount: 2 in ScaledObject queue and a higher maximum" in advice and "run two" not in advice
 
 
 def test_two_pods_of_one_database_are_not_advised() -> None:
     found = context(deployment(container={**PROBE, "image": "postgres:16"}))
-    assert "would be two databases" in single_pod_cause(found, "Deployment/shop/web", NODE, False).advice
+    assert "would be two databases" in single_pod_cause(found, "Deployment/shop/web", NODE, False).diagnosis.advice
 
 
 @pytest.mark.parametrize(
@@ -326,17 +339,23 @@ def test_two_budgets_for_one_pod() -> None:
     """The API server then evicts nothing, whatever each PDB allows."""
     spec = {"selector": {"matchLabels": {"app": "web"}}, "maxUnavailable": 1}
     budgets = {
-        f"shop/{name}": {"metadata": {"name": name, "namespace": "shop"}, "spec": spec, "status": {}}
+        f"shop/{name}": {
+            "kind": "PodDisruptionBudget",
+            "metadata": {"name": name, "namespace": "shop"},
+            "spec": spec,
+            "status": {},
+        }
         for name in ("a", "b")
     }
     pod = {"kind": "Pod", "metadata": {"name": "web-1", "namespace": "shop", "labels": {"app": "web"}}}
-    assert "PDBs a and b select the same pod" in drain_advice(
-        Context(View({"poddisruptionbudgets": budgets}), {}, {}), pod
+    assert (
+        "PDBs a and b select the same pod"
+        in drain_advice(Context(View({"poddisruptionbudgets": budgets}), {}, {}), pod).advice
     )
 
 
 def test_a_bare_pod_should_get_a_controller() -> None:
     assert (
         "run it as a Deployment or StatefulSet"
-        in single_pod_cause(Context(View(), {}, {}), "Pod/shop/x", NODE, True).advice
+        in single_pod_cause(Context(View(), {}, {}), "Pod/shop/x", NODE, True).diagnosis.advice
     )

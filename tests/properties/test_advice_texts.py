@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from kchaos.check.diagnosis import Effect
 from kchaos.check.property import Severity, Violation
-from kchaos.properties.advice_texts import REMEDIES
+from kchaos.properties.advice_texts import remedies
 from tests.properties.advice_rows_availability import AVAILABILITY_ROWS
+from tests.properties.advice_rows_drains import DRAIN_ROWS
 from tests.properties.advice_rows_needs import NEEDS_ROWS
 from tests.properties.advice_rows_progress import PROGRESS_ROWS
 from tests.properties.advice_setups import (
@@ -27,13 +29,13 @@ from tests.properties.advice_setups import (
 )
 from tests.support import step
 
-ROWS = (*PROGRESS_ROWS, *AVAILABILITY_ROWS, *NEEDS_ROWS)
+ROWS = (*PROGRESS_ROWS, *AVAILABILITY_ROWS, *NEEDS_ROWS, *DRAIN_ROWS)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS, ids=[row.cause for row in ROWS])
 def test_following_the_advice_removes_the_finding(row: Row) -> None:
-    fixed = [part for part in _parts(REMEDIES[row.cause].advice) if part]
+    fixed = [part for part in _parts(remedies()[row.cause].template) if part]
     advised = [found for found in row.bad.found(row.rule) if all(part in found.advice for part in fixed)]
     assert advised, (fixed, [(found.summary, found.advice) for found in row.bad.found(row.rule)])
     after = [
@@ -59,7 +61,7 @@ def _parts(advice: str) -> list[str]:
 
 
 def test_every_row_is_tried() -> None:
-    assert sorted(REMEDIES) == sorted(dict.fromkeys(row.cause for row in ROWS))
+    assert sorted(remedies()) == sorted(dict.fromkeys(row.cause for row in ROWS))
 
 
 def test_a_drain_of_the_only_node_that_pods_may_use() -> None:
@@ -101,3 +103,11 @@ def test_a_log_shipper_loses_no_requests() -> None:
     """A sidecar that the Service does not target may exit at once without losing requests."""
     shipper = {"name": "logs", "image": "registry.example/logs:1"}
     assert Side((SERVICE, app(pod={"containers": [CONTAINER, shipper]})), (ROLLOUT,)).found("KC205") == []
+
+
+@pytest.mark.parametrize("row", DRAIN_ROWS, ids=[row.cause for row in DRAIN_ROWS])
+def test_a_blocked_drain_is_followed_to_its_root(row: Row) -> None:
+    (found,) = row.bad.found("KC203")
+    assert found.diagnosis.kind == row.cause
+    assert found.diagnosis.consequences[1:] == (Effect.NOT_EVICTED,)
+    assert "uncordon" not in found.advice

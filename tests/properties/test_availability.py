@@ -37,7 +37,12 @@ def _members(
     for index, name in enumerate(faults):
         planned = name in ("drain", "rollout", "scale-down")
         history.mark(
-            "fault", step=index, name=name, action="injected", args={"target": f"node-{index}"}, planned=planned
+            "fault",
+            step=index,
+            name=name,
+            action="injected",
+            args={"target": workload if name == "rollout" else f"node-{index}"},
+            planned=planned,
         )
     healed = False
     for at, serving, ready in counts:
@@ -173,13 +178,13 @@ def test_outages_that_last_until_healing(fault: str, back_s: float, held: bool) 
 # -- quorum ------------------------------------------------------------------------------------------------------------
 
 
-@CASES.bug("KC202", f"quorum {DB} node lost")
+@CASES.bug("KC202", f"quorum {DB} node lost", Severity.WARNING)
 def one_of_three_members_serves(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     up = 1 if bad else 2
     return _members((10.0, up, up), (20.0, 3, 3), workload=DB)
 
 
-@CASES.bug("KC202", f"quorum {DB} node lost")
+@CASES.bug("KC202", f"quorum {DB} node lost", Severity.WARNING)
 def a_quorum_is_down_longer_than_accepted(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _members((10.0, 1, 1), (41.0 if bad else 40.0, 3, 3), workload=DB, outage_s=30.0)
 
@@ -191,7 +196,7 @@ def test_all_members_down_are_one_finding(back_s: float, root: str) -> None:
     assert found.earlier == ((f"outage {DB} node lost",) if back_s < 200 else ())
 
 
-@CASES.bug("KC202", f"quorum {DB} node lost")
+@CASES.bug("KC202", f"quorum {DB} node lost", Severity.WARNING)
 def the_quorum_never_comes_back(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     up = 1 if bad else 2
     return _members((10.0, up, up), workload=DB)

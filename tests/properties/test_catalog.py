@@ -15,6 +15,7 @@ NO_PROPERTIES = {
     "__init__",
     "catalog",
     "causes",
+    "refusal_advice",
     "drain_advice",
     "foreign_pods",
     "unschedulable",

@@ -66,7 +66,7 @@ def test_an_outage_is_blamed_on_the_drain_that_caused_it() -> None:
     system = scaled("1..2", workload(1, "1", "a"), workload(1, "1", "b"), workload(2, "5"), nodes=2)
     [(prop, found)] = one(system, step("scale-down", WEB)).violations
     assert prop.id == "KC202"
-    assert "during the node autoscaler's drain of node-" in found.summary
+    assert "the node autoscaler drains node-" in found.summary
 
 
 def test_a_daemon_may_end_with_its_pool() -> None:

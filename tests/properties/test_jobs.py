@@ -135,7 +135,7 @@ def a_job_that_does_not_end(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return about(history.end(), "KC209")
 
 
-@CASES.bug("KC209", "fails CronJob/shop/nightly")
+@CASES.bug("KC209", "fails CronJob/shop/nightly", Severity.WARNING)  # its time is assumed
 def a_run_that_fails_without_a_fault(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     history = History()
     history.put(run_of("nightly-1", 1))

@@ -8,11 +8,12 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import Severity, Violation
 from kchaos.engine.findings import grouping as findings
 from kchaos.engine.request import RunOutput
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.model_checks import MODEL_PROPERTIES, MODEL_ROOTS, downgrade_model_bugs
+from kchaos.properties.model_checks import MODEL_ROOTS, downgrade_model_bugs
 from kchaos.reports.html import html
 from kchaos.reports.terminal import show
 from kchaos.scenario import Step
@@ -20,10 +21,14 @@ from tests.mutants.applications import WEB
 from tests.mutants.nodes import taints_of_lost_nodes_stay
 from tests.support import ask, step
 
+MODEL_PROPERTIES = [ident for ident, prop in CATALOG.items() if prop.traits.of_the_model]
+
 
 def reported(ident: str, *steps: Step, root: str = "", advice: str = "", shipped: bool = True) -> tuple[Severity, bool]:
     """Return the severity and ``please_report`` that an error ends up with. ``shipped``: the models are unmodified."""
-    violation = Violation(t=1.0, object="Pod/default/db-1", summary="was created", root=root, advice=advice)
+    violation = Violation(
+        t=1.0, object="Pod/default/db-1", summary="was created", root=root, diagnosis=advised(advice, advice)
+    )
     ((_, found),) = downgrade_model_bugs([(CATALOG[ident], violation)], steps, lambda: shipped)
     return found.severity, found.please_report
 

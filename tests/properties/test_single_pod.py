@@ -25,7 +25,7 @@ def why(one: dict[str, Any], fault: str, held: bool = False) -> Cause:
 @pytest.mark.parametrize(
     ("strategy", "container", "claim", "fault", "expected", "root"),
     [
-        ({"type": "Recreate"}, PROBE, "", "rollout", "use RollingUpdate", "a rollout takes all pods"),
+        ({"type": "Recreate"}, PROBE, "", "rollout", "must run alone", "a rollout takes all pods"),
         (
             {"rollingUpdate": {"maxUnavailable": 1}},
             PROBE,
@@ -42,8 +42,8 @@ def why(one: dict[str, Any], fault: str, held: bool = False) -> Cause:
             "maxSurge: 0 lets a rollout stop its only pod before",
             "a rollout takes all pods",
         ),
-        ({"type": "Recreate"}, PROBE, "data", "rollout", "can't use PVC data", "one pod with a disk"),
-        ({"type": "Recreate"}, PROBE, "", "node-power-loss", "run two only if", "meant to run alone"),
+        ({"type": "Recreate"}, PROBE, "data", "rollout", "must run alone", "one pod with a disk"),
+        ({"type": "Recreate"}, PROBE, "", "node-power-loss", "side_by_side", "meant to run alone"),
         ({}, {"livenessProbe": {}}, "", "slow-start", "add a readinessProbe", "ready too early"),
         ({}, PROBE, "", "slow-start", "two or more replicas", "one pod"),
         ({}, {}, "data", "slow-start", "can't use PVC data", "one pod with a disk"),
@@ -58,13 +58,13 @@ def test_a_cause_for_each_change(
     nodes.
     """
     found = why(deployment(strategy, container, claim), fault)
-    assert expected in found.advice and found.root == root
+    assert expected in found.diagnosis.advice and found.root == root
 
 
 def test_one_cause_whatever_the_fault() -> None:
     """Earlier versions distinguished planned faults from others."""
     found = [why(deployment({}, PROBE), fault) for fault in ("drain", "node-power-loss", "pod-kill")]
-    assert len({(one.root, one.advice) for one in found}) == 1
+    assert len({(one.root, one.diagnosis.advice) for one in found}) == 1
     assert [one.earlier for one in found] == [
         "single replica planned",
         "single replica unplanned",
@@ -115,7 +115,7 @@ def test_pods_that_keep_apart_need_a_spare_node_to_surge(
     one["spec"]["replicas"] = replicas
     context = Context(View({"deployments": {"shop/web": one}, "nodes": NODES}), {}, {})
     rollout = [{"name": "rollout", "args": {}, "planned": True}]
-    assert expected in single_pod_cause(context, "Deployment/shop/web", rollout, held=False).advice
+    assert expected in single_pod_cause(context, "Deployment/shop/web", rollout, held=False).diagnosis.advice
 
 
 def test_a_pod_that_cannot_surge_may_use_recreate() -> None:
@@ -128,7 +128,7 @@ def test_a_pod_that_cannot_surge_may_use_recreate() -> None:
         single_pod_cause(context, "Deployment/shop/web", [{"name": name, "planned": True}], held=False)
         for name in ("rollout", "drain", "pod-kill")
     ]
-    assert {one.root for one in found} == {"kept in one place"} and len({one.advice for one in found}) == 1
+    assert {one.root for one in found} == {"kept in one place"} and len({one.diagnosis.advice for one in found}) == 1
 
 
 def test_a_manual_start_is_named_as_the_cause() -> None:
@@ -142,5 +142,5 @@ def test_a_manual_start_is_named_as_the_cause() -> None:
         assert (
             found.root == "started by hand"
             and "waits for a person" in found.detail
-            and "someone on call" in found.advice
+            and "someone on call" in found.diagnosis.advice
         )

@@ -7,7 +7,7 @@ from itertools import cycle
 import msgspec
 
 from kchaos.check.property import Severity
-from kchaos.check.verdict import Finding
+from kchaos.check.verdict import FaultStep, Finding
 from kchaos.engine.findings.sensitivity import AssumptionTrial, Flips
 from kchaos.engine.results import timelines as pictures
 from kchaos.engine.results.alerts import AlertError, AlertFailure, AlertFired, AlertRule, AlertsResult, Harm
@@ -71,6 +71,7 @@ def finding(
         file=f"{text}.yaml",
         line=3,
         fault=f"drain of {text}",
+        steps=(FaultStep("drain", text),),
         affected=(f"Deployment/d/{text}",) * 2,
         faults=(f"drain of {text}", text),
         advice=f"change {text}",

@@ -16,7 +16,7 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.results.result import Result
-from kchaos.models.manifests.notes import BY_ID
+from kchaos.engine.rules import INPUT, all_rules, rule_of
 from kchaos.properties.catalog import CATALOG
 from kchaos.reports.sarif import repository, sarif
 from kchaos.reports.source_locations import line_hashes
@@ -138,9 +138,9 @@ def test_every_rule_has_its_source() -> None:
     strange = msgspec.structs.replace(one.findings[0], id="KC999", property="of-tomorrow")
     run = run_of(msgspec.structs.replace(one, findings=(*one.findings, strange)))
     rules = run["tool"]["driver"]["rules"]
-    assert {rule["id"] for rule in rules} == {*CATALOG, *BY_ID, "KC999"}
+    assert {rule["id"] for rule in rules} == {*CATALOG, *(rule.id for rule in all_rules(INPUT)), "KC999"}
     for rule in rules[:-1]:
-        known = CATALOG.get(rule["id"]) or BY_ID[rule["id"]]
+        known = rule_of(rule["id"])
         assert known.source in rule["help"]["text"] and known.claim in rule["help"]["markdown"]
     assert [rules[one["ruleIndex"]]["id"] for one in run["results"]] == [one["ruleId"] for one in run["results"]]
 

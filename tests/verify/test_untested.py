@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,7 @@ import yaml
 from msgspec.structs import replace
 
 from tests.verify import test_command
-from tests.verify.support import app, saved, scenario, step, text_of
+from tests.verify.support import app, saved, scenario, state, step, text_of
 from tests.verify.test_command import file_of, verification
 
 pytestmark = test_command.pytestmark
@@ -108,3 +109,27 @@ def test_a_patch_reaches_the_copy(cli, serve):
     with serve() as served:
         found = verification(cli("verify", file, *served.admin, "--yes", "--hold=3s", "--json")[1])
     assert [one["observed_series"][-1][1] for one in found["lanes"]] == [3]
+
+
+def test_any_files_do_not_clear_what_needs_the_state_of_a_snapshot(cli, serve):
+    """Only the neighbours fill the nodes, and the files have none."""
+    half = {"resources": {"requests": {"cpu": "1100m"}}}
+    own = app(replicas=1, container=half)
+    Path("same.yaml").write_text(text_of(own))
+    with serve([*app("a", 2, "bank", container=half), *own], SIZE) as served:
+        out = cli("run", "--live", *served.admin, "--faults=rollout", "--budget=3", "--corpus=none", "--json")[1]
+        (file,) = (
+            one["replay"]
+            for one in json.loads(out)["findings"]
+            if (one["id"], one["object"]) == ("KC204", "Deployment/shop/web")
+        )
+    with serve((), SIZE) as served:
+        assert "the snapshot's states" in reason(cli, file, *served.admin, "--yes", "--with=same.yaml")
+
+
+def test_no_hash_is_written_in_place(cli, serve):
+    file = file_of(app(), step("patch", patch={"metadata": {"annotations": {"password": "sha256:0123456789ab"}}}))
+    with serve(app()) as served:
+        before = state(served.run)
+        _, out, err = cli("verify", file, *served.admin, "--in-place", "--yes", "--hold=3s")
+        assert "a hash in place of a value" in " ".join((out + err).split()) and state(served.run) == before

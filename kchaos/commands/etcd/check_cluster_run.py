@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import click
-import msgspec
 
+from kchaos.check.property import as_document
 from kchaos.commands.shared.printing import print_by_cause, print_document
 from kchaos.commands.shared.reporting import Reporting
 from kchaos.engine.modes.on_etcd.saved_run import judge
@@ -40,5 +40,5 @@ def check_cluster_run(run: Run, file: Path, reporting: Reporting, as_json: bool,
         if not quiet:
             print_by_cause(violations)
             click.echo("Only KC411 to KC415 were checked. For etcd's own properties, check etcd.run.jsonl.")
-    listed = [{"id": prop.id, "property": prop.name, **msgspec.to_builtins(one)} for prop, one in violations]
+    listed = [as_document(prop, one) for prop, one in violations]
     return reporting.conclude({**fields, "violations": listed}, verdict.exit_code)

@@ -11,6 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from kchaos.commands.operator.files import print_lines, print_result, read_result
+from kchaos.engine.rules import rule_of
 from kchaos.errors import ExitCode, InvalidScenario, Location
 from kchaos.harness.replay_command import replay_command
 from kchaos.harness.system.output import terminal_safe
@@ -21,8 +22,6 @@ from kchaos.operators.inputs.case_file import load_case, read_case
 from kchaos.operators.result.document import finding_of
 from kchaos.operators.result.secrets import SecretRedactor
 from kchaos.operators.setup import Case
-from kchaos.properties.catalog import CATALOG
-from kchaos.properties.operator.declared import ORACLES
 from kchaos.reports.operator.terminal import describe_replay
 
 FORMAT = "kchaos-operator-replay/1"
@@ -81,7 +80,7 @@ def _document(proof: Proof, code: ExitCode) -> dict[str, object]:
 def explain_case(file: Path) -> int:
     """Print a case's finding and steps. Nothing is run, and no Secret is read."""
     case = read_case(file)
-    prop = {**CATALOG, **ORACLES}.get(case.id)
+    prop = rule_of(case.id)
     lines = [f"{case.id}{f' {prop.name}' if prop else ''}: {case.summary}", "", *_steps(case), ""]
     if prop is not None:
         lines += [f"What should hold: {prop.claim}", f"source: {prop.source}"]

@@ -24,6 +24,7 @@ from kchaos.commands.shared.reporting import Reporting, read_summary, verdict_te
 from kchaos.engine.results.baseline import apply_baseline
 from kchaos.engine.results.compare import with_comparison
 from kchaos.engine.results.merge_shards import merge
+from kchaos.engine.results.old_findings import with_diagnoses
 from kchaos.engine.results.repository import RepositoryResult, read_results, together
 from kchaos.engine.results.result import SCHEMA_VERSION, Result
 from kchaos.errors import HarnessError, InvalidScenario, Location
@@ -63,7 +64,7 @@ def read_any_result(file: Path) -> Result:
                 location=where,
                 hint="write one with kchaos run -o json",
             )
-        return msgspec.convert(found, Result)
+        return with_diagnoses(msgspec.convert(found, Result))
     except (msgspec.DecodeError, msgspec.ValidationError) as error:
         raise InvalidScenario(
             f"not a result: {error}", location=where, hint="write one with kchaos run -o json"

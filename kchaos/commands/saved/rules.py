@@ -5,17 +5,15 @@ from __future__ import annotations
 import click
 
 from kchaos.check.property import Property
+from kchaos.engine.rules import rule_of
 from kchaos.errors import InvalidScenario
 from kchaos.harness.system.output import terminal_safe
-from kchaos.models.manifests.notes import BY_ID
-from kchaos.properties.catalog import CATALOG
 from kchaos.properties.clusters.declared import BY_ID as OF_CLUSTERS
 from kchaos.properties.etcd import ETCD
 from kchaos.properties.etcd.auth import GRANTED
 from kchaos.properties.model_checks import OF_SIMULATED_ETCD
 from kchaos.properties.operator.declared import ORACLES
 from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
-from kchaos.reports.rules import ON_ETCD
 
 
 def print_property(prop: Property) -> None:
@@ -33,13 +31,10 @@ def print_property(prop: Property) -> None:
 
 def print_rule(ident: str) -> int:
     """Print a built-in property, or a rule for the input. Raises InvalidScenario."""
-    from kchaos.properties.raft.alone import SIMULATED
-
-    prop = {GRANTED.id: GRANTED, **SIMULATED, **OF_CLUSTERS, **OF_UPGRADES, **ORACLES, **ON_ETCD, **CATALOG}.get(ident)
-    if prop is not None:
-        print_property(prop)
+    rule = rule_of(ident)
+    if isinstance(rule, Property):
+        print_property(rule)
         return 0
-    rule = BY_ID.get(ident)
     if rule is not None:
         click.echo(f"{rule.id} {rule.name}\n\n{rule.claim}\n\nsource: {rule.source}")
         return 0

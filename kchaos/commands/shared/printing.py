@@ -12,7 +12,7 @@ import msgspec
 from rich.console import Console
 from rich.text import Text
 
-from kchaos.check.property import Property, Violation
+from kchaos.check.property import Property, Violation, as_document
 from kchaos.engine.results.result import Result
 from kchaos.harness.system.output import discard_stdout, terminal_safe
 
@@ -52,7 +52,7 @@ def encodable(text: str) -> str:
 
 def print_document(fields: Mapping[str, Any], violations: Sequence[tuple[Property, Violation]]) -> None:
     """Print some fields and the violations as one JSON document."""
-    listed = [{"id": prop.id, "property": prop.name, **msgspec.to_builtins(one)} for prop, one in violations]
+    listed = [as_document(prop, one) for prop, one in violations]
     sys.stdout.buffer.write(
         msgspec.json.format(msgspec.json.encode({**fields, "violations": listed}), indent=2) + b"\n"
     )

@@ -7,13 +7,15 @@ are not. Their pods start some milliseconds apart, so a copy's times are a littl
 from __future__ import annotations
 
 import re
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
 from kchaos.canonical import digest, encode
+from kchaos.check.property import Violation
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.campaign.independence import Groups, all_touch, key_of_id
 from kchaos.engine.campaign.shared_runs import Work
@@ -62,11 +64,19 @@ class Twin(NamedTuple):
             if any(_word(own).search(f"{found.root} {found.cause}".replace(other, "")) for _, found in new.violations):
                 return None
             told = (
-                (rule, replace(v, summary=_word(own).sub(other, old.summary), advice=_word(own).sub(other, old.advice)))
+                (rule, _renamed(v, old, partial(_word(own).sub, other)))
                 for (rule, v), (_, old) in zip(new.violations, one.violations, strict=True)
             )
             new = new._replace(violations=tuple(told))
         return new._replace(digest=digest([one.digest, self.names]), shared=True)
+
+
+def _renamed(new: Violation, old: Violation, rename: Callable[[str], str]) -> Violation:
+    """Put a twin's bare name into the words and values of a violation that has its ids."""
+    values = {key: rename(value) for key, value in old.diagnosis.values.items() if isinstance(value, str)}
+    return replace(
+        new, summary=rename(old.summary), effect=rename(old.effect), diagnosis=new.diagnosis.having(**values)
+    )
 
 
 def twins(singles: Sequence[Work], shapes: Mapping[str, Shape]) -> dict[int, Twin]:

@@ -6,33 +6,15 @@ from collections.abc import Hashable, Sequence
 
 from msgspec.structs import replace
 
-from kchaos.check.property import Severity
+from kchaos.check.property import NO_TRAITS, Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.grouping import FindingWithExample
+from kchaos.engine.rules import traits_of
 from kchaos.properties.load import FAILURE, GROWTH, OPERATION, PEAK
 from kchaos.properties.load_causes import Cause
+from kchaos.properties.messages import Reason
 
 DRIFT = ("KC352", "KC353")
-CLEAREST = (
-    *DRIFT,
-    *("KC250", "KC251", "KC253", "KC337", "KC255", "KC252"),
-    *("KC327", "KC338", "KC339", "KC330", "KC241"),
-    "KC208",
-    "KC201",
-    "KC206",
-    "KC204",
-    "KC209",
-    "KC069",
-    "KC203",
-    "KC240",
-    "KC202",
-    "KC214",
-    "KC205",
-    "KC229",
-)
-"""The rules that one cause often breaks together, the closest to the cause first."""
-UNBOUND = ("unbound immediate PersistentVolumeClaims", "bound to non-existent persistentvolume")
-"""Parts of the scheduler's message for a pod whose PVCs have no volumes."""
 
 
 def by_cause(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:
@@ -55,15 +37,17 @@ def by_cause(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:
 
 def _change(finding: Finding) -> Hashable:
     """Return a key that is equal for findings that advise the same change of one object."""
-    same_advice = finding.id in CLEAREST and finding.advice and finding.severity is not Severity.INFO
+    same_advice = (
+        traits_of(finding.id).distance < NO_TRAITS.distance and finding.advice and finding.severity is not Severity.INFO
+    )
     return (finding.object, finding.advice) if same_advice and len(finding.affected) == 1 else finding.fingerprint
 
 
 def _clarity(finding: Finding) -> tuple[int, int, bool, bool, str]:
-    place = CLEAREST.index(finding.id) if finding.id in CLEAREST else len(CLEAREST)
+    place, of_zone = traits_of(finding.id).distance, any(step.do.startswith("zone-") for step in finding.steps[:1])
     # What mends the loss of a zone mends that of a node too.
     caller = finding.figures.get("cause") == Cause.CALLEE
-    return finding.severity.rank, place, caller, not finding.fault.startswith("zone-"), finding.fingerprint
+    return finding.severity.rank, place, caller, not of_zone, finding.fingerprint
 
 
 def _without_repeats(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:
@@ -73,6 +57,10 @@ def _without_repeats(shown: Sequence[FindingWithExample]) -> list[FindingWithExa
     return [
         one
         for one in shown
-        if not (explained and one.finding.id == "KC201" and any(text in one.finding.summary for text in UNBOUND))
+        if not (
+            explained
+            and one.finding.id == "KC201"
+            and Reason.UNBOUND in one.finding.diagnosis.values.get("reasons", ())
+        )
         and not (one.finding.id in (OPERATION, GROWTH, FAILURE) and overloaded.issuperset(one.finding.affected))
     ]

@@ -8,21 +8,23 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from kchaos.check.property import Property, Severity, Violation
-from kchaos.check.verdict import Finding, fingerprint, fingerprints_of
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Property, Severity, Violation, severity_of
+from kchaos.check.verdict import FaultStep, Finding, fingerprint, fingerprints_of
 from kchaos.engine.campaign.best_runs import rank
-from kchaos.engine.campaign.examples import Example
+from kchaos.engine.campaign.examples import Example, label_of
 from kchaos.engine.campaign.rounds import CampaignRun
-from kchaos.engine.findings.advised_fields import set_by
+from kchaos.engine.findings.advised_fields import located, set_by
 from kchaos.engine.findings.outages import FIGURE, describe_other_outages, other_outages, outage
 from kchaos.engine.inputs.settings.read import Accept
+from kchaos.engine.rules import rule_name, traits_of
+from kchaos.harness.words import listed
 from kchaos.models.manifests.load import Manifest
-from kchaos.models.manifests.notes import BY_ID, Note
+from kchaos.models.manifests.notes import Note
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.model_checks import downgrade_model_bugs
-from kchaos.properties.needs import HANGS
 from kchaos.properties.released import unaltered
-from kchaos.properties.sites import INCLUDES
+from kchaos.scenario import Step
 
 NO_CAUSE = "kchaos can't tell which setting causes this: follow its story (-v, or the report) to the first wrong step"
 
@@ -80,8 +82,8 @@ def _finding(
             if len(e.steps) == 1 and v.object == best.object and "outage_s" in v.figures
         ]
         figures |= {FIGURE: found} if (found := other_outages(alike, best_example.steps[0].do)) else {}
-    more = len(affected) - 1
-    summary = best.summary + describe_other_outages(figures) + (f" (and {more} more like it)" if more else "")
+    diagnosis = located(best.diagnosis, best.object, prop.name, manifests)
+    diagnosis = diagnosis.then(*_other_advice(best, [violation for _, violation in members]))
     earlier = tuple(
         dict.fromkeys(one for _, v in members if v.severity is best.severity for one in fingerprints_of(prop.id, v)[1:])
     )
@@ -90,27 +92,62 @@ def _finding(
         id=prop.id,
         property=prop.name,
         severity=best.severity,
-        summary=summary,
+        summary=best.summary,
+        effect=best.effect,
+        diagnosis=diagnosis,
+        evidence=(Evidence.FILES, *best.evidence),
+        steps=fault_steps(best_example.steps),
         object=best.object,
         fingerprint=current,
         earlier=earlier,
         formerly=formerly,
         file=prop.file or (manifest.file if manifest else ""),
         line=prop.line or (manifest.line if manifest else 0),
-        set_by=set_by(best.advice, manifest, manifests) if manifest else "",
+        set_by=set_by(diagnosis, manifests),
         fault=best_example.label,
         t=round(best.t, 3),
         affected=affected,
         faults=faults,
         examples=len({one.number for one, _ in members}),
-        advice=best.advice or (NO_CAUSE if best.severity is Severity.ERROR and prop.id in CATALOG else ""),
+        advice=diagnosis.advice or (NO_CAUSE if best.severity is Severity.ERROR and prop.id in CATALOG else ""),
         figures=figures,
         accepted=accepted(accepts, prop.id, (current, *earlier), affected, formerly),
         please_report=best.please_report,
         cause=best.cause if {v.object for _, v in members if v.cause == best.cause} == set(affected) else "",
         weight=weights.get(best.object, 0),
     )
-    return FindingWithExample(finding, best_example)
+    return FindingWithExample(summarized(finding), best_example)
+
+
+def _other_advice(best: Violation, violations: Sequence[Violation]) -> list[str]:
+    """Return the advice for the objects that share a finding, but not its kind of cause."""
+    served = {one.object for one in violations if one.diagnosis.kind == best.diagnosis.kind}
+    others: dict[str, dict[str, Violation]] = {}
+    for one in violations:
+        if one.severity is best.severity is not Severity.INFO and one.diagnosis and one.object not in served:
+            others.setdefault(one.diagnosis.kind, {})[one.object.rpartition("/")[2]] = one
+    return [f". For {listed(list(some), 3)} instead: {next(iter(some.values())).advice}" for some in others.values()]
+
+
+def summarized(finding: Finding) -> Finding:
+    """Return a finding whose summary also counts its other faults and objects."""
+    alone, more = finding.example_summary or finding.summary, len(finding.affected) - 1
+    rest = describe_other_outages(finding.figures) + (f" (and {more} more like it)" if more else "")
+    return replace(finding, summary=alone + rest, example_summary=alone if rest else "")
+
+
+def fault_steps(steps: Iterable[Step]) -> tuple[FaultStep, ...]:
+    """Return the steps of an example as a finding keeps them."""
+    return tuple(FaultStep(step.do, str(step.args.get("target", ""))) for step in steps)
+
+
+def shrunk_to(finding: Finding, violation: Violation, steps: Sequence[Step], sizes: Mapping[str, int]) -> Finding:
+    """Return a finding as a smaller example shows it."""
+    if violation.advice and violation.advice != finding.advice:
+        finding = finding.diagnosed(located(violation.diagnosis, violation.object, finding.property, {}))
+    finding = replace(finding, summary=violation.summary, example_summary="", effect=violation.effect)
+    finding = replace(finding, object=violation.object, t=round(violation.t, 3), figures={**violation.figures, **sizes})
+    return replace(finding, fault=label_of(steps), steps=fault_steps(steps))
 
 
 def findings_from_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> list[FindingWithExample]:
@@ -124,13 +161,17 @@ def findings_from_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> lis
     for (rule, root), members in groups.items():
         note = members[0]
         more = f" (and {len(members) - 1} more)" if len(members) > 1 else ""
-        severity = Severity.ERROR if any(m.level == "error" for m in members) else Severity.WARNING
+        worst = next((member for member in members if member.level == "error"), note)
+        evidence = tuple(dict.fromkeys((Evidence.FILES, *traits_of(rule).evidence, *worst.evidence)))
+        severity = severity_of(Severity.ERROR if worst.level == "error" else Severity.WARNING, evidence)
         if all(m.level == "unknown" for m in members):
             severity = Severity.INFO
         current = fingerprint(rule, root)
         finding = Finding(
             id=rule,
-            property=BY_ID[rule].name,
+            property=rule_name(rule),
+            diagnosis=located(note.diagnosis, note.object, rule_name(rule), {}),
+            evidence=evidence,
             severity=severity,
             summary=note.message + more,
             object=note.object,
@@ -155,19 +196,14 @@ def unknowns(findings: Iterable[Finding]) -> list[str]:
     groups: dict[tuple[str, str], list[Finding]] = {}
     for one in findings:
         if one.figures.get("unknown") and not one.accepted:
-            subject, _, why = one.summary.partition(": ")
-            key = (
-                (subject.partition(" ")[0], why)
-                if one.object and one.object.endswith(f"/{subject.partition(' ')[2]}")
-                else ("", one.summary)
-            )
-            groups.setdefault(key, []).append(one)
+            why = one.diagnosis.values.get("why")
+            groups.setdefault((one.object.partition("/")[0], why) if why else ("", one.summary), []).append(one)
     out = []
-    for (_, why), several in groups.items():
+    for (kind, why), several in groups.items():
         names = [one.object.rpartition("/")[2] for one in several[1:]]
         more = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
-        subject = several[0].summary.partition(": ")[0]
-        out.append(f"{subject} (also {more}): {why}" if names else several[0].summary)
+        subject = f"{kind} {several[0].object.rpartition('/')[2]}"
+        out.append(f"{subject} (also {more}): {why}" if kind and names else several[0].summary)
     return out
 
 
@@ -196,7 +232,7 @@ def accepted(
 
 def _reasons(accepts: Sequence[Accept], ident: str, current: str, affected: Sequence[str]) -> list[str]:
     """Return why each of the affected objects is accepted; nothing if one of them is not."""
-    ids = ("", ident, INCLUDES.get(ident, ""), "KC202" if ident == HANGS else "")
+    ids = ("", ident, traits_of(ident).includes)
     fit = [one for one in accepts if (not one.fingerprint or current.startswith(one.fingerprint)) and one.id in ids]
     found = [
         next(

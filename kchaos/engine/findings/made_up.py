@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from kchaos.check.property import Severity
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Severity, severity_of
 from kchaos.check.verdict import Finding
+from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.manifests.field_values import COUNT
 from kchaos.models.manifests.load import Manifest
+from kchaos.models.manifests.loaded import path_text, steps_of
+from kchaos.properties.messages import Reason
 
-_OF_THE_CLUSTER = re.compile(r"describe your nodes|The range of valid ports")
+_OF_THE_CLUSTER = (Reason.SELECTOR, Reason.NO_DEVICE, Reason.PORT_RANGE, "a label that no node has")
 
 
 def hedged(finding: Finding, manifests: Mapping[str, Manifest], default_nodes: bool = False) -> Finding:
@@ -27,16 +32,22 @@ def hedged(finding: Finding, manifests: Mapping[str, Manifest], default_nodes: b
     assumed = default_nodes and by is not None and by.managed
     if names := list(dict.fromkeys(_suspects(finding, manifests))):
         why = f"with a made-up value for {', '.join(names[:3])}"
-    elif assumed and _OF_THE_CLUSTER.search(finding.summary + finding.advice):
+    elif assumed and finding.diagnosis.kind in _OF_THE_CLUSTER:
         why = "in a cluster with default nodes and flags; yours may differ"
-    elif assumed and finding.id == "KC204" and "Multi-Attach" in finding.summary and _of_no_class(finding, manifests):
+    elif (
+        assumed
+        and finding.id == "KC204"
+        and finding.diagnosis.kind == Reason.MULTI_ATTACH
+        and _of_no_class(finding, manifests)
+    ):
         why = "if your default StorageClass attaches disks; --topology can say so"
     else:
         return finding
+    evidence = (*finding.evidence, Evidence.GUESS)
     return replace(
-        finding,
-        severity=Severity.WARNING,
-        summary=f"{finding.summary} ({why})",
+        finding.worded(lambda text: f"{text} ({why})"),
+        evidence=evidence,
+        severity=severity_of(finding.severity, evidence),
         figures={**finding.figures, "unknown": True},
     )
 
@@ -44,9 +55,7 @@ def hedged(finding: Finding, manifests: Mapping[str, Manifest], default_nodes: b
 def _of_no_class(finding: Finding, manifests: Mapping[str, Manifest]) -> bool:
     """Return whether nothing says what the volumes of a single pod are. On a node's own folder, two pods can meet."""
     obj, space = manifests[finding.object].obj, finding.object.split("/")[1]
-    names = (
-        get(one, "persistentVolumeClaim", "claimName") for one in get(obj, "spec", "template", "spec", "volumes") or ()
-    )
+    names = (get(one, "persistentVolumeClaim", "claimName") for one in pod_spec(obj).get("volumes") or ())
     claims = filter(None, (manifests.get(f"PersistentVolumeClaim/{space}/{name}") for name in names))
     stated = any(get(one.obj, "spec", "storageClassName") is not None for one in claims)
     known = stated or any(key.startswith("StorageClass/") for key in manifests)
@@ -54,18 +63,25 @@ def _of_no_class(finding: Finding, manifests: Mapping[str, Manifest]) -> bool:
 
 
 def _suspects(finding: Finding, manifests: Mapping[str, Manifest]) -> Iterator[str]:
-    words = set(re.findall(r"\w(?:[\w.-]*\w)?", f"{finding.summary} {finding.advice}"))
-    named = [one for one in manifests.values() if one.filled]
-    named = [one for one in named if one.id in finding.affected or one.obj["metadata"].get("name") in words]
-    # The names of objects are in every message. Only a selector that misses can be about them.
-    names = {word for one in named for word in one.id.split("/")} if finding.id != "KC310" else set()
-    for one in named:
-        for path, variables, value, guessed in one.filled:
-            field = "".join(f"[{key}]" if isinstance(key, int) else f".{key}" for key in path)
-            if finding.id == "KC309":
-                suspect = any(text in finding.summary for text in (field[1:], f'"{value}"', f"`{path[-1]}`"))
-            elif re.search(COUNT, field):
-                suspect = finding.examples > 0
+    """Yield the variables whose made-up values are in the fields or among the values of a finding's diagnosis."""
+    diagnosis = finding.diagnosis
+    fields = [_keys(steps_of(path)) for path in diagnosis.fields]
+    values = set(
+        re.findall(
+            r"\w(?:[\w.-]*\w)?", " ".join(str(value) for key, value in diagnosis.values.items() if key != "fact")
+        )
+    )
+    for one in (one for one in manifests.values() if one.filled):
+        own = one.id in (*finding.affected, diagnosis.object)
+        for path, variables, value, guessed in one.filled if own or given_name(one.obj) in values else ():
+            if finding.examples and re.search(COUNT, f".{path_text(path)}"):
+                suspect = True
             else:
-                suspect = path[-1] != "image" and str(value) in words - names
+                in_field = own and any(_keys(path)[: len(field)] == field for field in fields)
+                names = set() if finding.id == "KC310" else {*one.id.split("/")}  # only a selector is about names
+                suspect = in_field or str(value) in values - names or path[-1] in diagnosis.values.get("quoted", ())
             yield from variables if guessed and suspect else ()
+
+
+def _keys(path: Iterable[str | int]) -> list[str]:
+    return [key for key in path if isinstance(key, str) and key != "*"]

@@ -10,19 +10,20 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.simulation.boot import Boot
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import labels, namespace
-from kchaos.models.api.selectors import compile_selector
+from kchaos.models.api.selectors import budget_selects
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import SCALED
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.hooks import is_installed
 from kchaos.models.manifests.load import Loaded
-from kchaos.properties.advice_texts import ADD_PDB
+from kchaos.properties.advice import TWO_AT_ONCE
 
 VERSION = "policy/v1"
 
@@ -43,14 +44,17 @@ def _corrected(finding: Finding, workloads: Mapping[str, Obj], refused: Sequence
         advice = finding.advice + _too_strict(budget, workloads.values())
         return msgspec.structs.replace(finding, advice=advice, cause=f"{finding.object} is refused")
     workload = workloads.get(finding.object)
-    before, adds, _ = finding.advice.partition(ADD_PDB)
+    adds = finding.diagnosis.kind == "no PDB"
     budget = next((one for one in refused if _selects(one, workload)), None) if adds and workload else None
     if budget is None:
         return finding
     change = "correct it" if budget["apiVersion"] == VERSION else f"write apiVersion: {VERSION} in it"
     advice = f"its PodDisruptionBudget {budget['metadata']['name']} is refused, and so protects nothing: {change}"
     cause = f"{object_id(budget)} is refused" if len(finding.affected) == 1 else ""
-    return msgspec.structs.replace(finding, advice=before + replace_controls(advice), cause=cause)
+    field = "spec" if budget["apiVersion"] == VERSION else "apiVersion"
+    diagnosis = advised("PDB refused", replace_controls(advice), field).at(object_id(budget))
+    before = f"{TWO_AT_ONCE.advice}; " if finding.severity is Severity.INFO else ""
+    return msgspec.structs.replace(finding.diagnosed(diagnosis.after(before)), cause=cause)
 
 
 def _too_strict(budget: Obj, workloads: Iterable[Obj]) -> str:
@@ -69,7 +73,6 @@ def _too_strict(budget: Obj, workloads: Iterable[Obj]) -> str:
 
 def _selects(budget: Obj, workload: Obj) -> bool:
     try:
-        fits = compile_selector(get(budget, "spec", "selector"))
-        return namespace(budget) == namespace(workload) and fits(labels(get(workload, "spec", "template") or workload))
+        return budget_selects(budget, namespace(workload), labels(get(workload, "spec", "template") or workload))
     except (AttributeError, KeyError, TypeError, ValueError):  # it may be refused for this very selector
         return False

@@ -18,8 +18,8 @@ from kchaos.check.verdict import (
     covered_by,
     fingerprint,
 )
-from kchaos.engine.campaign.examples import Case, Example, Variants, label_of
-from kchaos.engine.findings.grouping import FindingWithExample
+from kchaos.engine.campaign.examples import Case, Example, Variants
+from kchaos.engine.findings.grouping import FindingWithExample, shrunk_to
 from kchaos.engine.findings.known_runs import KnownRun
 from kchaos.engine.findings.reruns import Rerun, Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
@@ -76,7 +76,12 @@ def name_of(finding: Finding) -> str:
 
 def named(scenario: Scenario, finding: Finding) -> Scenario:
     """Return the scenario, named after its finding."""
-    return msgspec.structs.replace(scenario, name=f"{finding.id} {finding.property}: {finding.summary}"[:200])
+    return msgspec.structs.replace(scenario, name=scenario_title(finding.id, finding.property, finding.summary))
+
+
+def scenario_title(rule: str, name: str, summary: str) -> str:
+    """Return what the scenario of a finding is called."""
+    return f"{rule} {name}: {summary}"[:200]
 
 
 def is_new(finding: Finding, known: Sequence[str]) -> bool:
@@ -123,22 +128,8 @@ class _Explainer:
         violation = wanted.best(again.violations)
         assert violation is not None, "the shrinker returned a scenario that does not fail"
         self._shown[finding.fingerprint] = wanted.with_reason(again.violations)
-        figures = {
-            **violation.figures,
-            "shrunk_from": len(one.steps),
-            "shrunk_to": len(found.scenario.steps),
-            "tries": found.tried,
-        }
-        shrunk = msgspec.structs.replace(
-            finding,
-            summary=violation.summary,
-            fault=label_of(found.scenario.steps),
-            t=round(violation.t, 3),
-            figures=figures,
-            advice=violation.advice or finding.advice,
-            object=violation.object,
-        )
-        return shrunk, found.scenario, again
+        sizes = {"shrunk_from": len(one.steps), "shrunk_to": len(found.scenario.steps), "tries": found.tried}
+        return shrunk_to(finding, violation, found.scenario.steps, sizes), found.scenario, again
 
     @staticmethod
     def _wanted(finding: Finding, outcome: FinishedRun) -> ShrinkGoal | None:

@@ -4,32 +4,38 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 
 from msgspec.structs import replace
 
+from kchaos.check.diagnosis import Diagnosis, Evidence
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.inputs.settings.read import Accept
+from kchaos.harness.words import unsaid
+from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import get
+from kchaos.models.api.workloads import containers
 from kchaos.models.manifests.loaded import Manifest, path_text, steps_of
 from kchaos.models.manifests.operated import operated
 from kchaos.properties.recipes import ADVISED, MADE
 
-_POD = "spec.template.spec"
-_FIELDS = {
-    r"(more|two or more) replicas": ("replicas", "spec.replicas"),
-    "topologySpreadConstraint": ("topologySpreadConstraints", f"{_POD}.topologySpreadConstraints"),
-    r"anti-affinity|podAffinity": ("affinity", f"{_POD}.affinity"),
-    r"tolerat": ("tolerations", f"{_POD}.tolerations"),
-    "terminationGracePeriodSeconds": ("the grace period", f"{_POD}.terminationGracePeriodSeconds"),
-    "preStop": ("preStop", f"{_POD}.containers[0].lifecycle"),
-    "readinessProbe": ("readinessProbe", f"{_POD}.containers[0].readinessProbe"),
-    "startupProbe": ("startupProbe", f"{_POD}.containers[0].startupProbe"),
-    r"its requests|request less": ("resources", f"{_POD}.containers[0].resources"),
-    "maxSurge": ("maxSurge", "spec.strategy.rollingUpdate.maxSurge"),
-    "Recreate": ("the strategy", "spec.strategy.type"),
+_NAMES = {
+    **{key: key for key in ("replicas", "topologySpreadConstraints", "affinity", "tolerations", "maxSurge")},
+    **{key: key for key in ("readinessProbe", "startupProbe", "resources")},
+    "terminationGracePeriodSeconds": "the grace period",
+    "lifecycle": "preStop",
+    "type": "the strategy",
 }
-"""Words of an advice -> the name of what it changes, and that field of a workload."""
+"""A key in the path of a workload's field -> what an advice calls it."""
+_NEED_A_SELECTOR = (
+    "all in one zone",
+    "all on one node",
+    "members in few zones",
+    "members on few nodes",
+    "no PDB",
+    "selects no pod",
+)
 
 
 def of_resources(
@@ -47,21 +53,32 @@ def _told(finding: Finding, manifests: Mapping[str, Manifest], accepts: Sequence
     made = manifests.get(finding.figures.get(MADE, finding.object))
     if made is None or made.made is None or (about := operated(made.obj)) is None:
         return finding
-    advice, summary, (kind, space, name) = finding.advice, finding.summary, about.resource.split("/")
+    advice, diagnosis, (kind, space, name) = finding.advice, finding.diagnosis, about.resource.split("/")
     if not finding.examples and (given := next((one.say for one in about.advice_on(finding.id, ())), "")):
         advice = given
     elif not finding.figures.get(ADVISED) and made.id != about.resource and advice:
-        if label := made.made.revision_label:
-            advice = advice.replace("in a Deployment, ", "").replace("pod-template-hash", label)
-        advice += f" ({kind} {name}: {'; '.join(where)})" if (where := list(_where(advice, made, manifests))) else ""
-    summary = summary.replace("a StatefulSet's pod", "its pod")
+        if (label := made.made.revision_label) and "revision_label" in diagnosis.values:
+            diagnosis = diagnosis.having(where="", revision_label=label)
+            advice = diagnosis.advice
+        advice += f" ({kind} {name}: {'; '.join(where)})" if (where := list(_where(diagnosis, made, manifests))) else ""
+    if diagnosis.object == made.id and made.is_made:
+        source = made.made.source(steps_of(diagnosis.field), nearest=True) if diagnosis.field else None
+        ident, path = (source.manifest.id, source.path) if source else (about.resource, ())
+        diagnosis = replace(diagnosis, object=ident, field=path_text(path), other_fields=())
     of_it = finding.object in manifests and manifests[finding.object].is_made
     its_kind, _, its_name = made.id.split("/")
     if its_name == name and its_kind != "Service":
-        summary = re.sub(rf"\b{its_kind}(?=[/ ]({re.escape(space)}/)?{re.escape(name)}(?![\w-]))", kind, summary)
-    elif of_it and its_name not in summary:
-        summary = f"{its_kind} {its_name}: {summary}"
-    leads &= made.is_made or "proxy" in summary + advice  # most findings have nothing to do with a sidecar
+        ids = re.compile(rf"\b{its_kind}(?=[/ ]({re.escape(space)}/)?{re.escape(name)}(?![\w-]))")
+        finding = finding.worded(partial(ids.sub, kind))
+    elif of_it and unsaid(its_name, finding.summary):
+        finding = finding.worded(lambda text: f"{its_kind} {its_name}: {text}")
+    sidecars = {one["name"] for one in containers(made.obj)} - {one["name"] for one in containers(made.written.obj)}
+    # Most findings have nothing to do with a sidecar.
+    of_sidecar = (
+        finding.figures.get(ADVISED) or advice != finding.advice or diagnosis.values.get("container") in sidecars
+    )
+    if leads and (made.is_made or of_sidecar):
+        finding = finding.worded(lambda text: f"{text} (a recipe stood in for {about.recipe})")
     resources = [
         found.resource if (found := one in manifests and operated(manifests[one].obj)) else one
         for one in finding.affected
@@ -69,26 +86,29 @@ def _told(finding: Finding, manifests: Mapping[str, Manifest], accepts: Sequence
     return replace(
         finding,
         object=about.resource if of_it else finding.object,
-        summary=f"{summary} (a recipe stood in for {about.recipe})" if leads else summary,
+        diagnosis=diagnosis,
+        evidence=tuple(dict.fromkeys((*finding.evidence, Evidence.CATALOGUE))),
         advice=advice,
         accepted=finding.accepted or accepted(accepts, finding.id, (finding.fingerprint,), resources),
     )
 
 
-def _where(advice: str, made: Manifest, manifests: Mapping[str, Manifest]) -> Iterator[str]:
-    """Say where the resource has the fields that an advice names."""
+def _where(diagnosis: Diagnosis, made: Manifest, manifests: Mapping[str, Manifest]) -> Iterator[str]:
+    """Say where the resource has the fields of a diagnosis."""
     assert made.made is not None
-    for name in re.findall(r"(?:PDBs?|and) ([a-z\d.-]+)", advice):
-        if (budget := manifests.get(f"PodDisruptionBudget/{made.id.split('/')[1]}/{name}")) and budget.is_made:
-            yield f"its operator makes PDB {name}"
-    for words, (what, field) in _FIELDS.items():
-        if not re.search(words, advice):
-            continue
+    for ident in diagnosis.values.get("budgets", [diagnosis.object]):
+        if (budget := manifests.get(ident)) and budget.obj["kind"] == "PodDisruptionBudget" and budget.is_made:
+            yield f"its operator makes PDB {given_name(budget.obj)}"
+    paths = (steps_of(path.replace("[*]", "[0]")) for path in diagnosis.fields)
+    fields = {
+        _NAMES[str(key)]: path_text(path[:end]) for path in paths for end, key in enumerate(path, 1) if key in _NAMES
+    }
+    for what, field in fields.items():
         if (source := made.made.source(steps_of(field), nearest=True)) is None:
             yield f"it has no field for {what}"
         elif (path := path_text(source.path)) != field:
             other = "" if source.manifest.id == made.written.id else f" of {source.manifest.id.partition('/')[0]}"
             yield f"for {what}, see {path}{other}"
-    if re.search("topologySpreadConstraints on|spec.selector|add a PodDisruptionBudget", advice):
+    if diagnosis.kind in _NEED_A_SELECTOR:
         labels = get(made.obj, "spec", "selector", "matchLabels", default={})
         yield "select its pods by " + ", ".join(f"{key}: {value}" for key, value in labels.items())

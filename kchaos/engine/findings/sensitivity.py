@@ -26,6 +26,7 @@ from kchaos.engine.simulation.system import build
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import IN_PROCESS, Pool, in_order
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_spec
 from kchaos.models.cluster.boot_image import assumed_anew
 from kchaos.models.load.curves import DAY_S
 
@@ -318,10 +319,7 @@ def _matters(name: str, objects: Sequence[Obj]) -> bool:
         return any(one["kind"] == "StatefulSet" for one in objects)
     if name in ("requests_per_s", "keeps_connections", "accepts_after_sigterm_s"):
         return any(one["kind"] == "Service" for one in objects)
-    pods = [
-        get(one, "spec", "jobTemplate", "spec", "template", "spec") or get(one, "spec", "template", "spec") or {}
-        for one in objects
-    ]
+    pods = [pod_spec(one) for one in objects]
     if name == "run_s":
         return any(one["kind"] in ("Job", "CronJob") for one in objects) or any(
             pod.get("initContainers") for pod in pods

@@ -40,7 +40,6 @@ SLOW_S = 1.0
 _Answer = tuple[TrialResult, float]
 """A candidate's result, and the virtual time of its run."""
 _INVALID: _Answer = (TrialResult(False), 0.0)
-_NUMBER = re.compile(r"\d+")
 _GENERATED = re.compile(r"((-[a-z0-9]{8,10})?-[a-z0-9]{5}|-\d+)$")
 """The suffix that controllers add to a pod's name: a hash and random letters, random letters, or a number."""
 
@@ -60,7 +59,7 @@ class ShrinkGoal(NamedTuple):
     root: str | None
     """None matches any root. Info violations share one, and with a fault less may become errors with their own."""
     reason: str | None = None
-    """The violation's advice without numbers. None matches any advice."""
+    """The violation's kind of cause. None matches any."""
     no_worse: bool = False
     """Also reject more severe violations, because the verdict is already decided."""
 
@@ -80,18 +79,14 @@ class ShrinkGoal(NamedTuple):
             and worst <= violation.severity.rank <= self.severity.rank
             and _same(violation.object, self.object)
             and (self.root is None or _same(violation.root or violation.object, self.root))
-            and self.reason in (None, _reason(violation))
+            and self.reason in (None, violation.diagnosis.kind)
         ]
         return min(found, key=lambda one: one.severity.rank, default=None)
 
     def with_reason(self, violations: Sequence[tuple[Property, Violation]]) -> ShrinkGoal:
         """Narrow the goal to the reason of the worst matching violation."""
         found = self.best(violations)
-        return self._replace(reason=_reason(found)) if found is not None else self
-
-
-def _reason(violation: Violation) -> str:
-    return _NUMBER.sub("#", violation.advice)
+        return self._replace(reason=found.diagnosis.kind) if found is not None else self
 
 
 def _same(one: str, other: str) -> bool:

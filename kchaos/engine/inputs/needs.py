@@ -17,6 +17,7 @@ from kchaos.hints import closest, did_you_mean
 from kchaos.models.api.ids import named, object_id
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.loaded import Loaded, Manifest
+from kchaos.models.manifests.notes import NOT_IN_INPUT
 from kchaos.models.manifests.pod_templates import pods_of
 from kchaos.models.needs.graph import OUTSIDE, Edge, Entrance, Evidence, Graph, merged
 from kchaos.models.needs.of_pods import PodNeeds
@@ -37,6 +38,7 @@ class Mistake(NamedTuple):
     name: str
     text: str
     hint: str
+    kind: str = ""
 
 
 class Needs:
@@ -160,7 +162,7 @@ class Needs:
             if not sources:
                 hint = did_you_mean(key, _keys(self._workloads), "`kchaos graph PATH --format needs` prints the names")
                 text = f"kchaos.yaml states needs of the workload {key}, which is not in the input"
-                self.mistakes.append(Mistake(self._settings.at(need_path(key)), key, text, hint))
+                self.mistakes.append(Mistake(self._settings.at(need_path(key)), key, text, hint, NOT_IN_INPUT))
             for name, value in entry.items() if sources else ():
                 if not (target := self._stated_target(name, key)):
                     continue

@@ -19,7 +19,7 @@ from kchaos.models.autoscaling.scaled_objects import ScaledObject, is_scaled_obj
 from kchaos.models.autoscaling.vertical_autoscalers import TARGET_KINDS, VerticalAutoscaler, is_vertical_autoscaler
 from kchaos.models.manifests.custom_resources import is_custom
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.security.limitranger import with_defaults
 
 RULE = "KC325"
@@ -235,3 +235,13 @@ def _metric_path(obj: Obj, index: int) -> str:
         if obj["spec"].get(field):
             return f"spec.{field}[{index}]"
     return "spec.targetCPUUtilizationPercentage" if "targetCPUUtilizationPercentage" in obj["spec"] else "spec"
+
+
+RULES = (
+    Rule(
+        "KC325",
+        "autoscalers-work",
+        "Every autoscaler has a target that exists, the requests that its metrics need, and that target to itself.",
+        DOCS + "tasks/run-application/horizontal-pod-autoscale/",
+    ),
+)

@@ -16,7 +16,7 @@ from kchaos.models.api.workloads import pod_path, pod_spec
 from kchaos.models.apiserver.admission import ASSUMED
 from kchaos.models.controllers.volumes_decide import BIND_COMPLETED, BOUND_BY_CONTROLLER, claim_key, claims_of
 from kchaos.models.manifests.load import Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 
 PLURALS = {
     "StorageClass": "storageclasses",
@@ -168,3 +168,13 @@ def _unbound(wanted: Sequence[StaticClaim], manifests: Sequence[Manifest], table
         why, hint = why_unbound(static, claims[waiting[0]], given, volumes)
         field = f"{static.path}spec." + ("volumeName" if static.volume else "storageClassName")
         yield by.note("KC314", "error", field, f"{static.display_name} stays Pending, and so do its pods: {why}", hint)
+
+
+RULES = (
+    Rule(
+        "KC314",
+        "class-exists",
+        "The classes and volumes that objects name exist. Without a topology file, this is assumed.",
+        DOCS + "concepts/storage/storage-classes/",
+    ),
+)

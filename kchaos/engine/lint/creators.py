@@ -105,8 +105,10 @@ def _runs_first(one: Pods) -> bool:
 
 
 def _names(texts: Sequence[str], space: str, name: str) -> bool:
-    hidden = (hashed(name), hashed(f"{space}/{name}"))  # the loader hides what follows --secret-name
-    return any(name == text or (len(name) > 5 and name in text) or any(one in text for one in hidden) for text in texts)
+    hidden = (hashed(name), hashed(f"{space}/{name}"))  # the loader hides what follows --secret
+    ends = rf"(^|secret[\w-]*[= ]({re.escape(space)}/)?){re.escape(name)}(\s|$)"
+    parts = (*hidden, name) if len(name) > 5 else hidden
+    return any(re.search(ends, text) or any(part in text for part in parts) for text in texts)
 
 
 def _settings(one: Pods, *fields: str) -> list[str]:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Traits
 from kchaos.models.api.ids import given_name, label
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.custom_resources import group_kind, pod_creator, signs_of_pods
 from kchaos.models.manifests.deployers import unread_note
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import Note, Rule
 from kchaos.models.programs.containers import mappings
 
 _DEFINITION = "CustomResourceDefinition"
@@ -39,7 +41,9 @@ def operators(unknown: Iterable[Manifest]) -> Iterator[Note]:
                 "(`custom_resources` in kchaos.yaml settles it)"
             )
             hint += f"; if it creates no pods, write `custom_resources: {{{group_kind(one.obj)}: false}}`"
-        yield Note("KC311", "unknown", one.file, one.line, f"{kind} {name}: {text}", hint, one.id)
+        yield Note("KC311", "unknown", one.file, one.line, f"{kind} {name}: {text}", hint, one.id).caused_by(
+            "", why=text
+        )
 
 
 def unknown_fields(loaded: Loaded) -> Iterator[Note]:
@@ -86,3 +90,15 @@ def defined_too_late(loaded: Loaded) -> Iterator[Note]:
             )
             hint = "move it to a Kustomization of its own, with dependsOn on this one"
             yield one.note("KC359", "warning", "kind", text, hint)._replace(cause=f"definitions of {release.id}")
+
+
+RULES = (
+    Rule(
+        "KC359",
+        "definitions-first",
+        "No Flux Kustomization has both a custom resource and the HelmRelease that brings its definition.",
+        "https://fluxcd.io/flux/components/kustomize/kustomizations/#dependencies",
+        Traits(evidence=(Evidence.GUESS,)),
+        check=defined_too_late,
+    ),
+)

@@ -8,7 +8,7 @@ from kchaos.engine.simulation.boot import Boot
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.node.static_pods import is_static
 
 WORKLOAD_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Pod")
@@ -74,3 +74,13 @@ def _gone(one: Manifest, what: str, loaded: Loaded, booted: Boot) -> Note:
         hint = "remove spec.nodeName, or give your nodes: --topology with the output of `kubectl get nodes -o yaml`"
         return one.note(RULE, "warning", "spec.nodeName", text, hint)
     return Note(RULE, "warning", one.file, one.line, f"{what} was deleted while the cluster came up", "", one.id)
+
+
+RULES = (
+    Rule(
+        "KC323",
+        "makes-pods",
+        "Every workload creates pods: it is not paused, not scaled to zero, and not deleted at once.",
+        DOCS + "concepts/architecture/garbage-collection/#owners-dependents",
+    ),
+)

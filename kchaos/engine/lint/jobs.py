@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
 
+from kchaos.check.diagnosis import Evidence
 from kchaos.engine.lint.idle import RULE as IDLE
 from kchaos.engine.lint.programs import ENDLESS
 from kchaos.engine.simulation.boot import Boot
@@ -11,16 +13,23 @@ from kchaos.models.api.ids import named
 from kchaos.models.api.pods import controller_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import UNBOUNDED, Note
+from kchaos.models.manifests.notes import DOCS, UNBOUNDED, Note, Rule
 from kchaos.models.node.runtime import LONG_S
 from kchaos.properties import causes
-from kchaos.properties.advice_texts import WAITS, advice_for_message
+from kchaos.properties.advice_texts import remedy
+from kchaos.properties.common import stated_for
 from kchaos.properties.pending_reasons import failing_command
 
 RULE = "KC321"
 
 
-def job_notes(loaded: Loaded, booted: Boot, rerun: Sequence[str] = (), known: Sequence[Note] = ()) -> Iterator[Note]:
+def job_notes(
+    loaded: Loaded,
+    booted: Boot,
+    rerun: Sequence[str] = (),
+    known: Sequence[Note] = (),
+    settings: Mapping[str, Any] = {},
+) -> Iterator[Note]:
     """Yield one note on all completed Jobs, and one on each Job that failed or creates no pods.
 
     ``rerun`` holds the ids of the Jobs that were run again under faults, and ``known`` the notes on programs.
@@ -55,13 +64,17 @@ def job_notes(loaded: Loaded, booted: Boot, rerun: Sequence[str] = (), known: Se
             )
             hint = "raise the memory limit of its containers" if "OOMKilled" in why else "see what its containers do"
             if cause := failing_command(job["spec"]["template"]["spec"]):
-                text, hint = f"Job {name} fails: {cause}", advice_for_message(WAITS, cause)
-            yield Note(RULE, "error", one.file, one.line, text, hint, one.id)
+                text, hint = f"Job {name} fails: {cause.words}", cause.diagnosis.advice
+            note = Note(RULE, "error", one.file, one.line, text, hint, one.id)
+            if failed.get("reason") == "DeadlineExceeded" and not cause:
+                evidence = Evidence.SETTINGS if "run_s" in stated_for(settings, one.id) else Evidence.GUESS
+                note = note._replace(evidence=(evidence,)).diagnosed(remedy("past its deadline"))
+            yield note
         elif get(job, "spec", "suspend"):
             yield one.note(RULE, "info", "spec.suspend", f"Job {name} is suspended: it creates no pods")
         elif blocked := causes.refused(one.id, booted.refused_pods.get(one.id, "")):
             text = f"Job {name} does not complete: {blocked.words}"
-            yield Note(RULE, "error", one.file, one.line, text, blocked.advice, one.id, blocked.cause)
+            yield Note(RULE, "error", one.file, one.line, text, "", one.id, blocked.cause).diagnosed(blocked.diagnosis)
         else:
             text = f"Job {name} does not complete, and has no pods left"
             yield Note(
@@ -107,7 +120,7 @@ def _job_name(pod: Obj) -> str:
 
 def why_nothing_runs(loaded: Loaded, notes: Sequence[Note], rerun: Sequence[str] = ()) -> str:
     """Return why faults have nothing to act on, or "" if Jobs ran to their end, which is a result."""
-    if rerun or any(note.rule == RULE and "suspended" not in note.message for note in notes):
+    if rerun or any(note.rule == RULE and note.diagnosis.field != "spec.suspend" for note in notes):
         return ""
     waiting = [
         f"CronJob {one.obj['metadata'].get('name', '')}" for one in loaded.manifests if one.obj["kind"] == "CronJob"
@@ -160,3 +173,19 @@ def unbounded_runs(loaded: Loaded, known: Sequence[Note]) -> Iterator[Note]:
             )
             hint = "set jobTemplate.spec.activeDeadlineSeconds to more than the longest run"
             yield one.note("KC357", "warning", "spec.concurrencyPolicy", text, hint)._replace(cause=UNBOUNDED)
+
+
+RULES = (
+    Rule(
+        "KC321",
+        "jobs-complete",
+        "Every Job completes while the cluster comes up.",
+        DOCS + "concepts/workloads/controllers/job/",
+    ),
+    Rule(
+        "KC357",
+        "schedule-goes-on",
+        "One run of a CronJob that hangs does not hold back all later ones.",
+        DOCS + "concepts/workloads/controllers/cron-jobs/#concurrency-policy",
+    ),
+)

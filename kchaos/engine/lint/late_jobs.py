@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from kchaos.check.diagnosis import Evidence
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj
 from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK
@@ -33,7 +34,8 @@ def late_job_notes(manifests: Sequence[Manifest]) -> Iterator[Note]:
                     f"{job.display_name} is {late[0]}, but {pods.display_name} {why}: {late[1]} waits for ready pods "
                     "before it starts the Job, so the first install never ends (a guess)"
                 )
-                yield job.manifest.note("KC338", "warning", "metadata.annotations", text, late[2])
+                note = job.manifest.note("KC338", "warning", "metadata.annotations", text, late[2])
+                yield note.caused_by("needs a later phase", Evidence.GUESS)
                 break
 
 

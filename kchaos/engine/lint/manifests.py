@@ -10,7 +10,7 @@ from types import MappingProxyType
 from kchaos.engine.inputs.needs import edges_in
 from kchaos.engine.lint.autoscalers import autoscaler_notes
 from kchaos.engine.lint.cluster_classes import classes
-from kchaos.engine.lint.custom_resources import defined_too_late, operators, unknown_fields
+from kchaos.engine.lint.custom_resources import operators, unknown_fields
 from kchaos.engine.lint.external_pods import PodSources, pod_sources
 from kchaos.engine.lint.network_policies import policy_notes
 from kchaos.engine.lint.rbac import roles
@@ -32,7 +32,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.manifests.custom_resources import pod_creator, simulated_as
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.manifests.operated import GATE
 from kchaos.models.manifests.pod_templates import pods_of
 from kchaos.models.needs.graph import Edge
@@ -93,7 +93,7 @@ def manifest_notes(
     )
     told = {one.object for one in loaded.notes if one.level in ("error", "unknown")}  # by its recipe
     out += operators(one for one in unknown if one.id not in told)
-    out += [*unknown_fields(loaded), *defined_too_late(loaded)]
+    out += unknown_fields(loaded)
     out += _unapplied_policies(booted, by_id)
     out += unknown_webhooks(loaded.manifests, context, webhooks)
     out += lone_gatekeepers(stored)
@@ -215,29 +215,31 @@ def _selectors(
         if any(space == where and fits(labels) for where, labels, _ in templates):
             continue
         field = "spec.selector"
-        what = f"{kind} {meta.get('name', '')} selects no pod of these files"
+        fact = f"{kind} {meta.get('name', '')} selects no pod"
         elsewhere = next(
             (f"{owner} in namespace {where or 'default'}" for where, labels, owner in templates if fits(labels)), ""
         )
         pairs: dict[str, str] = selector if kind == "Service" else selector.get("matchLabels") or {}
-        near, typo = _near(pairs, space, templates, budgets if kind == "PodDisruptionBudget" else ())
+        near, typo, compared = _near(pairs, space, templates, budgets if kind == "PodDisruptionBudget" else ())
         who = others.explain(space, pairs.values())
         if elsewhere:
             hint = f"{elsewhere} has these labels: put both in one namespace"
         else:
             hint = near or "check the labels of the pod template; if nothing else creates such pods, remove it"
+        rule, level = "KC310", "warning"
         if _is_a_later_pod(pairs, space, templates):
-            yield one.note("KC311", "info", field, f"{what}: it is for a pod that more replicas would add")
+            rule, level, hint, effect = "KC311", "info", "", "it is for a pod that more replicas would add"
         elif who and not typo and not elsewhere:
-            yield one.note("KC311", "info", field, f"{what}: {who}")
+            rule, level, hint, effect = "KC311", "info", "", who
         elif kind == "PodDisruptionBudget":
-            yield one.note("KC310", "warning", field, f"{what}: it protects nothing", hint)
+            effect = "it protects nothing"
         elif near or elsewhere:
-            yield one.note("KC310", "error", field, f"{what}: it never has an endpoint", hint)
+            level, effect = "error", "it never has an endpoint"
         else:
-            yield one.note(
-                "KC310", "warning", field, f"{what}: unless they come from elsewhere, it never has an endpoint", hint
-            )
+            effect = "unless they come from elsewhere, it never has an endpoint"
+        note = one.note(rule, level, field, f"{fact} of these files: {effect}", hint)
+        compared = {"nearest": elsewhere, "namespace": space} if elsewhere else compared
+        yield note.caused_by("selects no pod", fact=f"{fact}: {effect}" if hint else fact, **compared)
 
 
 def _is_a_later_pod(selector: dict[str, str], space: str, templates: list[tuple[str, dict[str, str], str]]) -> bool:
@@ -258,8 +260,8 @@ def _unread(loaded: Loaded) -> bool:
 
 def _near(
     selector: dict[str, str], space: str, templates: list[tuple[str, dict[str, str], str]], budgets: Sequence[Obj]
-) -> tuple[str, bool]:
-    """Advise on the likeliest workload that has all selector labels but one, and return whether that is a typo."""
+) -> tuple[str, bool, dict[str, str]]:
+    """Advise on the likeliest workload that has all selector labels but one: is it a typo, and in what?"""
     found = []
     for where, labels, owner in templates:
         if where != space:
@@ -279,8 +281,15 @@ def _near(
             elif typo:
                 text += ": correct the selector"
             likeness = difflib.SequenceMatcher(None, wanted, value).ratio()
-            found.append(((sorted(wanted) == sorted(value), not covered, likeness) if typo else (), text, typo))
-    return max(found, key=lambda one: one[0])[1:] if found else ("", False)
+            found.append(
+                (
+                    (sorted(wanted) == sorted(value), not covered, likeness) if typo else (),
+                    text,
+                    typo,
+                    {"nearest": owner, "label": value},
+                )
+            )
+    return max(found, key=lambda one: one[0])[1:] if found else ("", False, {})
 
 
 def _alike(one: str, other: str) -> bool:
@@ -323,3 +332,25 @@ def not_modelled(
         for kind, count in customs
     ]
     return out
+
+
+RULES = (
+    Rule(
+        "KC310",
+        "selector-matches",
+        "The selector of a Service or PodDisruptionBudget matches pods.",
+        DOCS + "concepts/services-networking/service/#defining-a-service",
+    ),
+    Rule(
+        "KC316",
+        "gates-open",
+        "Something in the input removes the scheduling gates of its pods.",
+        DOCS + "concepts/scheduling-eviction/pod-scheduling-readiness/",
+    ),
+    Rule(
+        "KC322",
+        "fits-a-node",
+        "A DaemonSet fits at least one node.",
+        DOCS + "concepts/workloads/controllers/daemonset/#running-pods-on-select-nodes",
+    ),
+)

@@ -6,13 +6,15 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
+from kchaos.check.diagnosis import Diagnosis, Evidence, advised
+from kchaos.check.property import Traits
 from kchaos.engine.inputs.needs import ReadNeeds
 from kchaos.engine.lint.unanswered import unanswered
 from kchaos.hints import closest
 from kchaos.models.api.ids import named, object_id
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.loaded import Loaded
-from kchaos.models.manifests.notes import ASSUMED, Note
+from kchaos.models.manifests.notes import ASSUMED, Note, Rule
 from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.needs.graph import Edge, rings
 from kchaos.models.needs.plan import title
@@ -31,8 +33,8 @@ def need_notes(loaded: Loaded, needs: ReadNeeds) -> Iterator[Note]:
     """Yield the notes on needs. No guess makes an error."""
     workloads = {object_id(pods.owner): pods for pods in pods_of((one.obj, one) for one in loaded.manifests)}
     graph, services, mistakes, _ = needs
-    for at, name, text, hint in mistakes:
-        yield Note("KC315", "warning", at.file, at.line or 0, text, hint, f"needs/{name}")
+    for at, name, text, hint, kind in mistakes:
+        yield Note("KC315", "warning", at.file, at.line or 0, text, hint, f"needs/{name}").caused_by(kind)
     objects = [one.obj for one in (*loaded.manifests, *loaded.custom)]
     operated = any(one.pods for one in loaded.custom)
     called = {one.target for one in graph.edges}
@@ -59,10 +61,14 @@ def need_notes(loaded: Loaded, needs: ReadNeeds) -> Iterator[Note]:
             yield _ring(edges)._replace(cause=ring(edge.source for edge in edges))
 
 
-def _note(rule: str, level: str, edge: Edge, text: str, hint: str) -> Note:
+def _note(rule: str, level: str, edge: Edge, text: str, hint: str | Diagnosis) -> Note:
     where = edge.evidence[0]
     cause = restarts(edge.source) if rule == LIVENESS else unmet(edge.source, edge.target)
-    return Note(rule, level, where.file, where.line, text, hint, edge.source, cause)
+    evidence = {"stated": Evidence.SETTINGS, "proved": Evidence.FILES}.get(edge.basis, Evidence.GUESS)
+    note = Note(rule, level, where.file, where.line, text, "", edge.source, cause, evidence=(evidence,))
+    return note.diagnosed(
+        (advised("", hint) if isinstance(hint, str) else hint).having(target=edge.target, port=edge.port)
+    )
 
 
 def _asks(edge: Edge) -> str:
@@ -155,5 +161,23 @@ def _ring(edges: Sequence[Edge]) -> Note:
     else:
         steps = "; ".join(f"{named(edge.source)} waits for {named(edge.target)}" for edge in edges)
         text = f"once all their pods are gone, as at the first install, none becomes ready: {steps}"
-        hint = remedy("waits in a ring")
+        return _note(UNMET, "error", first, text, remedy("waits in a ring"))
     return _note(UNMET, "error", first, text, hint)
+
+
+RULES = (
+    Rule(
+        "KC338",
+        "waits-end",
+        "What a pod needs can be reached, and does not wait for it.",
+        "docs/applications/needs.md",
+        Traits(distance=27),
+    ),
+    Rule(
+        "KC339",
+        "alive-alone",
+        "No livenessProbe asks another Service.",
+        "docs/applications/needs.md",
+        Traits(distance=30),
+    ),
+)

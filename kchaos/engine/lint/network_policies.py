@@ -10,11 +10,12 @@ import difflib
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from kchaos.check.property import Traits
 from kchaos.models.api.ids import given_namespace, object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.manifests.pod_templates import Pods, pods_of, serving_ports
 from kchaos.models.needs.graph import Edge
 from kchaos.models.needs.of_pods import PodNeeds
@@ -377,3 +378,14 @@ def _blocked(world: _World, pods: Pods, service: Obj, port: int | None) -> list[
             return []
         found.extend(blocking)
     return found
+
+
+RULES = (
+    Rule(
+        "KC330",
+        "policies-let-through",
+        "NetworkPolicies allow some client to reach every Service, and pods to reach the Services that they name.",
+        DOCS + "concepts/services-networking/network-policies/",
+        Traits(distance=33),
+    ),
+)

@@ -11,7 +11,7 @@ from kchaos.models.api.tree import get
 from kchaos.models.controllers.daemonset_decide import should_run
 from kchaos.models.datastores.detect import store
 from kchaos.models.manifests.loaded import Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
 
 
@@ -33,3 +33,13 @@ def directory_notes(manifests: Sequence[Manifest], booted: Boot) -> Iterator[Not
             text = f"PersistentVolume {given_name(one.obj)} is the directory {path} of a node: {', and '.join(harms)}"
             hint = "use a provisioned or network volume, or a `local` one with nodeAffinity in a directory that lasts"
             yield one.note("KC356", "warning", "spec.hostPath", text, hint)
+
+
+RULES = (
+    Rule(
+        "KC356",
+        "volume-follows",
+        "A PersistentVolume in a directory of a node says which node, and the directory outlives a reboot.",
+        DOCS + "concepts/storage/volumes/#hostpath",
+    ),
+)

@@ -6,6 +6,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Traits
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.simulation.boot import Boot
 from kchaos.harness.words import listed
@@ -17,7 +19,7 @@ from kchaos.models.api.workloads import workload_id
 from kchaos.models.controllers.deployment_rolling import bounds, is_rolling
 from kchaos.models.controllers.volumes_decide import HOSTNAME, ZONE
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import UNGUARDED, Note
+from kchaos.models.manifests.notes import DOCS, UNGUARDED, Note, Rule
 from kchaos.models.scheduler.legal import REVISION, Board, Replicas, shares
 
 SPARE, LUCKY = "KC328", "KC329"
@@ -218,7 +220,7 @@ def _idle_rule(one: _Workload, tables: Tables) -> Note | None:
                 hint += ", and rollouts need maxUnavailable: 1" if one.rolls else ""
             elif one.rolls and path == _SPREAD and not _per_revision(rule):
                 hint += f", and {_OWN_REVISION}"
-            return one.note(LUCKY, "warning", f"{_POD}.{path}", text, hint)
+            return one.note(LUCKY, "warning", f"{_POD}.{path}", text, hint).caused_by("selects no pod")
     return None
 
 
@@ -269,3 +271,20 @@ def _lost_in_rollout(one: _Workload, replicas: Replicas, rule: Obj) -> str:
         f"a rollout can leave {pods} pods of {label(one.stored)} {where} ({listed(after, 6)}): "
         "its spread constraint counts old and new pods together"
     )
+
+
+RULES = (
+    Rule(
+        "KC328",
+        "no-spare-node",
+        "No workload depends on a node that only kchaos assumed, such as a spare one for its rollouts.",
+        DOCS + "concepts/workloads/controllers/deployment/#max-unavailable",
+        Traits(evidence=(Evidence.GUESS,)),
+    ),
+    Rule(
+        "KC329",
+        "spread-holds",
+        "A rule that keeps pods apart does so in every placement that the scheduler may choose, also after a rollout.",
+        DOCS + "concepts/scheduling-eviction/topology-spread-constraints/",
+    ),
+)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
+from kchaos.check.diagnosis import Evidence
 from kchaos.hints import closest
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.manifests.pod_templates import Pods, ports_of, serving_ports
 from kchaos.models.programs.containers import Configs, configs_by_namespace, mappings, running
 from kchaos.models.programs.images import is_official
@@ -144,7 +145,8 @@ def _service_ports(
                 alone = len(one.obj["spec"]["ports"]) == 1 and get(one.obj, "spec", "clusterIP") != "None"
                 unlikely = not any(_may_listen(p, target, configs.get(space, {})) for p in behind)
                 if alone and probed and target not in probed and unlikely and not hooked:
-                    yield one.note("KC317", "warning", field, summary, f"write targetPort: {probed[0]}, or declare it")
+                    note = one.note("KC317", "warning", field, summary, f"write targetPort: {probed[0]}, or declare it")
+                    yield note.caused_by("undeclared port", Evidence.GUESS)
                 else:
                     yield one.note("KC317", "info", field, summary)
 
@@ -192,3 +194,19 @@ def _name_hint(wanted: str, names: Sequence[str], what: str) -> str:
 def _some(names: Sequence[str]) -> str:
     names = list(dict.fromkeys(names))
     return " or ".join(names[:2]) + (f" or {len(names) - 2} more" if len(names) > 2 else "")
+
+
+RULES = (
+    Rule(
+        "KC317",
+        "target-port",
+        "The targetPort of a Service is a port of the pods that it selects.",
+        DOCS + "concepts/services-networking/service/#field-spec-ports",
+    ),
+    Rule(
+        "KC318",
+        "probe-port",
+        "The port that a probe names is a port of its container.",
+        DOCS + "tasks/configure-pod-container/configure-liveness-readiness-startup-probes/",
+    ),
+)

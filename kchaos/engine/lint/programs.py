@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Traits
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.lint.ports import PROBES
 from kchaos.engine.lint.security_context import context_notes, mount_notes
@@ -13,7 +15,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import starts_in_order
 from kchaos.models.datastores.detect import stores
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s
 from kchaos.models.programs.catalogue import own_programs
@@ -119,7 +121,8 @@ def _waits_for_peers(pods: Pods, container: Container) -> Iterator[Note]:
             f"{pods.display_name} may not start again after all its pods were lost: {name}-1 is created only when "
             f"{name}-0 is ready, and that seems to need its peers (a guess: its probe has the word {asks[0]})"
         )
-        yield pods.manifest.note("KC333", "warning", "spec.podManagementPolicy", text, _PARALLEL)
+        note = pods.manifest.note("KC333", "warning", "spec.podManagementPolicy", text, _PARALLEL)
+        yield note.caused_by("waits for its peers", Evidence.GUESS)
 
 
 def _manual_start(pods: Pods, containers: Sequence[Container], objects: Sequence[Obj]) -> Iterator[Note]:
@@ -229,3 +232,48 @@ def _endless_sidecar(pods: Pods, containers: Sequence[Container]) -> Iterator[No
             "if something stops it, set never_exits under programs in kchaos.yaml"
         )
         yield _note(ENDLESS, "warning", pods, one, text, hint)
+
+
+RULES = (
+    Rule(
+        "KC332",
+        "three-voters",
+        "Members that vote can lose one of them.",
+        "docs/applications/programs.md",
+        Traits(evidence=(Evidence.CATALOGUE,)),
+    ),
+    Rule(
+        "KC333",
+        "starts-in-order",
+        "No pod waits for a quorum of pods that wait for it.",
+        "docs/applications/programs.md",
+        Traits(evidence=(Evidence.CATALOGUE,)),
+    ),
+    Rule(
+        "KC334",
+        "starts-unattended",
+        "No program waits for a person after a restart.",
+        "docs/applications/programs.md",
+        Traits(evidence=(Evidence.CATALOGUE,)),
+    ),
+    Rule(
+        "KC335",
+        "hook-can-run",
+        "The image has the shell that its command, probes and preStop hook need.",
+        "docs/applications/programs.md",
+        Traits(evidence=(Evidence.CATALOGUE,)),
+    ),
+    Rule(
+        "KC336",
+        "sidecars-end",
+        "No ordinary container keeps a Job from ending.",
+        "docs/applications/programs.md",
+        Traits(evidence=(Evidence.CATALOGUE,)),
+    ),
+    Rule(
+        "KC360",
+        "stops-in-time",
+        "No preStop hook waits for longer than its grace period, or than a node upgrade does.",
+        DOCS + "concepts/workloads/pods/pod-lifecycle/#pod-termination",
+    ),
+)

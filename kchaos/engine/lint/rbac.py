@@ -15,7 +15,7 @@ from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import pod_spec
 from kchaos.models.manifests.load import Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.security.bootstrap import bootstrap_objects
 
 RULE = "KC324"
@@ -230,3 +230,13 @@ def _broad_permission(role: Obj) -> str:
         if groups & {"", "*"} and resources & {"secrets", "*"} and verbs & set(READS_SECRETS):
             return "may read every Secret of the cluster"
     return ""
+
+
+RULES = (
+    Rule(
+        "KC324",
+        "roles-grant",
+        "Bindings refer to service accounts and roles that exist, and each rule grants something.",
+        DOCS + "reference/access-authn-authz/rbac/",
+    ),
+)

@@ -16,7 +16,7 @@ from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import ASSUMED, Note
+from kchaos.models.manifests.notes import ASSUMED, DOCS, MISSPELT, NOT_IN_INPUT, Note, Rule
 from kchaos.models.manifests.pod_templates import CLAIM, Need, Pods, needs_of, pods_of
 from kchaos.models.manifests.previews import why_no_secrets
 from kchaos.models.programs.containers import mappings
@@ -103,7 +103,7 @@ def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterato
         typo = bool(near) and abs(len(near) - len(wanted)) <= 2  # rather than another Service of the same chart
         yield one.note(
             "KC320", "warning" if typo or elsewhere or looked_up else "info", "spec.serviceName", summary, hint
-        )
+        ).caused_by(MISSPELT if near or elsewhere else NOT_IN_INPUT, fact=f"its Service {wanted} does not exist")
 
 
 class _MissingObject(NamedTuple):
@@ -172,7 +172,7 @@ def _key(one: Pods, need: Need, found: Obj, writers: Creators) -> Iterator[Note]
     else:
         level, hint = "warning", f"its keys are {', '.join(keys[:8])}"
     path = need.path.removesuffix(".name") + ".key" if need.path.endswith("KeyRef.name") else need.path
-    yield one.manifest.note("KC319", level, path, summary, hint)
+    yield one.manifest.note("KC319", level, path, summary, hint).caused_by(MISSPELT)
 
 
 def _missing_note(
@@ -218,6 +218,8 @@ def _missing_note(
     )
     summary = f"{users[0]}{more} {verb} {what}, which is not in these files: without it {effect}; assumed to exist"
     note = manifest.note("KC319", "warning", field, summary, hint, ident)
+    fact = f"{users[0]}{more} {verb} {what}, which does not exist: without it {effect}"
+    note = note.caused_by(MISSPELT if near else "" if elsewhere else NOT_IN_INPUT, fact=fact)
     # Files that have others of its kind are likelier to have forgotten it.
     return note._replace(cause=ASSUMED) if hint == _CONTEXT_HINT and (not names or need.kind == "Secret") else note
 
@@ -226,3 +228,19 @@ def _differ_by_a_word(one: str, other: str) -> bool:
     """Return whether two names are alike only in the words that they share, as the names of one chart are."""
     own = ["-".join(w for w in a.split("-") if w not in b.split("-")) for a, b in ((one, other), (other, one))]
     return not closest(own[0], own[1:], cutoff=0.6)
+
+
+RULES = (
+    Rule(
+        "KC319",
+        "references-exist",
+        "The ConfigMaps, Secrets, service accounts and claims that pods need exist.",
+        DOCS + "tasks/configure-pod-container/configure-pod-configmap/#restrictions",
+    ),
+    Rule(
+        "KC320",
+        "governing-service",
+        "The Service that a StatefulSet names exists.",
+        DOCS + "concepts/workloads/controllers/statefulset/#stable-network-id",
+    ),
+)

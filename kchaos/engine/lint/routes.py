@@ -21,7 +21,7 @@ from kchaos.models.entrance.pod_balancers import pod_balancers
 from kchaos.models.entrance.routes import ANY_HOST, DEFAULT, EXACT, PATTERN, Problem, Route, Target, describe_hosts
 from kchaos.models.entrance.routing import Routing
 from kchaos.models.manifests.load import Loaded
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.network.admits import admits, blocks, selecting_policies
 from kchaos.models.network.policy import Subject
@@ -167,3 +167,13 @@ def _blocking(
             return []
         found += blocking
     return found
+
+
+RULES = (
+    Rule(
+        "KC326",
+        "routes-resolve",
+        "Every route of an Ingress or Gateway leads to a Service that exists, and no host and path is claimed twice.",
+        DOCS + "concepts/services-networking/ingress/",
+    ),
+)

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Traits
 from kchaos.models.api.tree import get
 from kchaos.models.datastores.detect import Store
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import Note, Rule
 from kchaos.models.manifests.pod_templates import Pods
 from kchaos.models.programs.containers import Container, holds, mappings
 from kchaos.models.programs.images import is_named, is_official
@@ -46,8 +48,20 @@ def mount_notes(pods: Pods, found: Store) -> Iterator[Note]:
         text += f" (a guess: {found.image} may be older, or a Secret may set its directory)" * found.guessed
         hint = "pin the version that wrote the data. To upgrade, dump the data with that version, and restore it into "
         hint += f"a new volume at {found.data.image_volume}"
-        yield pods.manifest.note(RULE, "warning" if found.guessed else "error", f"{path}.image", text, hint)
+        note = pods.manifest.note(RULE, "warning" if found.guessed else "error", f"{path}.image", text, hint)
+        yield note.caused_by("mount of an older version", Evidence.GUESS if found.guessed else Evidence.CATALOGUE)
 
 
 def _related(path: str, mount: str) -> bool:
     return f"{path}/".startswith(mount) or mount.startswith(f"{path}/")
+
+
+RULES = (
+    Rule(
+        "KC358",
+        "context-fits",
+        "A known image fits its securityContext and mounts.",
+        "docs/applications/programs.md",
+        Traits(evidence=(Evidence.CATALOGUE,)),
+    ),
+)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from kchaos.check.property import Traits
 from kchaos.check.verdict import former
 from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import BATCH, pod_template
 from kchaos.models.manifests.load import Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.properties.foreign_pods import (
     Catch,
     asks_for_scale,
@@ -167,3 +168,14 @@ def with_wide_policies(notes: Sequence[Note], manifests: Sequence[Manifest], con
                 more = f". The policy seems meant for {names(catch.own)}, but also selects the pods of {names(hit)}"
         out.append(note._replace(message=note.message + more))
     return out
+
+
+RULES = (
+    Rule(
+        "KC327",
+        "selects-its-own",
+        "No Service, PodDisruptionBudget, NetworkPolicy or rule of placement selects the pods of a foreign workload.",
+        DOCS + "concepts/overview/working-with-objects/labels/#label-selectors",
+        Traits(distance=24),
+    ),
+)

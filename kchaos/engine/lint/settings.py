@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Traits
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import Boot
 from kchaos.hints import did_you_mean
@@ -12,7 +14,7 @@ from kchaos.models.api.workloads import SCALED
 from kchaos.models.cluster.simulated import SYSTEM_NAMESPACES
 from kchaos.models.faults.jobs import SUFFIX
 from kchaos.models.manifests.load import Loaded
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import NOT_IN_INPUT, Note, Rule
 from kchaos.models.node.apicall import ALL
 
 
@@ -47,7 +49,7 @@ def unknown_workloads(settings: Settings, booted: Boot, loaded: Loaded) -> Itera
             )
             at = settings.at(place)
             text = f"kchaos.yaml names the workload {key}, which is not in the input"
-            yield Note("KC315", "warning", at.file, at.line, text, hint, f"workload/{key}")
+            yield Note("KC315", "warning", at.file, at.line, text, hint, f"workload/{key}").caused_by(NOT_IN_INPUT)
 
 
 def unknown_namespaces(settings: Settings, objects: Iterable[Obj]) -> Iterator[Note]:
@@ -67,7 +69,7 @@ def unknown_namespaces(settings: Settings, objects: Iterable[Obj]) -> Iterator[N
                 space, [one for one in known if one], "give the Namespace too, or leave it out for the pod's own"
             )
             text = f"kchaos.yaml has calls to namespace {space}, which the input does not use"
-            yield Note("KC315", "warning", at.file, at.line, text, hint, f"calls/{space}")
+            yield Note("KC315", "warning", at.file, at.line, text, hint, f"calls/{space}").caused_by(NOT_IN_INPUT)
 
 
 def mismatched_settings(settings: Settings, loaded: Loaded, violated: Iterable[str]) -> Iterator[Note]:
@@ -98,7 +100,9 @@ def mismatched_settings(settings: Settings, loaded: Loaded, violated: Iterable[s
             )
             message = f"kchaos.yaml accepts findings of {accept.object}, which is not in the input"
             at = settings.at(f"accept[{index}].object")
-            yield Note("KC315", "warning", at.file, at.line, message, hint, f"accept/{accept.object}")
+            yield Note("KC315", "warning", at.file, at.line, message, hint, f"accept/{accept.object}").caused_by(
+                NOT_IN_INPUT
+            )
 
 
 WORKLOAD_RESOURCES = (
@@ -114,3 +118,14 @@ WORKLOAD_RESOURCES = (
 
 _CREATED_BY_RUN = ("Node", "Pod", "PersistentVolume", "PersistentVolumeClaim", "Cluster", "Zone", "Namespace")
 """Kinds that a run creates itself."""
+
+
+RULES = (
+    Rule(
+        "KC315",
+        "known-workload",
+        "Every workload and object that kchaos.yaml names is in the input, and its settings fit it.",
+        "docs/applications/files.md",
+        Traits(evidence=(Evidence.SETTINGS,)),
+    ),
+)

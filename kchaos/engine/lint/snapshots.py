@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
+from kchaos.check.property import Traits
 from kchaos.engine.inputs.snapshot import NAME, RealCluster
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.ties import Ties
@@ -14,7 +15,7 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import condition, labels, name, namespace, ready
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import HOSTNAME, ZONE
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import Note, Rule
 from kchaos.models.snapshot import standing as states
 from kchaos.models.snapshot.room import Room
 from kchaos.models.snapshot.standing import PodRecord, Running, Standing
@@ -222,3 +223,24 @@ def _differences(cluster: RealCluster, standing: Standing, booted: Boot) -> Iter
             why = get(condition(real, "DisruptionAllowed"), "reason", default="no reason is given")
             text = f"PodDisruptionBudget {name(budget)}: it allows no eviction ({why}), but does in the copy"
             yield _note(WHOLE, "unknown", text, f"kubectl -n {namespace(budget)} describe pdb {name(budget)}", ident)
+
+
+SNAPSHOTS = "docs/applications/snapshots.md"
+RULES = (
+    Rule(
+        "KC352",
+        "still-spread",
+        "The pods of a workload run as far apart as new ones would be placed.",
+        SNAPSHOTS,
+        Traits(distance=0),
+    ),
+    Rule(
+        "KC353",
+        "all-ready",
+        "Every pod of a real cluster is ready, so that its workload can spare one.",
+        SNAPSHOTS,
+        Traits(distance=3),
+    ),
+    Rule("KC354", "spare-nodes-work", "No node whose room is needed is cordoned or not Ready.", SNAPSHOTS),
+    Rule("KC355", "snapshot-whole", "A snapshot has all that decides a drain, and its copy behaves alike.", SNAPSHOTS),
+)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from kchaos.check.property import Context
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Context, Traits
 from kchaos.engine.simulation.boot import Boot
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import closest
 from kchaos.history.view import View
+from kchaos.models.manifests.notes import Rule
 from kchaos.properties.user.declared import Declared
 from kchaos.properties.user.expression import compiled, keys_of
 from kchaos.properties.user.state import State
@@ -41,3 +43,14 @@ def refuse_unknown_keys(declared: Sequence[Declared], booted: Boot) -> None:
                 raise InvalidScenario(
                     f"{one.id}: no {what[table]} {key} in the input", location=Location(one.file, one.line), hint=hint
                 )
+
+
+RULES = (
+    Rule(
+        "KC331",
+        "exercised",
+        "Every user property is exercised: it is checked in at least one example, and its `when` becomes true.",
+        "docs/applications/properties.md",
+        Traits(evidence=(Evidence.SETTINGS,)),
+    ),
+)

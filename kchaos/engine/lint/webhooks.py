@@ -12,7 +12,7 @@ from kchaos.models.api.ids import label
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.cluster.webhook_backends import backed
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import DOCS, NOT_IN_INPUT, Note, Rule
 from kchaos.models.security.webhooks import webhook_address
 
 WebhookSettings = Mapping[str, Mapping[str, Any]]
@@ -157,7 +157,9 @@ def mismatched_webhooks(settings: Settings, manifests: Sequence[Manifest]) -> It
     for name, entry in settings.webhooks.items():
         if name not in mutating:
             hint = did_you_mean(name, mutating, "write the name of a webhook or of its configuration, or remove it")
-            yield note(name, "", f"kchaos.yaml names the webhook {name}, which is not in the input", hint)
+            yield note(name, "", f"kchaos.yaml names the webhook {name}, which is not in the input", hint).caused_by(
+                NOT_IN_INPUT
+            )
         elif entry.get("patch") and not mutating[name]:
             yield note(
                 name,
@@ -173,3 +175,13 @@ def mismatched_webhooks(settings: Settings, manifests: Sequence[Manifest]) -> It
                 f"it never responds"
             )
             yield note(name, "down_with", message, hint)
+
+
+RULES = (
+    Rule(
+        "KC361",
+        "webhook-has-spare",
+        "No single pod decides whether the pods of all namespaces can be created.",
+        DOCS + "concepts/cluster-administration/admission-webhooks-good-practices/",
+    ),
+)

@@ -8,7 +8,6 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict, covered_by, known_from
-from kchaos.engine.campaign.examples import NO_FAULT, OF, THEN
 from kchaos.engine.results.result import BaselineResult, Counts, Result
 from kchaos.models.faults.catalog import catalog_with
 
@@ -90,19 +89,20 @@ def was_retried(one: Finding, before: Result, now: Result) -> bool:
         return False
     if one.fingerprint in now.corpus.get("passed", ()):
         return True
-    if not one.examples or one.fault == NO_FAULT:
+    if not one.examples or not one.steps:
         return True
     if not is_from_level1(one):
         return before.digest == now.digest and _ran_at_least(counts, before.examples)
-    return one.fault.partition(OF)[0] in {fault.name for fault in now.faults}
+    return one.steps[0].do in {fault.name for fault in now.faults}
 
 
 def is_from_level1(one: Finding) -> bool:
     """Return whether a finding was caused by a single fault that every campaign tries by default."""
-    name = one.fault.partition(OF)[0]
+    if len(one.steps) != 1 or "shrunk_from" in one.figures:
+        return False
+    name = one.steps[0].do
     kinds = catalog_with(name)
-    usual = kinds.get(name).level1 if name in kinds else OF in one.fault  # the losses of --clusters all are
-    return THEN not in one.fault and "shrunk_from" not in one.figures and usual
+    return name not in kinds or kinds.get(name).level1  # the losses of --clusters all are
 
 
 def _ran_at_least(now: Counts, then: Counts) -> bool:

@@ -10,11 +10,12 @@ from msgspec.structs import replace
 
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.examples import OF, Example
+from kchaos.engine.rules import traits_of
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.needs import AWAY, COLD_START
 from kchaos.models.needs.graph import Entrance
 from kchaos.models.needs.plan import Plan
-from kchaos.properties.needs import HELD, OUTAGES
+from kchaos.properties.needs import HELD
 from kchaos.properties.sites import SITE_UP
 
 T = TypeVar("T", float, tuple[float, bool])
@@ -96,7 +97,7 @@ def _outages(plan: Plan, example: Example) -> dict[str, tuple[float, bool]]:
     found = {
         one.object: (float(one.figures["outage_s"]), bool(one.figures.get("unbounded")))
         for rule, one in example.violations
-        if rule in OUTAGES and "outage_s" in one.figures and one.severity is not Severity.INFO
+        if traits_of(rule).outage and "outage_s" in one.figures and one.severity is not Severity.INFO
     }
     for rule, one in example.violations:  # such as a pod that finds no node
         seconds, back = example.figures.outage_s.get(one.object), example.figures.back.get(one.object)

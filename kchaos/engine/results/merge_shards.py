@@ -6,7 +6,6 @@ Findings with the same fingerprint become one and counts are added up. With a sh
 from __future__ import annotations
 
 import itertools
-import re
 import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
@@ -17,12 +16,11 @@ from kchaos.canonical import digest
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, covered_by, with_consequences
 from kchaos.engine.campaign.coverage import by_component
-from kchaos.engine.campaign.examples import NO_FAULT, OF, THEN
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.findings.consequences import by_cause
-from kchaos.engine.findings.grouping import FindingWithExample
-from kchaos.engine.findings.order import commonness, harm
-from kchaos.engine.findings.outages import FIGURE, describe_other_outages, other_outages, outage
+from kchaos.engine.findings.grouping import FindingWithExample, summarized
+from kchaos.engine.findings.order import place_of
+from kchaos.engine.findings.outages import FIGURE, other_outages, outage
 from kchaos.engine.findings.sensitivity import Flips
 from kchaos.engine.results import recovery
 from kchaos.engine.results.baseline import decide_verdict
@@ -49,7 +47,6 @@ from kchaos.models.faults.catalog import catalog
 T = TypeVar("T")
 SHARED_FIELDS = ("kchaos", "seed", "kubernetes", "topology", "inputs", "assumptions", "fail_on")
 """Fields that must be equal in all shards of a run."""
-_MORE = re.compile(r" \(and \d+ more like it\)$")
 
 
 def merge(results: Sequence[Result]) -> Result:
@@ -156,40 +153,16 @@ def _findings(parts: Sequence[Result]) -> tuple[Finding, ...]:
             groups.setdefault(finding.fingerprint, []).append(finding)
     found = [_merge_finding(group) for group in groups.values() if group[0].examples or len(group) == len(parts)]
     found = [one for one, _ in by_cause([FindingWithExample(one, None) for one in found])]
-    kinds = catalog(parts[0].members)
-
-    def key(one: Finding) -> tuple[bool, bool, bool, int, int, bool, int, int, int, float, int, str, str]:
-        """Sort like :mod:`kchaos.engine.findings.order`, but read the steps from the finding's label."""
-        steps = [] if one.fault in ("", NO_FAULT) else [step.partition(OF)[0] for step in one.fault.split(THEN)]
-        rare = sum(1 for name in steps if name in kinds and not kinds.get(name).planned)
-        outage_s = float(one.figures.get("outage_s", 0.0))
-        return (
-            bool(one.accepted),
-            one.please_report,
-            one.known,
-            one.severity.rank,
-            commonness(one),
-            bool(steps),
-            harm(FindingWithExample(one, None)),
-            rare,
-            -one.weight,
-            -outage_s,
-            -one.examples,
-            one.id,
-            one.fingerprint,
-        )
-
-    return tuple(sorted(found, key=key))
+    return tuple(sorted(found, key=lambda one: place_of(one, one.known)))
 
 
 def _merge_finding(group: Sequence[Finding]) -> Finding:
     """Merge the versions of a finding into the clearest one: most severe, fewest steps, longest outage."""
 
     def key(one: Finding) -> tuple[int, int, bool, int, bool, float]:
-        steps = 0 if one.fault in ("", NO_FAULT) else len(one.fault.split(THEN))
         return (
             one.severity.rank,
-            steps,
+            len(one.steps),
             not one.figures.get("unbounded"),
             -one.weight,
             not one.story,
@@ -200,11 +173,9 @@ def _merge_finding(group: Sequence[Finding]) -> Finding:
     if not best.examples:
         return best
     affected = tuple(dict.fromkeys(name for one in group for name in one.affected))
-    more = len(affected) - 1
-    summary = _MORE.sub("", best.summary).removesuffix(describe_other_outages(best.figures))
     figures = _with_other_outages(best, group)
     earlier = [fingerprint for one in group if one.severity is best.severity for fingerprint in one.earlier]
-    return msgspec.structs.replace(
+    merged = msgspec.structs.replace(
         best,
         figures=figures,
         earlier=tuple(dict.fromkeys(earlier)),
@@ -214,22 +185,18 @@ def _merge_finding(group: Sequence[Finding]) -> Finding:
         clusters=tuple(dict.fromkeys(name for one in (best, *group) for name in one.clusters)),
         faults=tuple(dict.fromkeys(name for one in group for name in one.faults)),
         examples=sum(one.examples for one in group),
-        summary=summary + describe_other_outages(figures) + (f" (and {more} more like it)" if more else ""),
     )
+    return summarized(merged)
 
 
 def _with_other_outages(best: Finding, group: Sequence[Finding]) -> dict[str, Any]:
     """Return a finding's figures, plus the same outage under other faults from the other shards."""
-    alike = [
-        one
-        for one in group
-        if one.object == best.object and "outage_s" in one.figures and THEN not in one.fault and OF in one.fault
-    ]
+    alike = [one for one in group if one.object == best.object and "outage_s" in one.figures and len(one.steps) == 1]
     if best not in alike:
         return best.figures
-    found = [(one.fault.partition(OF)[0], outage(one.figures)) for one in alike]
+    found = [(one.steps[0].do, outage(one.figures)) for one in alike]
     found += [pair for one in alike for pair in one.figures.get(FIGURE, {}).items()]
-    rest = other_outages(found, best.fault.partition(OF)[0])
+    rest = other_outages(found, best.steps[0].do)
     return {**best.figures, FIGURE: rest} if rest else best.figures
 
 

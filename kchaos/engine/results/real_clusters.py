@@ -6,6 +6,7 @@ from collections.abc import Container, Mapping, Sequence
 
 from msgspec.structs import replace
 
+from kchaos.check.diagnosis import Effect, Evidence
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import CaseKind, Example
 from kchaos.engine.campaign.sweep import MOST_WORKLOADS, OF_NODES
@@ -18,7 +19,6 @@ from kchaos.engine.simulation.boot import Boot, System
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE
 from kchaos.models.snapshot.room import Room
 from kchaos.models.snapshot.standing import STANDING, Standing
-from kchaos.properties.availability import UNTIL_HEALED
 from kchaos.properties.snapshots import UNJUDGED
 
 Singles = Mapping[tuple[str, str], Example]
@@ -31,6 +31,8 @@ def placed(finding: Finding, cluster: RealCluster) -> Finding:
     if finding.file not in (NAME, ""):
         return finding
     owners = tuple(filter(None, dict.fromkeys(map(cluster.owner_of, finding.affected))))
+    evidence = dict.fromkeys(Evidence.SNAPSHOT if one is Evidence.FILES else one for one in finding.evidence)
+    finding = replace(finding, evidence=tuple(evidence))
     return replace(finding, file="", line=0, owner=cluster.owner_of(finding.object), owners=owners)
 
 
@@ -114,7 +116,10 @@ def _down(one: Example, unjudged: Container[str]) -> dict[str, float]:
 def _lost(called: str, nodes: Sequence[str], loss: Example | None, room: Room, unjudged: Container[str]) -> PlaceResult:
     if loss is None:
         return PlaceResult(name=called, pods=sum(map(room.movable, nodes)))
-    lasting = {*loss.figures.until_healed, *(one.object for _, one in loss.violations if UNTIL_HEALED in one.summary)}
+    lasting = {
+        *loss.figures.until_healed,
+        *(one.object for _, one in loss.violations if Effect.UNTIL_HEALED in one.diagnosis.consequences),
+    }
     moves, down = room.without(nodes), _down(loss, unjudged)
     return PlaceResult(
         name=called,
@@ -132,6 +137,6 @@ def _drained(node: PlaceResult, singles: Singles, unjudged: Container[str]) -> P
         return node
     blocked = [f"{pod} can't be evicted. {why}" for pod, _, why in found.blocked]
     if found.s is None and not blocked:
-        blocked = [one.summary.partition("never ends: ")[2] for rule, one in drain.violations if rule == "KC203"]
+        blocked = [one.diagnosis.values.get("late_pod", "") for _, one in drain.violations]
         blocked = list(filter(None, blocked)) or ["a pod does not stop in time"]
     return replace(node, drain_s=found.s, blocked=tuple(blocked), drain_down_s=_down(drain, unjudged))

@@ -72,6 +72,8 @@ class ChangeResult(msgspec.Struct, frozen=True, kw_only=True):
     """What the change gives up."""
     passes: bool = False
     """Whether the verdict is pass with the change."""
+    not_confirmed: str = ""
+    """Why no fresh run of the patched input has confirmed the change. Then it claims to fix nothing."""
     before: tuple[int, int] = (0, 0)
     """[errors, warnings] without the change, counted by object."""
     after: tuple[int, int] = (0, 0)
@@ -87,7 +89,7 @@ class ChangeResult(msgspec.Struct, frozen=True, kw_only=True):
     left: tuple[str, ...] = ()
     """Problems that remain."""
     doubts: tuple[str, ...] = ()
-    """Why a run with nothing to fix proves nothing, such as an unfinished level 1."""
+    """Why the verdict is unknown with nothing to fix, or with the change, such as an unfinished level 1."""
     commands: tuple[CommandResult, ...] = ()
     """Operator commands for findings that no edit fixes."""
     tried: int = 0

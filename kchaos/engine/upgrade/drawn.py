@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
+from kchaos.check.property import Traits
 from kchaos.models.api.ids import label
 from kchaos.models.api.tree import leaves
 from kchaos.models.datastores.detect import UNKNOWN, Lifetime, store
@@ -12,7 +13,7 @@ from kchaos.models.deploy.phases import HELM_HOOK
 from kchaos.models.deploy.readiness import needed_id
 from kchaos.models.deploy.release import annotation, ignored_fields
 from kchaos.models.manifests.loaded import Loaded, Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import Note, Rule
 from kchaos.models.manifests.pod_templates import needs_of, pods_of
 
 RULE = "KC337"
@@ -60,3 +61,14 @@ def _databases(loaded: Loaded, secret: Manifest, keys: list[str]) -> Iterator[st
         kept = found is not None and found.program is not UNKNOWN and found.lasts is Lifetime.PERSISTENT
         if found is not None and kept and not re.search(r"(?i)redis|valkey|minio|keydb", found.program.name):
             yield label(pods.owner)  # those read their password at each start
+
+
+RULES = (
+    Rule(
+        "KC337",
+        "renders-alike",
+        "A chart draws no new password or setting at each upgrade.",
+        "https://helm.sh/docs/chart_template_guide/functions_and_pipelines/#using-the-lookup-function",
+        Traits(distance=15),
+    ),
+)

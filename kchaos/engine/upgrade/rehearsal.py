@@ -40,6 +40,7 @@ from kchaos.models.deploy.phases import phases
 from kchaos.models.deploy.release import DEFINITION, Version, definition_of, is_served
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
+from kchaos.properties.messages import Reason
 from kchaos.properties.upgrades import declared as rules
 
 _OF_AN_INSTALL = (rules.ORDER, rules.RESTARTS, rules.REFUSED)
@@ -123,7 +124,11 @@ def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provid
     trials.suppose()
     found = _explained(request, trials, whole, _OF_AN_INSTALL)
     # The campaign's own install has shown the other refusals.
-    return found._replace(findings=[one for one in found.findings if one.id != rules.REFUSED or "CRD" in one.advice])
+    return found._replace(
+        findings=[
+            one for one in found.findings if one.id != rules.REFUSED or one.diagnosis.kind == Reason.NO_DEFINITION
+        ]
+    )
 
 
 def _to_itself(request: RunRequest, new: Prepared, whole: Loaded, provided: Collection[str]) -> Rehearsed:
@@ -138,7 +143,7 @@ def _to_itself(request: RunRequest, new: Prepared, whole: Loaded, provided: Coll
     variants = Variants(new.system, new.booted, request.seed)
     trials = Trials(variants, request.seed, new.system.topology.masters, before, after)
     found = _explained(request, trials, rendered.loaded, _OF_A_NEW_NUMBER)
-    findings = [replace(one, summary=NEXT_VERSION + one.summary) for one in found.findings]
+    findings = [one.worded(lambda text: NEXT_VERSION + text) for one in found.findings]
     return found._replace(findings=findings, notes=rendered.notes)
 
 

@@ -37,11 +37,14 @@ def same_members(marks: OperatorMarks) -> Judgement:
             since_s = right_at.get(one.member, 0.0)
             # A role that the old version left wrong may show only when a snapshot brings it to the new one.
             left_wrong = rule == "demoted" and not one.raft
+            about: dict[str, object] = {}
             if new := marks.version_change(one.member, 0.0 if left_wrong else since_s, one.t):
                 message = f"after the change from etcd {new.before} to {new.version}, {message}"
+                about["upgrade"] = new.before, new.version
                 shown.append(fact(f"{one.member} got etcd {new.version} at {seconds(new.t)}"))
             elif known and known[-1].change in _AFTER and known[-1].t > since_s:
                 message = f"after {_AFTER[known[-1].change]}, {message}"
+                about["after"] = known[-1].change
             listed = ", ".join(f"{each} ({role})" for each, role in one.roles.items())
             shown.append(fact(f"at {seconds(one.t)}, {who} named {'' if one.whole else 'itself '}{listed}"))
             if one.raft:
@@ -49,7 +52,6 @@ def same_members(marks: OperatorMarks) -> Judgement:
                     f"; replace {known[-1].member}" if rule == "demoted" else ""
                 )
             root = f"{rule}-in-raft" if one.raft else rule
-            about = {"upgrade": (new.before, new.version)} if new else {}
             anomalies.setdefault((root, ident), Anomaly(root, message, one.t, tuple(shown), about))
     return judgement(list(anomalies.values()))
 

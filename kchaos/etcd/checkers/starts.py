@@ -52,7 +52,17 @@ def started_again(activity: MemberActivity, marks: OperatorMarks) -> Judgement:
             fact(f"at {seconds(t)}, {member} {symptom}"),
         ]
         upgrade = (new.before, new.version) if new else ()
-        anomalies.append(anomaly(rule, f"after {after}, {member} {symptom}", t, shown, member=member, upgrade=upgrade))
+        anomalies.append(
+            anomaly(
+                rule,
+                f"after {after}, {member} {symptom}",
+                t,
+                shown,
+                member=member,
+                upgrade=upgrade,
+                exit=exited and exited.why,
+            )
+        )
     return judgement([*anomalies, *_forgotten(activity)])
 
 
@@ -106,7 +116,11 @@ def new_members_answer(starts: Sequence[Start], activity: MemberActivity) -> Jud
             fact(f"at {seconds(one.t)}, {one.member} {symptom}"),
         )
         message = f"while {clients}, the new member {one.member} (etcd {one.version}) {symptom}{advice}"
-        anomalies.append(Anomaly(f"new-member-{rule}", message, one.t, shown, {"member": one.member}))
+        anomalies.append(
+            Anomaly(
+                f"new-member-{rule}", message, one.t, shown, {"member": one.member, "exit": last[0].why if last else ""}
+            )
+        )
     return judgement(anomalies)
 
 

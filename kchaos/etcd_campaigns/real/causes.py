@@ -52,7 +52,7 @@ class Causes:
         if cause.severity.rank > effect.severity.rank:
             return False
         if of == "KC417":  # a voter that is taken for a learner
-            shows = effect.root == "demoted-in-raft" or "too many learner" in effect.summary
+            shows = effect.root == "demoted-in-raft" or "too many learner" in (effect.figures.get("exit") or "")
             return cause.root == "demoted" and shows
         if _of_history(ident, effect.root):
             since_s = cause.figures.get("since_s", min(cause.t, self._first_end_s))

@@ -240,7 +240,7 @@ def _findings(
             claim=prop.claim,
             source=prop.source,
             severity=violation.severity,
-            summary=with_pointer(violation.summary, violation.root, versions),
+            summary=with_pointer(violation.summary, violation.root, versions, violation.figures),
             witness=tuple(violation.figures.get("witness", ())),
             proof=tuple(violation.figures.get("witnesses", ())),
             t=violation.t,

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from kchaos.etcd.cluster.launch import minor, numbers
 
 
 class Known(NamedTuple):
-    """The words that a finding's summary has, the releases with the fix, and the number of etcd's pull request."""
+    """The change before it or etcd's last words, the releases with the fix, and the number of its pull request."""
 
     sign: str
     fixed_in: tuple[str, ...]
@@ -17,8 +17,8 @@ class Known(NamedTuple):
 
 
 KNOWN = {
-    "promoted-unasked": Known("after a change of address", ("3.5.31", "3.6.12"), 21737),
-    "extra-member": Known("after --force-new-cluster", ("3.5.25", "3.6.6"), 20896),
+    "promoted-unasked": Known("moved", ("3.5.31", "3.6.12"), 21737),
+    "extra-member": Known("dropped", ("3.5.25", "3.6.6"), 20896),
     "demoted": Known("", ("3.5.24",), 20797),
     "database-gone": Known("", ("3.5.23", "3.6.5"), 20653),
     "exits": Known("failed to nodeToMember", ("3.6.4",), 20387),
@@ -26,10 +26,10 @@ KNOWN = {
 """By the root of a finding."""
 
 
-def with_pointer(summary: str, root: str, versions: Mapping[str, str]) -> str:
+def with_pointer(summary: str, root: str, versions: Mapping[str, str], figures: Mapping[str, Any] = {}) -> str:
     """Add to a summary where its fault is fixed, if the run had a version without that fix."""
     known = KNOWN.get(root)
-    if known is None or known.sign not in summary:
+    if known is None or known.sign not in (figures.get("after") or figures.get("exit") or ""):
         return summary
     used = (versions.get("etcd", ""), *versions.get("upgrade", "").split(".."))
     if not any(minor(one) == minor(fix) and numbers(one) < numbers(fix) for one in used for fix in known.fixed_in):

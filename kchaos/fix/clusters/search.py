@@ -108,7 +108,11 @@ class Search:
         files = {ident: one.obj for ident, one in now.draft.objects.items() if "kind" not in one.obj}
         objects = {ident: one for ident, one in now.draft.objects.items() if ident not in files}
         scene = EditedObjects(
-            objects, _backing(now.spread), self._question.kubernetes, self._answer.prepared.booted.image.store.tables
+            objects,
+            _backing(now.spread),
+            self._question.kubernetes,
+            self._answer.prepared.booted.image.store.tables,
+            settings=self._question.settings.expectations(),
         )
         for option in (
             recipes.options(weakness, scene, now.spread, files)

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
 from kchaos.check.verdict import Finding, Verdict
 from kchaos.engine.modes.clusters.inputs.read import spread_of
+from kchaos.engine.modes.clusters.pipeline import execute_verdict_only
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
-from kchaos.fix.clusters.files import draft_of, settings_texts
+from kchaos.fix.clusters.files import draft_of, request_of, settings_texts
 from kchaos.fix.clusters.search import Search
 from kchaos.fix.clusters.trial import Trial, counting, score, weaknesses
-from kchaos.fix.suggest import SECONDS, SWEEPS, TRIALS, FixLocations, by_hand, listed, written_change
+from kchaos.fix.confirmation import SEARCH_SHARE, as_left, confirmed
+from kchaos.fix.suggest import SECONDS, SWEEPS, TRIALS, FixLocations, listed, written_change
 from kchaos.fix.trial import BudgetSpent, Meter
 from kchaos.harness.system.signals import Terminated
 
@@ -28,7 +31,9 @@ def suggest(
         return ChangeResult(passes=answer.result.verdict == Verdict.PASS, doubts=tuple(doubts))
     budget, settings = question.budget, list(settings_texts(question))
     at_least = 0 if budget.seconds else SWEEPS * answer.done.level1[1] + TRIALS
-    meter = Meter(budget.examples, budget.left_s() if budget.seconds else SECONDS, tick, at_least=at_least)
+    meter = Meter(
+        budget.examples, SEARCH_SHARE * budget.left_s() if budget.seconds else SECONDS, tick, at_least=at_least
+    )
     draft = draft_of(question, spread_of(question, question.clusters), settings)
     search = Search(question, draft, places.rendered, answer, meter)
     stopped, terminated = "", False
@@ -39,7 +44,7 @@ def suggest(
     except KeyboardInterrupt as stop:
         stopped, terminated = "interrupted", isinstance(stop, Terminated)
     fields: dict[str, Any] = _compared(shown, shown, ())
-    base, best = search.base, search.best
+    base, best, beyond = search.base, search.best, []
     if base is not None and best is not None:
         again = {one.fingerprint for one in base.findings}
         beyond = [one for one in shown if one.fingerprint not in again]
@@ -49,13 +54,22 @@ def suggest(
             after = best.draft._replace(texts={name: best.draft.texts[name] for name in search.unedited.texts})
             fields |= written_change([*question.texts, *settings], search.unedited, after, search.change, places)
             fields |= _cost(base, best)
-    return ChangeResult(
+    change = ChangeResult(
         **fields,
         tried=search.tried,
         examples=meter.examples,
         refused=tuple(search.refused),
         stopped=stopped,
         terminated=terminated,
+    )
+    if best is None:
+        return change
+    return confirmed(
+        change,
+        answer.result,
+        [*best.findings, *beyond],
+        partial(request_of, question, best.draft),
+        execute_verdict_only,
     )
 
 
@@ -67,7 +81,7 @@ def _compared(before: Sequence[Finding], after: Sequence[Finding], beyond: Seque
     """Return what a change mends, brings and leaves. Findings ``beyond`` its runs stay."""
     was, now = (dict.fromkeys(f"{x.rule} of {x.object}" for x in weaknesses(some)) for some in (before, after))
     still = {one.fingerprint for one in after}
-    left = [f"{one.id} {one.object}: {one.summary}{by_hand(one.advice)}" for one in after]
+    left = [as_left(one) for one in after]
     left += (
         f"{one.id} {one.object}: {one.summary} (the search could not show it again, so it did not try to fix it)"
         for one in beyond

@@ -9,14 +9,13 @@ from msgspec.structs import replace
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict, known_from
-from kchaos.engine.campaign.examples import CaseKind, Example
 from kchaos.engine.modes.clusters.inputs.read import Spread, spread_of
 from kchaos.engine.modes.clusters.pipeline import execute_verdict_only
-from kchaos.engine.request import Listener, RunRequest
+from kchaos.engine.request import RunRequest
 from kchaos.engine.results.result import Result
 from kchaos.fix.clusters.files import request_of
 from kchaos.fix.files import Draft
-from kchaos.fix.trial import Meter
+from kchaos.fix.trial import Meter, MeteredRun
 from kchaos.fix.weakness import Weakness
 from kchaos.harness.budget import BudgetOption
 
@@ -54,11 +53,7 @@ def counting(findings: Iterable[Finding], question: RunRequest) -> tuple[Finding
 
 def weaknesses(findings: Iterable[Finding]) -> list[Weakness]:
     """Return a weakness for each object of each finding, in their order."""
-    return [
-        Weakness(one.id, one.fingerprint, name, one.severity, one.summary, one.faults, (), one.fingerprint, one.figures)
-        for one in findings
-        for name in one.affected or (one.object,)
-    ]
+    return [Weakness.of(one, name, one.faults) for one in findings for name in one.affected or (one.object,)]
 
 
 def score(findings: Iterable[Finding]) -> tuple[int, int]:
@@ -67,31 +62,13 @@ def score(findings: Iterable[Finding]) -> tuple[int, int]:
     return levels.count(Severity.ERROR), levels.count(Severity.WARNING)
 
 
-class _Counter(Listener):
-    def __init__(self, meter: Meter) -> None:
-        self._meter = meter
-        self._left = self.level1 = self.clean = 0
-
-    def planned(self, level1: int, total: int) -> None:
-        self._left = total
-
-    def ran(self, one: Example) -> None:
-        self._left -= 1
-        if one.case.sort is CaseKind.LEVEL1:
-            self.level1 += 1
-            self.clean += all(violation.severity is Severity.INFO for _, violation in one.violations)
-        self._meter.ran(one)
-        if self._left > 0:
-            self._meter.check()
-
-
 def run(question: RunRequest, first: Result, draft: Draft, faults: str | None, meter: Meter) -> Trial:
     """Run level 1 of some faults, and the longer scenarios that failed in the ``first`` result.
 
     Raises InvalidScenario, BudgetSpent, KeyboardInterrupt or Terminated.
     """
     meter.check()
-    budget, counter = BudgetOption(examples=1, level1=True), _Counter(meter)
+    budget, counter = BudgetOption(examples=1, level1=True), MeteredRun(meter)
     earlier = ("the first run", replace(first, findings=counting(first.findings, question)))
     request = request_of(question, draft)._replace(
         faults=faults, budget=budget, corpus=(), only_corpus=False, baseline=earlier, fail_fast=False

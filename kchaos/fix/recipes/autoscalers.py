@@ -7,11 +7,12 @@ from collections.abc import Iterator, Sequence
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import bound, set_field
 from kchaos.fix.recipes.quotas import room_for
-from kchaos.fix.weakness import EditedObjects, Option, Weakness, containers
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.custom import well_formed
 from kchaos.models.api.quantity import canonical, is_binary, milli
 from kchaos.models.api.tree import Obj, at, get
+from kchaos.models.api.workloads import containers
 from kchaos.models.autoscaling.autoscalers import SOURCES, autoscaler, metrics_of
 from kchaos.models.autoscaling.scaled_objects import ScaledObject, is_read, is_scaled_object
 from kchaos.models.autoscaling.vertical_autoscalers import VerticalAutoscaler, is_vertical_autoscaler
@@ -26,7 +27,7 @@ def raise_maximum(subject: str, weakness: Weakness, scene: EditedObjects) -> Ite
     """Let the autoscaler start the pods that the load needs, and the quotas admit them."""
     count = HEADROOM * weakness.pods_needed
     for ident, hpa in scene.scalers(subject):
-        if autoscaler(hpa).maximum < count:
+        if autoscaler(hpa).maximum < count and not scene.runs_alone(subject):
             edit = set_field(ident, bound(ident, "max"), count)
             yield Option(f"at most {count} pods", (edit, *room_for(subject, count, scene)))
 
@@ -152,7 +153,7 @@ def _trigger(metric: Obj) -> Obj | None:
 def separate_resources(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Keep a VerticalPodAutoscaler away from the requests that the horizontal one measures against."""
     shared = weakness.figures.get("resources", ())
-    names = [one["name"] for _, one in containers(scene.objects[subject].obj)]
+    names = [one["name"] for one in containers(scene.objects[subject].obj)]
     for ident, obj in scene.of_kind("VerticalPodAutoscaler"):
         for vpa in well_formed([obj], is_vertical_autoscaler, VerticalAutoscaler):
             if vpa.target == subject and vpa.mode != "Off" and shared:

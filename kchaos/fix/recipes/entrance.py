@@ -10,8 +10,9 @@ from collections.abc import Iterator
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import set_field
 from kchaos.fix.recipes.probes import GRACE_S, NEEDS_SLEEP, sleep_hook
-from kchaos.fix.weakness import EditedObjects, Option, Weakness, containers, pod_path
+from kchaos.fix.weakness import EditedObjects, Option, Weakness, container_paths
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_path
 from kchaos.models.entrance.balancer import safe_wait_s
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s
 from kchaos.properties.sites import EXIT_S
@@ -21,9 +22,9 @@ _SLEEP = re.compile(r"\bsleep [\d.]+s?\b")
 
 def outlast_balancer(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Delay the end of a pod until the load balancer has dropped its node."""
-    obj, notice = scene.obj(subject), re.search(r"takes ([\d.]+) s to notice", weakness.summary)
+    obj, notice = scene.obj(subject), weakness.figures.get("notice_s")
     if obj is not None and notice is not None:
-        yield _serve_on(subject, obj, safe_wait_s(float(notice[1])), scene)
+        yield _serve_on(subject, obj, safe_wait_s(notice), scene)
 
 
 def wait_for_balancer(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
@@ -49,7 +50,7 @@ def wait_for_balancer(subject: str, weakness: Weakness, scene: EditedObjects) ->
 def _serve_on(subject: str, obj: Obj, seconds: int, scene: EditedObjects) -> Option:
     """Return a preStop sleep, and a grace period that holds it. An existing command still runs."""
     edits, needs = [], ""
-    for path, container in containers(obj):
+    for path, container in container_paths(obj):
         if prestop_s(container, DEFAULTS) >= seconds:
             continue
         at, hook = (*path, "lifecycle", "preStop"), get(container, "lifecycle", "preStop")

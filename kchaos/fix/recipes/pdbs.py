@@ -68,6 +68,9 @@ def add_pdb(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[
     ):
         return
     _, space, name = subject.split("/")
+    if (own := scene.obj(ident := f"PodDisruptionBudget/{space}/{name}")) and get(own, "spec", "selector") is None:
+        yield Option("a selector for its budget", (set_field(ident, ("spec", "selector"), label_selector(obj)),))
+        return
     meta = {"name": name, **({"namespace": space} if scene.states_namespace(subject) else {})}
     spec = {"maxUnavailable": 1, "selector": label_selector(obj)}
     budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": meta, "spec": spec}

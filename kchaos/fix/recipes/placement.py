@@ -6,18 +6,11 @@ from collections.abc import Iterator
 
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import busy_count, set_field
-from kchaos.fix.weakness import (
-    WORKLOADS,
-    EditedObjects,
-    Option,
-    Weakness,
-    label_selector,
-    labels_of,
-    pod_path,
-)
+from kchaos.fix.weakness import WORKLOADS, EditedObjects, Option, Weakness, label_selector, labels_of
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, at, get
+from kchaos.models.api.workloads import pod_path, pod_spec
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.scheduler.legal import REVISION
 from kchaos.nemesis.fault import Trait
@@ -34,7 +27,7 @@ def _affinity(obj: Obj, kind: str, strength: str = REQUIRED) -> tuple[FieldPath,
 
 
 def _selects_itself(obj: Obj, term: Obj) -> bool:
-    return bool(labels_of(obj)) and compile_selector(get(term, "labelSelector", default={}) or {})(labels_of(obj))
+    return bool(labels_of(obj)) and compile_selector(term.get("labelSelector"))(labels_of(obj))
 
 
 def affinity_to_anti_affinity(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
@@ -52,9 +45,9 @@ def affinity_to_anti_affinity(subject: str, weakness: Weakness, scene: EditedObj
 
 
 def unpin(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
-    """Remove the nodeName or hostname selector that pins pods to one node."""
+    """Remove the nodeName or hostname selector that pins pods to one node, unless their data is there."""
     obj = scene.obj(subject)
-    if obj is None or not set(weakness.faults) & faults_with(Trait.TAKES_NODE):
+    if obj is None or not set(weakness.faults) & faults_with(Trait.TAKES_NODE) or scene.node_data(subject):
         return
     base = pod_path(obj)
     if get(obj, *base, "nodeName"):
@@ -131,8 +124,8 @@ def keep_spread(subject: str, weakness: Weakness, scene: EditedObjects) -> Itera
         return
     path = (*pod_path(obj), "topologySpreadConstraints")
     for index, one in enumerate(get(obj, *path, default=())):
-        if one.get("labelSelector") is None or not _selects_itself(obj, one):
-            if "selects no pod" not in weakness.summary:
+        if not _selects_itself(obj, one):
+            if weakness.diagnosis.kind != "selects no pod":
                 continue
             edits.append(set_field(subject, (*path, index, "labelSelector"), label_selector(obj)))
         if one["whenUnsatisfiable"] != "DoNotSchedule":
@@ -147,7 +140,7 @@ def keep_spread(subject: str, weakness: Weakness, scene: EditedObjects) -> Itera
 def relax_anti_affinity(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Make required anti-affinity preferred if it keeps pods from being scheduled."""
     obj = scene.obj(subject)
-    if obj is None or "anti-affinity" not in weakness.summary:
+    if obj is None:
         return
     path, terms = _affinity(obj, "podAntiAffinity")
     if terms and not _affinity(obj, "podAntiAffinity", PREFERRED)[1]:
@@ -159,7 +152,7 @@ def relax_anti_affinity(subject: str, weakness: Weakness, scene: EditedObjects) 
 def relax_spread(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Use ScheduleAnyway if a spread constraint keeps pods from being scheduled."""
     obj = scene.obj(subject)
-    if obj is None or "topology spread" not in weakness.summary:
+    if obj is None:
         return
     path = (*pod_path(obj), "topologySpreadConstraints")
     edits = [
@@ -170,8 +163,12 @@ def relax_spread(subject: str, weakness: Weakness, scene: EditedObjects) -> Iter
     yield Option("preferred spread", tuple(edits), "the guarantee that pods are spread evenly")
 
 
-def make_room(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
-    """Relax each rule that may keep the pods that a load needs from being scheduled."""
-    either = weakness._replace(summary="anti-affinity or topology spread")
-    yield from relax_anti_affinity(subject, either, scene)
-    yield from relax_spread(subject, either, scene)
+def honor_taints(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
+    """Let the required spread constraints leave out nodes that are cordoned or tainted."""
+    obj = scene.objects[subject].obj
+    edits = (
+        set_field(subject, (*pod_path(obj), "topologySpreadConstraints", index, "nodeTaintsPolicy"), "Honor")
+        for index, rule in enumerate(pod_spec(obj).get("topologySpreadConstraints") or ())
+        if rule["whenUnsatisfiable"] == "DoNotSchedule" and rule.get("nodeTaintsPolicy") != "Honor"
+    )
+    yield Option("a spread that leaves out closed nodes", tuple(edits))

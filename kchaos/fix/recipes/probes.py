@@ -7,15 +7,9 @@ from collections.abc import Iterator, Sequence
 from kchaos.fix.edits import Edit
 from kchaos.fix.recipes.common import set_field
 from kchaos.fix.recipes.rollouts import start_new_pod_first
-from kchaos.fix.weakness import (
-    EditedObjects,
-    Option,
-    Weakness,
-    containers,
-    pod_path,
-    probe_handler,
-)
+from kchaos.fix.weakness import EditedObjects, Option, Weakness, container_paths, probe_handler
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import containers, pod_path
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.node.commands import passes_at_once
 from kchaos.nemesis.fault import Trait
@@ -57,7 +51,7 @@ def _without_empty_probes(container: Obj) -> Obj:
 
 def _readiness(subject: str, obj: Obj) -> list[Edit]:
     out = []
-    for path, container in containers(obj):
+    for path, container in container_paths(obj):
         handler = probe_handler(_without_empty_probes(container))
         if "readinessProbe" not in container and handler is not None:
             out.append(set_field(subject, (*path, "readinessProbe"), handler))
@@ -70,7 +64,7 @@ def startup(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[
     if obj is None or "slow-start" not in weakness.faults:
         return
     edits = []
-    for path, container in containers(obj):
+    for path, container in container_paths(obj):
         real = _without_empty_probes(container)
         if "livenessProbe" in real and "startupProbe" not in container and (handler := probe_handler(real)):
             edits.append(set_field(subject, (*path, "startupProbe"), {**handler, "failureThreshold": 30}))
@@ -99,7 +93,7 @@ def _prestop_edits(subject: str, weakness: Weakness, scene: EditedObjects) -> It
     grace = get(obj, *pod_path(obj), "terminationGracePeriodSeconds", default=GRACE_S)
     for seconds in SLEEPS_S:
         edits = []
-        for path, container in containers(obj):
+        for path, container in container_paths(obj):
             hook = get(container, "lifecycle", "preStop")
             if not hook and (container.get("ports") or len(containers(obj)) == 1):
                 edits.append(set_field(subject, (*path, "lifecycle", "preStop"), sleep_hook(seconds, scene.kubernetes)))

@@ -6,11 +6,12 @@ from collections.abc import Iterator
 
 from kchaos.fix.edits import Edit
 from kchaos.fix.recipes.common import STRATEGY, replica_count, set_field
-from kchaos.fix.weakness import EditedObjects, Option, Weakness, pod_path
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.quantity import canonical, is_binary, milli
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import get
+from kchaos.models.api.workloads import pod_path
 from kchaos.models.apiserver.quota import matches_scopes, usage_of
 from kchaos.models.autoscaling.autoscalers import autoscaler
 

@@ -1,11 +1,11 @@
-"""Recipes that add replicas, on a shared volume if they need one."""
+"""Recipes that add replicas."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.recipes.common import STRATEGY, bound, replica_count, set_field
+from kchaos.fix.recipes.common import bound, replica_count, set_field
 from kchaos.fix.recipes.placement import HOSTNAME, ZONE, ZONE_LABELS, spread_edit
 from kchaos.fix.weakness import (
     EditedObjects,
@@ -17,12 +17,6 @@ from kchaos.models.autoscaling.autoscalers import autoscaler
 from kchaos.models.datastores.detect import stores
 from kchaos.properties.disruption import TOO_EARLY
 
-NEEDS_SHARED = (
-    "a StorageClass with ReadWriteMany volumes (NFS, CephFS, EFS, Filestore), "
-    "an application whose pods may write at the same time,"
-    " and a new PVC: the access modes of an existing one can't be changed"
-)
-
 
 def _join(*parts: str) -> str:
     return "; ".join(one for one in parts if one)
@@ -33,6 +27,8 @@ def with_replicas(subject: str, count: int, scene: EditedObjects) -> tuple[Edit,
 
     With an autoscaler `replicas` is never set: each later apply would undo the autoscaler's work.
     """
+    if scene.runs_alone(subject):
+        return ()
     if (found := scene.scaler(subject)) is None:
         return (set_field(subject, ("spec", "replicas"), count),)
     ident, scaler = found
@@ -61,7 +57,9 @@ def may_grow(subject: str, scene: EditedObjects) -> bool:
     ):
         return found[0] in scene.objects
     keeps_data = _is_database(subject, scene) or scene.claim(subject) or scene.node_data(subject)
-    return subject.startswith(("Deployment/", "ReplicaSet/", "ReplicationController/")) and not keeps_data
+    return subject.startswith(("Deployment/", "ReplicaSet/", "ReplicationController/")) and not (
+        keeps_data or scene.runs_alone(subject)
+    )
 
 
 def _is_database(subject: str, scene: EditedObjects) -> bool:
@@ -114,31 +112,3 @@ def spare_replicas(subject: str, weakness: Weakness, scene: EditedObjects) -> It
         return
     for count in (now + 1, now + 2):
         yield Option(f"{count} replicas", with_replicas(subject, count, scene))
-
-
-def shared_volume(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
-    """Make a volume ReadWriteMany, so that two pods in different zones can use it."""
-    obj, claim = scene.obj(subject), scene.claim(subject)
-    if obj is None or claim is None or obj["kind"] != "Deployment" or _is_database(subject, scene):
-        return
-    edits = [set_field(claim[0], ("spec", "accessModes"), ["ReadWriteMany"])]
-    if replica_count(subject, scene) == 1:
-        edits += with_replicas(subject, 2, scene)
-    gives_up = ""
-    if get(obj, *STRATEGY, "type") == "Recreate":
-        edits.append(Edit(Op.REMOVE, subject, STRATEGY))
-        gives_up = "the guarantee that only one pod writes at a time"
-    yield Option("pods that share the volume", tuple(edits), gives_up, NEEDS_SHARED)
-    # with late volume binding, pods that start together land on one node
-    for key, domains in (
-        (ZONE, "zones"),
-        (HOSTNAME, "nodes"),
-    ):
-        if edit := spread_edit(subject, obj, key):
-            labels = ZONE_LABELS if key == ZONE else ""
-            yield Option(
-                f"pods that share the volume, spread over {domains}",
-                (*edits, edit),
-                gives_up,
-                _join(NEEDS_SHARED, labels),
-            )

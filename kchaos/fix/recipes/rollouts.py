@@ -31,7 +31,7 @@ def start_new_pod_first(subject: str, weakness: Weakness, scene: EditedObjects) 
                 "one pod at a time",
                 (set_field(subject, ("spec", "updateStrategy", "rollingUpdate", "maxUnavailable"), 1),),
             )
-    if obj["kind"] != "Deployment" or scene.claim(subject):
+    if obj["kind"] != "Deployment" or scene.claim(subject) or scene.runs_alone(subject):
         return
     if get(obj, *STRATEGY, "type") == "Recreate":
         yield Option(
@@ -90,14 +90,8 @@ def recreate(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator
 
 def raise_quota(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Raise a quota on the number of pods by one."""
-    if "exceeded quota" not in weakness.summary:
-        return
-    space = subject.split("/")[1]
-    for ident, quota in scene.of_kind("ResourceQuota"):
-        for key, value in get(quota, "spec", "hard", default={}).items():
-            if ident.split("/")[1] == space and key in ("pods", "count/pods") and str(value).isdecimal():
-                new = str(int(value) + 1)
-                yield Option(
-                    "the quota has room for one pod more",
-                    (set_field(ident, ("spec", "hard", key), new if isinstance(value, str) else int(new)),),
-                )
+    ident, key = weakness.diagnosis.object, weakness.diagnosis.values.get("resource", "")
+    value = get(scene.obj(ident), "spec", "hard", key)
+    if key in ("pods", "count/pods") and str(value).isdecimal():
+        edit = set_field(ident, ("spec", "hard", key), type(value)(int(value) + 1))
+        yield Option("the quota has room for one pod more", (edit,))

@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from kchaos.engine.lint.selectors import Workloads, wide_selectors
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import set_field
-from kchaos.fix.weakness import EditedObjects, Option, Weakness, pod_path
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.workloads import pod_path
 from kchaos.properties.foreign_pods import exclusion, job_label, new_label, own_label, serves_another_port
 
 

@@ -10,15 +10,19 @@ from kchaos.canonical import digest
 from kchaos.check.verdict import Finding
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.recipes.common import set_field
-from kchaos.fix.weakness import EditedObjects, Option, Weakness, labels_of, pod_path
+from kchaos.fix.weakness import EditedObjects, Option, Weakness, labels_of
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.ids import given_name, named
 from kchaos.models.api.tree import Obj, at, drop, get
+from kchaos.models.api.workloads import pod_path
 from kchaos.models.deploy.phases import ARGO_WAVE, BEFORE_CREATION, HELM_HOOK, HELM_WEIGHT
 from kchaos.models.deploy.readiness import keys_of
 from kchaos.models.deploy.release import annotation, listed
 from kchaos.models.manifests.pod_templates import CLAIM
+from kchaos.properties.messages import Reason
 from kchaos.properties.upgrades import declared as rules
+from kchaos.properties.upgrades.requests import NEW_SELECTOR
+from kchaos.properties.upgrades.settings import STALE
 
 _RESTORABLE = re.compile(
     r"(?:(?:Deployment|StatefulSet|DaemonSet|Service)(?= spec.selector)|StatefulSet|PersistentVolumeClaim) spec\."
@@ -30,21 +34,20 @@ _POLICIES = {
     "helm.sh/hook-delete-policy": BEFORE_CREATION,
     "argocd.argoproj.io/hook-delete-policy": "BeforeHookCreation",
 }
-_CONTENT = "content of ConfigMap/"
-"""Never that of a Secret: a guess could be checked against its checksum."""
 
 
 def has_recipe(one: Finding, with_old: bool) -> bool:
     """Return whether an edit may cure a finding of the install or the upgrade."""
     kind, field = one.object.partition("/")[0], one.figures.get("field", "")
-    if one.id in (rules.REFUSED, rules.INTERRUPTED) and "already exists" in one.summary:
+    if one.id in (rules.REFUSED, rules.INTERRUPTED) and one.diagnosis.kind == Reason.EXISTS:
         return kind not in _WITH_DATA
     return {
         rules.REFUSED: with_old and bool(_RESTORABLE.match(f"{kind} {field}")),
         rules.ORDER: "needs" in one.figures,
         rules.DATA: with_old and field.endswith(".claimName"),
-        rules.REQUESTS: with_old and field == "spec.selector" and "selector changes" in one.summary,
-        rules.SETTINGS: one.cause.startswith(_CONTENT),
+        rules.REQUESTS: with_old and one.diagnosis.kind == NEW_SELECTOR,
+        # Never for a Secret: a guess could be checked against its checksum.
+        rules.SETTINGS: one.diagnosis.kind == STALE and one.diagnosis.values["source"].startswith("ConfigMap/"),
     }.get(one.id, False)
 
 
@@ -105,14 +108,14 @@ def _place(obj: Obj, key: str) -> int:
 
 def recreate_hook(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Have a hook that is left from an earlier run deleted first."""
-    for key, policy in _POLICIES.items() if "already exists" in weakness.summary else ():
+    for key, policy in _POLICIES.items() if weakness.diagnosis.kind == Reason.EXISTS else ():
         if (stated := listed(scene.objects[subject].obj, key)) and policy not in stated:
             yield Option(policy, (set_field(subject, ("metadata", "annotations", key), ",".join([policy, *stated])),))
 
 
 def checksum(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
     """Replace the pods by an annotation that follows the content of their ConfigMap."""
-    source = scene.obj(f"ConfigMap/{weakness.cause.removeprefix(_CONTENT)}")
+    source = scene.obj(weakness.diagnosis.values["source"])
     if source is not None:
         key = f"checksum/{given_name(source)[:63].rstrip('.-')}"
         edit = set_field(subject, ("spec", "template", "metadata", "annotations", key), digest(keys_of(source)))

@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.weakness import EditedObjects, Option, Weakness, pod_path
+from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import pod_path
 from kchaos.models.datastores.data_volume import SIZE, Plan, needs_statefulset, plans
 from kchaos.models.datastores.detect import Store, store
 
@@ -106,8 +107,9 @@ def _claim(subject: str, obj: Obj, found: Store, wanted: Plan, scene: EditedObje
     volumes, source = (*pod_path(obj), "volumes"), {"claimName": wanted.claim}
     if wanted.instead:
         index, old = next(pair for pair in enumerate(get(obj, *volumes)) if pair[1]["name"] == wanted.volume)
+        if "emptyDir" in old:  # it may be the first key of its item, which can't be removed
+            yield Edit(Op.RENAME, subject, (*volumes, index, "emptyDir"), None, "persistentVolumeClaim")
         yield Edit(Op.SET, subject, (*volumes, index, "persistentVolumeClaim"), source)
-        yield from (Edit(Op.REMOVE, subject, (*volumes, index, key)) for key in old if key != "name")
     else:
         yield Edit(Op.APPEND, subject, volumes, {"name": wanted.volume, "persistentVolumeClaim": source})
     yield from _mounted(subject, obj, found, wanted)

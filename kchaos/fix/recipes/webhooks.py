@@ -19,9 +19,7 @@ MAX_LISTED = 3
 
 def _fail_closed_hooks(obj: Obj, weakness: Weakness) -> Iterator[tuple[int, Obj]]:
     for index, hook in enumerate(obj.get("webhooks") or ()):
-        if hook.get("failurePolicy", "Fail") == "Fail" and (
-            hook.get("name", "") in weakness.summary or hook.get("name", "") in weakness.root
-        ):
+        if hook.get("failurePolicy", "Fail") == "Fail" and hook.get("name") == weakness.diagnosis.values.get("webhook"):
             yield index, hook
 
 

@@ -119,6 +119,8 @@ class Problem(msgspec.Struct, frozen=True, kw_only=True):
     """The table of ``object``."""
     details: tuple[str, ...] = ()
     """Such as the fields that differ. They never have the value of a Secret."""
+    effect: str = ""
+    """The summary without the faults that it begins with."""
 
 
 class Around(msgspec.Struct, kw_only=True):

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.history.operator.trace import ACTOR, STRANGER
 from kchaos.history.record import Entry, Write
@@ -18,6 +18,7 @@ from kchaos.models.apiserver.store import Store
 from kchaos.operators.checks.role_needs import texts_in
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.common import begins_deletion
+from kchaos.properties.messages import Reason
 from kchaos.properties.model_checks import is_model_violation
 
 LEFT_OUT: Mapping[str, str] = {
@@ -37,8 +38,14 @@ UNDER_FAULTS = ("KC069", "KC202", "KC205", "KC209", "KC213", "KC214")
 THROUGHOUT = tuple(one for one in CATALOG if one not in (*EACH_OPERATION, *UNDER_FAULTS, *" ".join(LEFT_OUT).split()))
 
 _ORDER, _STORAGE = ("KC025", "KC026", "KC028"), ("KC045", "KC145", "KC245")
-_TOO_SMALL = re.compile(r"anti-affinity|topology spread|free ports|Too many pods|Insufficient \S+/")
-_QUOTED = re.compile(r'"([^"]+)"')
+_TOO_SMALL = {
+    Reason.ANTI_AFFINITY,
+    Reason.OTHERS_ANTI_AFFINITY,
+    Reason.SPREAD,
+    Reason.HOST_PORT,
+    Reason.TOO_MANY_PODS,
+    Reason.NO_DEVICE,
+}
 _REPLICATED = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Job")
 _MODEL_ADVICE = "Unless the controller writes what Kubernetes' own controllers manage, this is a bug in kchaos"
 
@@ -87,7 +94,13 @@ class Weigher:
                 if uses and not terminating(pod) and not ended(pod):
                     text = f"was deleted while {pod['metadata']['name']} uses it: its data goes when that pod ends"
                     advice = "delete a claim only when its pod is gone, and read that past the cache"
-                    found = Violation(t=0, object=object_id(claim), summary=text, root="deleted in use", advice=advice)
+                    found = Violation(
+                        t=0,
+                        object=object_id(claim),
+                        summary=text,
+                        root="deleted in use",
+                        diagnosis=advised("deleted in use", advice),
+                    )
                     yield CATALOG["KC245"], found
                     break
 
@@ -102,11 +115,17 @@ class Weigher:
         if prop.id in _STORAGE and actor == ACTOR:
             return None if one.root == "retained" and self._winding_up else one
         if prop.id in _ORDER and self._deleted_pods and not one.advice:
-            return replace(one, advice="delete the pods of a StatefulSet one at a time, and with their grace period")
+            return replace(
+                one,
+                diagnosis=advised(
+                    "pods deleted at once",
+                    "delete the pods of a StatefulSet one at a time, and with their grace period",
+                ),
+            )
         if self._meddled or actor == "user":
             return None
         if is_model_violation(prop, one):
-            return replace(one, severity=Severity.INFO, advice=_MODEL_ADVICE, please_report=True)
+            return replace(one, severity=Severity.INFO, diagnosis=advised("", _MODEL_ADVICE), please_report=True)
         return one
 
     def _under_faults(self, prop: Property, one: Violation) -> Violation | None:
@@ -123,23 +142,32 @@ class Weigher:
 
     def _not_up(self, one: Violation) -> Violation:
         """Weigh pods that do not come up: the cause may be a sample, or something that only production has."""
-        summary = one.summary.replace(", without any fault", "")
-        one = replace(one, summary=summary)
-        if _TOO_SMALL.search(summary):
-            return replace(one, severity=Severity.INFO, advice="these nodes are too few or lack a device: see --nodes")
+        values = one.diagnosis.values
+        if _TOO_SMALL.intersection(values.get("reasons", ())):
+            return replace(
+                one,
+                severity=Severity.INFO,
+                diagnosis=advised("too small a cluster", "these nodes are too few or lack a device: see --nodes"),
+            )
         named = set(texts_in([obj.get("spec") for obj in self._custom()]))
-        if named.intersection(_QUOTED.findall(summary)):
-            return replace(one, severity=Severity.INFO, advice="a custom resource names it: add it to the samples")
+        if named.intersection(map(values.get, ("missing", "claim"))):
+            return replace(
+                one,
+                severity=Severity.INFO,
+                diagnosis=advised("named by a sample", "a custom resource names it: add it to the samples"),
+            )
         pods = [pod for pod in self._store.table("pods").values() if workload_id(pod, self._store.get) == one.object]
         waits = any(
             pod["spec"].get("readinessGates") or pod["spec"].get("schedulerName") not in (None, "default-scheduler")
             for pod in pods
         )
-        if waits or ("affinity/selector" in summary and named.intersection(texts_in(list(_placing(pods))))):
+        if waits or (
+            Reason.SELECTOR in values.get("reasons", ()) and named.intersection(texts_in(list(_placing(pods))))
+        ):
             return replace(one, severity=Severity.INFO)
-        if "not found" in summary:
+        if "missing" in values:
             advice = "make it before the pods; if it comes with the controller's manifests, give those to --crds"
-            return replace(one, severity=Severity.WARNING, advice=advice)
+            return replace(one, severity=Severity.WARNING, diagnosis=advised("missing object", advice))
         return one
 
     def _custom(self) -> Iterator[Obj]:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from kchaos.check.property import Context, Monitors, Property, Violation
+from kchaos.engine.rules import rule_name
 from kchaos.engine.simulation.boot import QUIET_S, ready_counts, services_of
 from kchaos.history.operator.trace import ACTOR, Problem
 from kchaos.history.record import Entry, Mark, Write
@@ -18,7 +19,6 @@ from kchaos.models.api.pods import controller_of
 from kchaos.models.api.resources import BY_PLURAL, by_kind
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.api.workloads import workload_id
-from kchaos.models.manifests.notes import BY_ID
 from kchaos.operators.checks.catalog import EACH_OPERATION, THROUGHOUT, UNDER_FAULTS, Weigher, evicts
 from kchaos.operators.checks.settings import accepted, application_of, declared, read_settings
 from kchaos.operators.checks.user_properties import UserChecks
@@ -107,7 +107,7 @@ class Checks:
         tables = {name: table for name, table in self._store.image().tables.items() if name not in ("leases", "events")}
         for name in () if ids is THROUGHOUT else _WORKLOADS:
             tables[name] = {key: _plain(obj) for key, obj in self._store.table(name).items()}
-        facts["epoch_s"] = self._cluster.world.epoch_s
+        facts |= {"epoch_s": self._cluster.world.epoch_s, "unseen_faults": True}
         monitors = Monitors([CATALOG[ident] for ident in ids], Context(View(tables), self._settings, facts))
         t = self._cluster.world.loop.time()
         for mark in (*self._members.values(), Mark(t, "phase", {"name": "chaos"})):
@@ -143,7 +143,7 @@ class Checks:
             place = traceback.extract_tb(error.__traceback__)[-1]
             text = f"not all built-in properties were checked: {type(error).__name__} in {place.name}"
             advice = f"this is a bug in kchaos, please report it ({Path(place.filename).name}:{place.lineno})"
-            self._note("KC312", BY_ID["KC312"].name, "info", "Cluster", text, "a check has failed", advice, False)
+            self._note("KC312", rule_name("KC312"), "info", "Cluster", text, "a check has failed", advice, False)
 
     def _feed(self, entry: Entry) -> None:
         if entry.resource == "events" if isinstance(entry, Write) else entry.what == "audit":
@@ -235,7 +235,7 @@ class Checks:
 
         for note in lint(self._cluster, self._made):
             root = f"{note.level} in a {note.object.partition('/')[0]}"
-            self._note(note.rule, BY_ID[note.rule].name, note.level, note.object, note.message, root, note.hint, False)
+            self._note(note.rule, rule_name(note.rule), note.level, note.object, note.message, root, note.hint, False)
 
     def _note(
         self, ident: str, name: str, severity: str, about: str, summary: str, root: str, advice: str, may_heal: bool

@@ -11,7 +11,7 @@ from kchaos.engine.simulation.boot import Boot, ready_counts, services_of
 from kchaos.models.api.ids import object_id
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import MISSPELT, NOT_IN_INPUT, Note
 from kchaos.models.manifests.stand_ins import StandIns
 
 _AROUND = (
@@ -20,7 +20,6 @@ _AROUND = (
 )
 """What the objects may refer to."""
 _NO_FILE = yaml.compose("{}")
-_WORDS = {" of these files": "", "is not in these files": "does not exist", "; assumed to exist": ""}
 _OF_SAMPLES = ("KC325",)
 """Autoscalers need the requests that samples tend to leave out."""
 
@@ -42,17 +41,13 @@ def lint(cluster: Cluster, made: Iterable[tuple[str, str]]) -> Iterator[Note]:
     booted = Boot(image, (), True, ready_counts(store), services, backing, {}, {}, pods_behind)
     for note in manifest_notes(Loaded(tuple(own.values()), (), custom, (), (), StandIns()), booted, around):
         if note.rule == "KC311" and note.object in own:
-            yield _reworded(note._replace(rule="KC310", message=note.message.rpartition(": ")[0]))
+            yield _reworded(note._replace(rule="KC310"))
         elif note.level in ("error", "warning") and note.rule != "KC311":
-            is_slip = note.rule == "KC319" and note.hint.startswith(("did you mean", "its keys are"))
+            is_slip = note.rule == "KC319" and note.diagnosis.kind == MISSPELT
             counts = is_slip or (note.level == "error" and note.rule not in _OF_SAMPLES)
             yield _reworded(note if counts else note._replace(level="info"))
 
 
 def _reworded(note: Note) -> Note:
-    message = note.message
-    for old, new in _WORDS.items():
-        message = message.replace(old, new)
-    return note._replace(
-        message=message, hint="" if "--context" in note.hint or "--topology" in note.hint else note.hint
-    )
+    of_run = note.diagnosis.kind == NOT_IN_INPUT or note.rule in ("KC314", "KC322")  # they advise its options
+    return note._replace(message=note.fact, hint="" if of_run else note.hint)

@@ -99,7 +99,7 @@ class UserChecks:
         for prop, violation in monitors.finish(self._now()):
             title, during = self._declared[prop.id].title, self._during()
             if not undecided(violation):
-                details = violation.summary.rpartition(during)[2]
+                details = f" ({values})" if (values := violation.diagnosis.values.get("details")) else ""
                 summary = f"{title}: does not hold when all is quiet after {during}{details}"
                 yield prop, msgspec.structs.replace(violation, summary=summary), True
             elif not self._deleted:

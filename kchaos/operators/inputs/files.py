@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -16,8 +15,6 @@ from kchaos.models.manifests.notes import Note
 
 Warn = Callable[[str], None]
 
-_GOES_ON = re.compile(r"(?:; kchaos goes on|, and the application runs) without .*")
-"""What a note says of `kchaos run`, which does not stop."""
 _ONLY_LISTS = {"apiVersion", "kind", "metadata", "resources", "bases", "configurations"}
 _ONLY_PATCHES = {*_ONLY_LISTS, "patches", "patchesStrategicMerge", "patchesJson6902"}
 
@@ -62,7 +59,7 @@ def _objects(text: Text, namespace: str, warn: Warn, needed: Sequence[str]) -> l
     for note in loaded.notes:
         where = Location(note.file, note.line)
         if note.level == "error" and _stops(note, needed):
-            raise InvalidScenario(_GOES_ON.sub("", note.message), location=where, hint=note.hint)
+            raise InvalidScenario(note.fact, location=where, hint=note.hint)
         if note.level != "info" and not (needed and note.rule == "KC308" and note.object):  # no image is ever pulled
             warn(f"{where}: {note.message}" + (f" ({note.hint})" if note.hint else ""))
     return sorted((*loaded.manifests, *loaded.custom), key=lambda one: one.line)

@@ -15,6 +15,7 @@ import msgspec
 from kchaos import __version__
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict, fingerprint
+from kchaos.harness.words import unsaid
 from kchaos.history.operator.steps import CRASHES, KINDS, Fault
 from kchaos.history.operator.trace import ACTOR, WRITES, Call, Trace
 from kchaos.models.security.attributes import VIRTUAL
@@ -292,7 +293,7 @@ def finding_of(proof: Proof, outcome: CampaignOutcome, hider: SecretRedactor, re
         replay=replay,
         test=pytest_file_of(replay) if replay else "",
         accepted=accepted(outcome.setup, problem),
-        details=tuple(hider.quoted(detail) for detail in problem.details if detail not in problem.summary),
+        details=tuple(hider.quoted(detail) for detail in problem.details if unsaid(detail, problem.summary)),
         repeats=proof.repeats,
         controls=proof.controls,
         waited_s=round(proof.waited_s, 1),

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from kchaos.harness.words import counted, listed
+from kchaos.harness.words import counted, listed, unsaid
 from kchaos.history.operator.steps import CRASHES, Obj
 from kchaos.history.operator.trace import ACTOR, Call, Trace
 from kchaos.operators.proxy.recording import key_of_call
@@ -17,8 +17,6 @@ from kchaos.operators.result.story_views import ProblemWindow, Twin, View, mark_
 
 MOST = 10
 """Sentences of a story."""
-_CAUSE = re.compile("^After [^,]*, ")
-"""A summary begins with the fault, which the story has told by then."""
 _SEARCHED = 20
 """So many writes after a fault are checked for a view that was behind."""
 _FRESH_S = 0.1
@@ -49,7 +47,7 @@ def story(scene: ProblemWindow, control: Trace | None, waited_s: float = 0.0) ->
 def subject(name: str, summary: str) -> str:
     """Return ``Pod default/a`` for a problem's object, unless its summary names that kind or it is the process."""
     kind, _, key = name.partition("/")
-    return "" if kind == "Process" or f"{kind} " in summary else f"{kind} {key.strip('/')}".strip()
+    return "" if kind == "Process" or not unsaid(f"{kind} ", summary) else f"{kind} {key.strip('/')}".strip()
 
 
 # -- what happened -----------------------------------------------------------------------------------------------------
@@ -280,9 +278,12 @@ def _skipped(scene: ProblemWindow) -> Iterator[_Sentence]:
 # -- how it ended ------------------------------------------------------------------------------------------------------
 
 
+def _as_clause(sentence: str) -> str:
+    return re.sub("^(The|An?|Another|It)(?= )", lambda found: found[0].lower(), sentence.rstrip("."))
+
+
 def _damage(scene: ProblemWindow, waited_s: float) -> str:
-    text = _CAUSE.sub("", scene.problem.summary).rstrip(".")
-    text = re.sub("^(The|An?|Another|It)(?= )", lambda found: found[0].lower(), text)
+    text = scene.problem.effect or _as_clause(scene.problem.summary)
     about = subject(scene.problem.object, text)
     lasting = f"; it was still so after {waited_s:.0f} s" if waited_s >= 1 else ""
     return f"The damage: {f'{about}: ' if about else ''}{text}{lasting}"

@@ -107,7 +107,7 @@ def _manifests(
     for note in (*loaded.notes, *operators(one for one in loaded.custom if one.unread)):
         if note.level == "unknown" or (note.level == "error" and _is_dropped(note)):
             left_out.append(str(Location(note.file, note.line)))
-        kind = note.object.partition("/")[0] or note.message.partition(" ")[0]
+        kind = note.object.partition("/")[0]
         if note.rule == "KC308" and note.level == "info":
             remarks.append(str(note))
         elif kind in RBAC_KINDS and note.rule == "KC306":

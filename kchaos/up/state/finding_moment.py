@@ -8,6 +8,7 @@ from pathlib import Path
 from kchaos.check.property import Property, Violation
 from kchaos.check.verdict import fingerprints_of
 from kchaos.engine.campaign.best_runs import rank
+from kchaos.engine.findings.replays import scenario_title
 from kchaos.engine.simulation.session import FinishedRun
 from kchaos.properties.model_checks import downgrade_model_bugs
 
@@ -35,7 +36,7 @@ def moment_of(outcome: FinishedRun, file: Path, name: str) -> tuple[float, str]:
             known.startswith(in_file[2]) for known in (*fingerprints_of(prop.id, one), *one.formerly)
         )
         by_id = in_name and in_name[1] == prop.id
-        by_words = by_id and in_name and (in_name[2].startswith(one.summary) or one.summary.startswith(in_name[2]))
+        by_words = name.startswith(scenario_title(prop.id, prop.name, one.summary))
         return not by_file, not by_words, not by_id, rank(0, one) if by_file else (one.severity.rank, one.t)
 
     prop, chosen = min(found, key=unlike)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from kchaos.check.verdict import fingerprint
+from kchaos.check.verdict import FaultStep, fingerprint
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.findings.outages import describe_other_outages, other_outages
@@ -96,6 +96,7 @@ def test_merged_shards_give_the_same_summary(found: Result) -> None:
     second = msgspec.structs.replace(
         first,
         fault="drain of node-1",
+        steps=(FaultStep("drain", "node-1"),),
         figures={"outage_s": rest["drain"], "others": {"pod-kill": rest["pod-kill"]}},
         earlier=(PLANNED,),
     )

@@ -17,7 +17,7 @@ from kchaos.engine.request import RunRequest
 from kchaos.harness.budget import BudgetOption
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.manifests.load import Text
-from kchaos.properties.advice_texts import ADD_PDB, remedy
+from kchaos.properties.advice_texts import remedy
 from tests.properties.advice_setups import app, budget
 
 WEB = app("StatefulSet", 3, serviceName="web")
@@ -48,13 +48,13 @@ def test_following_the_advice_removes_the_finding() -> None:
         (OLD, "shop", NEW_VERSION),
         (put(RIGHT, 2, "spec", "minAvailable"), "", REFUSED + "correct it"),
         (put(RIGHT, ["one"], "spec", "maxUnavailable"), "", REFUSED + "correct it"),
-        (put(OLD, {"app": "other"}, "spec", "selector", "matchLabels"), "", remedy("no PDB")),
-        (put(OLD, "other", "metadata", "namespace"), "", remedy("no PDB")),
-        (put(OLD, "app=web", "spec", "selector"), "", remedy("no PDB")),
-        (put(OLD, "web", "metadata"), "", remedy("no PDB")),
-        (put(RIGHT, {"helm.sh/hook": "test"}, "metadata", "annotations"), "", remedy("no PDB")),
+        (put(OLD, {"app": "other"}, "spec", "selector", "matchLabels"), "", remedy("no PDB").advice),
+        (put(OLD, "other", "metadata", "namespace"), "", remedy("no PDB").advice),
+        (put(OLD, "app=web", "spec", "selector"), "", remedy("no PDB").advice),
+        (put(OLD, "web", "metadata"), "", remedy("no PDB").advice),
+        (put(RIGHT, {"helm.sh/hook": "test"}, "metadata", "annotations"), "", remedy("no PDB").advice),
         (put(OLD, {"helm.sh/hook": "pre-install"}, "metadata", "annotations"), "", NEW_VERSION),
-        (put(RIGHT, [GONE], "metadata", "ownerReferences"), "", remedy("no PDB")),
+        (put(RIGHT, [GONE], "metadata", "ownerReferences"), "", remedy("no PDB").advice),
     ],
     ids=[
         *("kustomized", "invalid", "unreadable", "other pods", "other namespace", "bad selector", "no name"),
@@ -66,12 +66,10 @@ def test_only_a_refused_budget_of_the_workload_is_named(pdb: Obj, namespace: str
     finding = Finding(
         id="KC202",
         property="no-outage",
-        severity=Severity.INFO,
+        severity=Severity.WARNING,
         summary="",
         object=f"StatefulSet/{namespace or 'default'}/web",
         fingerprint="",
-        advice=f"first; {remedy('no PDB')}",
-    )
-    assert ADD_PDB in finding.advice
+    ).diagnosed(remedy("no PDB"))
     (found,) = naming_refused_budgets([finding], prepared.loaded, prepared.booted)
-    assert found.advice == f"first; {expected}"
+    assert found.advice == expected

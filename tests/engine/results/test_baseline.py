@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.check.verdict import Finding
+from kchaos.check.verdict import FaultStep, Finding
 from kchaos.engine.results.baseline import apply_baseline
 from kchaos.engine.results.result import BaselineResult, Counts, FaultResult, Result
 from kchaos.reports.headline import headline
@@ -26,6 +26,7 @@ def finding(
         summary="was down",
         object=f"Deployment/d/{number}",
         fault=fault,
+        steps=tuple(FaultStep(*step.split(" of ")) for step in fault.split(" then ") if " of " in step),
         fingerprint=f"{number:016x}",
         examples=examples,
     )

@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from kchaos.check.verdict import FaultStep
 from kchaos.cli import run_cli
 from kchaos.engine.results.compare import with_comparison
 from kchaos.engine.results.matrix import Matrix, MatrixRow, Violated
@@ -25,7 +26,7 @@ def of(**fields: Any) -> Result:
 def test_findings() -> None:
     """Findings match by fingerprint. One that is gone is fixed only if it was tried again."""
     # the new run does not have this fault
-    elsewhere = msgspec.structs.replace(finding("d", 4), fault="zone-power-loss of zone-a")
+    elsewhere = msgspec.structs.replace(finding("d", 4), steps=(FaultStep("zone-power-loss", "zone-a"),))
     worse = msgspec.structs.replace(finding("b", 2), summary="b was down for longer")
     found = with_comparison(
         of(findings=(finding("a", 1), worse)), of(findings=(finding("b", 2), finding("c", 3), elsewhere)), "old.json"

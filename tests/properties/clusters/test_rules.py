@@ -6,8 +6,9 @@ import pytest
 
 from kchaos.check.property import Context, Monitors
 from kchaos.engine.inputs.settings.placement import Place, Placement
-from kchaos.engine.inputs.settings.read import IDS, Settings
+from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.modes.clusters.inputs.plain_placement import plain_policies
+from kchaos.engine.rules import all_rules
 from kchaos.history.record import Mark
 from kchaos.models.clusters.hub.records import Binding
 from kchaos.properties.clusters.declared import BY_ID, PROPERTIES
@@ -34,7 +35,7 @@ FOREVER = [{"operator": "Exists", "effect": "NoExecute"}]
 
 
 def test_kchaos_yaml_can_accept_them():
-    assert set(BY_ID) <= set(IDS)
+    assert set(BY_ID) <= {rule.id for rule in all_rules()}
 
 
 @pytest.mark.parametrize(

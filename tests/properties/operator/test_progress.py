@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.inputs.settings.read import IDS
+from kchaos.engine.rules import all_rules
 from kchaos.history.operator.steps import KINDS
 from kchaos.history.operator.trace import ACTOR
 from kchaos.properties.operator.declared import ORACLES
@@ -298,6 +298,8 @@ def test_writes_without_the_lease(writer: int) -> None:
 def test_each_is_listed_and_explained(capsys: pytest.CaptureFixture[str]) -> None:
     """As the properties of a simulation are, and kchaos.yaml can accept them."""
     assert run_cli(["properties", "--json"]) == 0
-    assert set(ORACLES) <= {one["id"] for one in json.loads(capsys.readouterr().out)} & set(IDS)
+    assert set(ORACLES) <= {one["id"] for one in json.loads(capsys.readouterr().out)} & {
+        rule.id for rule in all_rules()
+    }
     assert run_cli(["explain", "KC502"]) == 0
     assert ORACLES["KC502"].claim in capsys.readouterr().out

@@ -40,20 +40,18 @@ from kchaos.engine.inputs.settings.programs import check_programs
 from kchaos.engine.inputs.settings.properties import Written, declarations, property_schema
 from kchaos.engine.inputs.settings.recipes import read_recipes
 from kchaos.engine.inputs.settings.types import QUANTITY, at_field, convert
+from kchaos.engine.rules import all_rules, rule_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import closest
 from kchaos.models.api.validation.names import check_labels
 from kchaos.models.api.versions import DEFAULT, SUPPORTED, Features, asked_version, features, nearest
 from kchaos.models.cluster.simulated import AssumptionTable
 from kchaos.models.faults.node_upgrade import NodeUpgrade
-from kchaos.models.manifests.notes import BY_ID
 from kchaos.models.manifests.yamltree import line_of
 from kchaos.models.node.assumptions import DEFAULTS, Assumptions, assume
 from kchaos.models.programs.catalogue import Program
 from kchaos.models.recipes.catalogue import Recipe, WrittenRecipe
 from kchaos.models.security.webhooks import WebhookTable
-from kchaos.properties.catalog import CATALOG
-from kchaos.properties.operator.declared import ORACLES
 from kchaos.properties.user.declared import Declared
 
 FILE = "kchaos.yaml"
@@ -66,11 +64,6 @@ CUSTOM = r"[a-z0-9]([-a-z0-9.]*[a-z0-9])?/[A-Z][A-Za-z0-9]*"
 """A key of ``custom_resources``: group/Kind, without a version."""
 UNLIMITED_S = 1e9
 """An ``outage_s`` that tolerates any outage."""
-ON_ETCD = tuple(f"KC{number}" for number in range(401, 420))
-ON_CLUSTERS = tuple(f"KC{number}" for number in range(230, 237))
-"""By number, so that a simulation need not import their checkers."""
-IDS = tuple(sorted((*CATALOG, *BY_ID, *ON_ETCD, *ON_CLUSTERS, *ORACLES)))
-"""The ids of all built-in rules and properties."""
 
 
 class Accept(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -170,7 +163,7 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
         table = {
             key: {
                 name: entry[name]
-                for name in ("quorum", "outage_s", "run_s", "manual_start")
+                for name in ("quorum", "outage_s", "run_s", "start_s", "manual_start", "side_by_side")
                 if entry.get(name) is not None
             }
             for key, entry in {**self.workloads, "*": self.defaults}.items()
@@ -298,8 +291,8 @@ def settings_from(value: Any, where: str, node: Any) -> SettingsFile:
             raise InvalidScenario(
                 "an accepted finding needs its id or fingerprint", location=at, hint="write id: KC202"
             )
-        if one.id and one.id not in (*IDS, *user_ids):
-            near = closest(one.id, user_ids) or closest(one.id.upper(), IDS)
+        if one.id and one.id not in user_ids and not rule_of(one.id):
+            near = closest(one.id, user_ids) or closest(one.id.upper(), sorted(rule.id for rule in all_rules()))
             hint = (f"did you mean {near}? " if near else "") + "`kchaos properties` lists them"
             raise InvalidScenario(
                 f"no rule has the id {one.id}", location=at_field(where, node, f"accept[{index}].id"), hint=hint
@@ -417,7 +410,10 @@ def schema() -> dict[str, Any]:
     properties["kubernetes"] = {"anyOf": [{"enum": ["", *SUPPORTED, *numbers]}, release], "default": ""}
     properties["feature_gates"]["propertyNames"] = {"enum": switchable()}
     user_id = {"type": "string", "pattern": f"^(?![Kk][Cc][0-9]){IDENT}$"}
-    found["$defs"]["Accept"]["properties"]["id"] = {"anyOf": [{"enum": ["", *IDS]}, user_id], "default": ""}
+    found["$defs"]["Accept"]["properties"]["id"] = {
+        "anyOf": [{"enum": ["", *sorted(rule.id for rule in all_rules())]}, user_id],
+        "default": "",
+    }
     found["$defs"]["Written"] = property_schema(found["$defs"]["Written"])
     found["$defs"]["Accept"]["properties"]["date"] = {"type": "string", "format": "date", "pattern": f"^{DATE}$"}
     properties["version"] = {"const": 1, "default": 1}

@@ -9,7 +9,8 @@ from msgspec.structs import replace
 
 from kchaos.check.property import Severity, Violation
 from kchaos.check.verdict import Finding, fingerprints_of
-from kchaos.engine.campaign.examples import Case, Example, label_of
+from kchaos.engine.campaign.examples import Case, Example
+from kchaos.engine.findings.grouping import shrunk_to
 from kchaos.engine.findings.replays import Replay, name_of, named
 from kchaos.engine.modes.clusters.campaign.run import Tried, Whole, try_case
 from kchaos.engine.modes.clusters.campaign.scenarios import without_needless_steps
@@ -67,14 +68,7 @@ class StoryBuilder:
         if found is None:
             return finding, scenario
         sizes = {"shrunk_from": len(scenario.steps), "shrunk_to": len(smaller.steps), "tries": before - self._left}
-        return replace(
-            finding,
-            summary=found.summary,
-            fault=label_of(smaller.steps),
-            t=round(found.t, 3),
-            figures={**found.figures, **sizes},
-            advice=found.advice,
-        ), smaller
+        return shrunk_to(finding, found, smaller.steps, sizes), smaller
 
 
 def _shown(finding: Finding, tried: Tried) -> Violation | None:

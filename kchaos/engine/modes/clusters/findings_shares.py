@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 
 from msgspec.structs import replace
 
+from kchaos.check.diagnosis import advised
 from kchaos.check.property import Severity, Violation
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import Example
@@ -20,14 +20,13 @@ from kchaos.models.clusters.dns_names import by_id, names_of
 from kchaos.models.clusters.hub.hub import Federation
 from kchaos.models.faults.catalog import catalog
 from kchaos.nemesis.fault import Trait
+from kchaos.properties.advice_texts import NODE_OPTIONS
 from kchaos.properties.sites import OUTAGE, SITE_UP
 
 SERVED_ELSEWHERE = "served elsewhere"
 """The root of these violations. It is part of a fingerprint."""
-TWO_OR_MORE = "run two or more replicas"
 MOST_TRIED = 100
 """The most replicas that advice may ask for."""
-_NODE_OPTIONS = re.compile(r"\((--nodes, )?--topology\)")
 
 
 class Shares:
@@ -118,23 +117,25 @@ class Shares:
             summary=f"{found.summary}; DNS sends its clients to other clusters within {self._failover_s:g} s",
             severity=Severity.INFO,
             root=SERVED_ELSEWHERE,
-            advice="nothing, if the other clusters can carry the load",
+            diagnosis=advised(SERVED_ELSEWHERE, "nothing, if the other clusters can carry the load"),
         )
 
     def for_template(self, finding: Finding) -> Finding:
         """Return a finding whose advice fits the files that the user wrote, not one cluster's copy of them."""
-        advice = _NODE_OPTIONS.sub("(in the clusters file)", finding.advice)
+        if options := NODE_OPTIONS.keys() & finding.diagnosis.values:
+            finding = finding.diagnosed(finding.diagnosis.having(**dict.fromkeys(options, "in the clusters file")))
+        diagnosis, advice = finding.diagnosis, finding.advice
         shares = self.replicas.get(finding.object, {})
         template = self._templates.get(finding.object)
         total = get(template, "spec", "replicas", default=1) if template and template["kind"] in SCALED else None
         if sum(shares.values()) != total:  # each cluster has all replicas, or an autoscaler decides
-            return replace(finding, advice=advice)
+            return finding
         division = listed([f"{cluster} {count}" for cluster, count in shares.items()], 4)
         divided = f"`replicas: {total}` is divided among the clusters ({division})"
-        if TWO_OR_MORE in advice and (enough := self._two_in_each(finding.object, total)) != 2:
-            advice = advice.replace(TWO_OR_MORE, f"{TWO_OR_MORE} in each cluster")
+        if "in_each" in diagnosis.values and (enough := self._two_in_each(finding.object, total)) != 2:
+            advice = diagnosis.having(in_each=" in each cluster").advice
             advice += f"; {divided}" + (f", and {enough} give each two" if enough else "")
-        elif len(shares) > 1 and ("replicas" in advice or finding.id in (OUTAGE, SITE_UP)):
+        elif len(shares) > 1 and ("spec.replicas" in diagnosis.fields or finding.id in (OUTAGE, SITE_UP)):
             advice += f"{'; ' if advice else ''}pods are counted in one cluster: {divided}"
         return replace(finding, advice=advice)
 

@@ -9,6 +9,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from kchaos.check.diagnosis import NO_DIAGNOSIS
 from kchaos.check.verdict import Finding, fingerprints_of
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.campaign.rounds import CampaignRun
@@ -157,7 +158,7 @@ class _Run:
         true = (one for one in notes if one.rule not in DANGLING or wherever_it_is(one))
         distinct: dict[Note, Note] = {}
         for one in (*spread.loaded.notes, *spread.context.notes, *spread.notes, *true):
-            distinct.setdefault(one._replace(hint=""), one)  # a hint suggests names from its own cluster
+            distinct.setdefault(one._replace(hint="", diagnosis=NO_DIAGNOSIS), one)  # these differ by cluster
         return list(distinct.values())
 
     def found(self) -> CampaignOutput:

@@ -11,6 +11,7 @@ import msgspec
 
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.etcd_campaigns.real.result import EtcdFinding, EtcdResult
+from kchaos.harness.words import unsaid
 from kchaos.history.record import Run
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.faults.etcd import PREFIX
@@ -104,7 +105,7 @@ def with_causes(found: Sequence[Found], run: Run, etcd_run: Run, etcd: EtcdResul
         if cause is not None:
             summary += f", because of {cause.object.replace('/', ' ', 1)}: {cause.summary}"
         if one.severity is not Severity.INFO and (when := _circumstances(faults, (cause or one).t)):
-            summary += "" if when in summary else f" ({when})"
+            summary += unsaid(when, summary) and f" ({when})"
         told.append((prop, msgspec.structs.replace(one, summary=summary)))
     # A lost write breaks most of etcd's properties. The first finding says it; the others stay in etcd's own result.
     lost = any(prop.id == store.KEPT for prop, _ in found)

@@ -16,7 +16,7 @@ from kchaos.models.api.pods import condition, name, phase, ready, terminating, u
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import autoscaler
-from kchaos.properties.advice import trim_scheduler_message
+from kchaos.properties.messages import trim_scheduler_message
 
 Line = tuple[float, str]
 RESCALES = 4

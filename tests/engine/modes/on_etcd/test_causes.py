@@ -3,12 +3,12 @@
 from types import SimpleNamespace
 
 from kchaos.check.property import Violation
-from kchaos.engine.inputs.settings.read import ON_ETCD
 from kchaos.engine.modes.on_etcd.causes import with_causes
 from kchaos.history.record import Header, Mark, Run
 from kchaos.properties import store
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
+from kchaos.reports.rules import ON_ETCD
 
 FAULT = {"step": 0, "name": "etcd-isolate", "args": {"target": "m2"}}
 RUN = Run(Header(), [Mark(t, "fault", {**FAULT, "action": it}) for t, it in ((10, "injected"), (30, "healed"))], "")

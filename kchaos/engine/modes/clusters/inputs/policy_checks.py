@@ -33,7 +33,7 @@ from kchaos.models.karmada.policies import (
 from kchaos.models.karmada.schedule import Target, schedule
 from kchaos.models.karmada.targets import matches
 from kchaos.models.manifests.custom_resources import is_custom
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import Note, Rule
 from kchaos.models.manifests.redact import redact_hint
 
 NOT_SIMULATED = "KC312"
@@ -389,3 +389,36 @@ def _culprit(obj: Obj, applied: Sequence[tuple[Obj, Path, str, Obj]], target: Ta
         alone = {"kind": "ClusterOverridePolicy", "spec": {"overriders": {name: [overrider]}}}
         obj = overridden(obj, target, [alone])
     return found
+
+
+_DOCS = "https://karmada.io/docs/userguide/scheduling/"
+RULES = (
+    Rule(
+        "KC340",
+        "policy-selects",
+        "Every Karmada policy selects an object of the input, and a cluster for it.",
+        _DOCS + "resource-propagating",
+    ),
+    Rule(
+        "KC341",
+        "policies-agree",
+        "Karmada's policies contradict neither each other nor themselves.",
+        _DOCS + "resource-propagating",
+    ),
+    Rule("KC342", "known-cluster", "Every cluster that a policy names exists.", "docs/applications/clusters.md"),
+    Rule(
+        "KC343",
+        "propagated",
+        "Every workload reaches a cluster, and so does what it needs there.",
+        _DOCS + "propagate-dependencies",
+    ),
+    Rule(
+        "KC344",
+        "overrides-apply",
+        "Every override can be applied, and gives a valid object.",
+        _DOCS + "override-policy",
+    ),
+    Rule(
+        "KC345", "clusters-known", "The input says where clusters and workloads are.", "docs/applications/clusters.md"
+    ),
+)

@@ -76,7 +76,7 @@ def policy_files(loaded: Loaded, namespace: str, redacted: bool) -> PolicyFiles:
         policies = [one._replace(obj=_hidden(one.obj, secrets, loaded.stand_ins)) for one in policies]
     templates = loaded._replace(
         custom=tuple(_at_home(one, policies, namespace) for one in loaded.custom if not is_karmada(one.obj)),
-        notes=tuple(one for one in loaded.notes if not one.message.endswith(FOR_KARMADA)),
+        notes=tuple(one for one in loaded.notes if one.diagnosis.values.get("why") != FOR_KARMADA),
     )
     kinds = sorted(Counter(one.obj["kind"] for one in others).items())
     not_modelled = [note.message for note in notes if note.rule == NOT_SIMULATED]

@@ -14,7 +14,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.cluster.simulated import Cluster
-from kchaos.properties.advice import trim_scheduler_message
+from kchaos.properties.messages import trim_scheduler_message
 
 
 class Counts(NamedTuple):
