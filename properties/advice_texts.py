@@ -23,11 +23,11 @@ def remedies() -> dict[str, Diagnosis]:
     """Return all rows, by kind of cause."""
     data = Path(__file__).with_name("advice.yaml").read_bytes()
     rows = {}
-    for kind, row in yaml.load(data, getattr(yaml, "CSafeLoader", yaml.SafeLoader)).items():
-        field, *others = (path.replace("POD", POD).replace("CONTAINER", CONTAINER) for path in row.get("fields", [""]))
-        placeholders = {name for _, name, _, _ in Formatter().parse(row["advice"])}
+    for kind, (template, *fields) in yaml.load(data, getattr(yaml, "CSafeLoader", yaml.SafeLoader)).items():
+        field, *others = (path.replace("POD", POD).replace("CONTAINER", CONTAINER) for path in fields or [""])
+        placeholders = {name for _, name, _, _ in Formatter().parse(template)}
         values = {name: value for name, value in _DEFAULTS.items() if name in placeholders}
-        rows[kind] = Diagnosis(kind, row["advice"], field, other_fields=tuple(others), values=values)
+        rows[kind] = Diagnosis(kind, template, field, other_fields=tuple(others), values=values)
     return rows
 
 

@@ -9,10 +9,10 @@ import pytest
 from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, advised
 from kchaos.check.property import Severity
 from kchaos.engine.rules import rule_of
-from kchaos.fix.candidates import TABLE, USER_RULE, options
+from kchaos.fix.candidates import BY_DIAGNOSIS, BY_RULE, USER_RULE, options
 from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.models.manifests.load import Text, load
-from kchaos.properties.advice_texts import remedy
+from kchaos.properties.advice_texts import remedies, remedy
 
 POD = "{labels: {app: w}}, spec: {containers: [{name: c, image: IMAGE, ports: [{containerPort: 80}]}]}"
 
@@ -59,14 +59,9 @@ def budget(spec: str) -> str:
     )
 
 
-def test_every_row_names_a_rule_and_a_source() -> None:
-    """The table reads as documentation."""
-    assert all(
-        (row.rule == USER_RULE or rule_of(row.rule))
-        and row.source.startswith(("https://kubernetes.io/docs/", "https://helm.sh/docs/"))
-        and row.recipe.__doc__
-        for row in TABLE
-    )
+def test_every_row_names_a_rule_or_a_kind_of_cause() -> None:
+    assert all(rule == USER_RULE or rule_of(rule) for rule in BY_RULE)
+    assert BY_DIAGNOSIS.keys() <= remedies().keys()
 
 
 @pytest.mark.parametrize(
