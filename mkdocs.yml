@@ -134,3 +134,4 @@ nav:
           - adr/0028-verify.md
           - adr/0029-copies-of-own-data.md
           - adr/0030-cache.md
+          - adr/0031-diagnosis.md

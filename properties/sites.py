@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from kchaos.check.diagnosis import Evidence, advised
+from kchaos.check.diagnosis import Diagnosis, Evidence, advised
 from kchaos.check.property import OF_THE_MODEL, BaseMonitor, Context, Guarantee, Property, Severity, Traits, Violation
 from kchaos.check.verdict import fingerprints_of
 from kchaos.history.record import Mark
@@ -27,7 +27,7 @@ from kchaos.models.load.stated import host_and_path, is_host
 from kchaos.models.network.traffic import RATE
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import UNKNOWN, Spread, outage_advice, spread, two_faults_advice
-from kchaos.properties.advice_texts import CONTAINER, remedy
+from kchaos.properties.advice_texts import CONTAINER, POD, remedy
 from kchaos.properties.causes import because
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, describe_faults
@@ -261,15 +261,11 @@ class _SlowBalancer(_Entrances):
                     **{key: data[key] for key in ("notice_s", "join_s", "missing_label")},
                     "services": [key for key, some in backing.items() if some and set(some) <= set(workloads)],
                 },
-                diagnosis=advised(
-                    "slow balancer",
-                    _slow_balancer_advice(data, early > 0),
-                    f"{CONTAINER}.lifecycle.preStop" if early else "",
-                ).at(next(iter(workloads), "")),
+                diagnosis=_slow_balancer_advice(data, early > 0).at(next(iter(workloads), "")),
             )
 
 
-def _slow_balancer_advice(data: dict[str, Any], ends_early: bool) -> str:
+def _slow_balancer_advice(data: dict[str, Any], ends_early: bool) -> Diagnosis:
     steps = []
     if data["missing_label"]:
         unknown = "" if data["knows_namespace"] else " (if it has the label, give it with --context)"
@@ -282,7 +278,9 @@ def _slow_balancer_advice(data: dict[str, Any], ends_early: bool) -> str:
             f"keep old pods serving with a preStop hook that first sleeps {data['sleep_s']} s, "
             f"and terminationGracePeriodSeconds of {data['sleep_s'] + EXIT_S} or more"
         )
-    return "; ".join([*steps, "if you know the delay, set balancer_notice_s in kchaos.yaml"])
+    found = advised("slow balancer", "; ".join([*steps, "if you know the delay, set balancer_notice_s in kchaos.yaml"]))
+    grace = f"{POD}.terminationGracePeriodSeconds"
+    return replace(found, field=f"{CONTAINER}.lifecycle.preStop", other_fields=(grace,)) if ends_early else found
 
 
 def blame_controllers(found: Sequence[tuple[Property, Violation]]) -> list[tuple[Property, Violation]]:
