@@ -347,6 +347,7 @@ class Outages(WithPreemptions):
             earlier=(cause.earlier,) if cause.earlier and not self.multiple_faults else (),
             formerly=tuple(former("KC202", root, workload) for root in cause.split_from),
             diagnosis=diagnosis.leading_to(Effect.ONLY_POD_DOWN),
+            evidence=cause.evidence,
         )
 
 

@@ -14,6 +14,7 @@ from kchaos.check.property import Context, Property, Severity, Violation
 from kchaos.check.verdict import AS_A_RESULT
 from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.pods import ended, namespace, phase, ready, terminating
+from kchaos.models.api.quantity import milli
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import pod_template
 from kchaos.models.manifests.loaded import path_text
@@ -67,6 +68,8 @@ def refused(workload: str, message: str) -> Obstacle | None:
 
 def rollout_advice(obj: Obj, blocked: Diagnosis, events: str = "") -> Diagnosis:
     """Return the diagnosis of a stuck rollout, from what ``blocked`` its new pods and the messages of its events."""
+    if blocked.kind == Reason.QUOTA and milli(blocked.values.get("used", 0)) > milli(blocked.values.get("limit", 0)):
+        return blocked.then(f": {blocked.values['used']} are in use already, so no pod that stops is replaced")
     if blocked.kind == Reason.QUOTA:
         kind = "ReplicaSet over quota" if blocked.values["resource"] == "count/replicasets.apps" else SURGE_OVER_QUOTA
         return remedy(kind, **blocked.values).at(blocked.object, blocked.field).leading_to(*blocked.consequences)

@@ -21,6 +21,8 @@ from kchaos.properties.advice import (
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import workload_of
 
+_OVERLAP = ". Despite strategy Recreate, its replacement then starts while it stops; else scale it to 0 before a drain"
+
 
 def _ready_before(context: Context, budget: Obj) -> int:
     """Return how many pods of the workloads that a PDB selects were ready before any fault."""
@@ -42,7 +44,9 @@ def drain_advice(context: Context, pod: Obj | None, pending: Diagnosis = NO_DIAG
     name, status, obj = given_name(budget), budget.get("status") or {}, workload_object(context, workload) or {}
     want, expected = int(status.get("desiredHealthy", 0)), int(status.get("expectedPods", 0))
     if want >= expected:
-        alone = expected == 1 and not (obj and (database(context, obj) or runs_alone(context, obj)))
+        if obj and runs_alone(context, obj):
+            return _too_strict(budget, expected).then(_OVERLAP)
+        alone = expected == 1 and not (obj and database(context, obj))
         return _too_strict(budget, expected).then(*(", and ", two_or_more(context, workload)) if alone else ())
     if (broken := expected - _ready_before(context, budget)) > 0:
         unhealthy = remedy("PDB with unhealthy pods", name=name, expected=expected, broken=broken).at(object_id(budget))

@@ -15,8 +15,8 @@ from kchaos.models.autoscaling.autoscalers import Autoscaler, autoscaler
 from kchaos.models.datastores.detect import stores
 from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.load.history import Span, State
-from kchaos.properties.advice import lost_requests_advice, runs_alone, workload_object
-from kchaos.properties.advice_texts import CONTAINER, REPLICAS
+from kchaos.properties.advice import RECREATE_ALONE, lost_requests_advice, runs_alone, workload_object
+from kchaos.properties.advice_texts import CONTAINER, REPLICAS, remedy
 
 Faults = list[dict[str, Any]]
 _SORTS = {
@@ -210,6 +210,8 @@ def _in_words(
         more = "let each pod serve more, or use the database's own replication: more replicas would not share data"
     elif obj is not None and runs_alone(context, obj):
         more = "let its pod serve more: with strategy Recreate it seems to run alone (side_by_side in kchaos.yaml)"
+        if cause in (Cause.MAXIMUM, Cause.STRATEGY):
+            return "it runs one pod at a time", remedy(RECREATE_ALONE).advice if cause is Cause.STRATEGY else more
     elif setting.workload.startswith(("DaemonSet/", "Pod/")):
         more = "let each pod serve more, or run it as a Deployment, whose pods can be multiplied"
     most = max(one.wanted for one in states)

@@ -77,11 +77,12 @@ def gives_up(context: Context, pod: Obj, status: Obj, workload: str) -> Obstacle
     if probe is None or not probe.certain:
         return None
     change = "raise its failureThreshold" if probe.kind == "startup" else "add a startupProbe"
+    evidence = start_evidence(context, workload)
     words = (
-        f"the {probe.kind} probe gives up after {probe.when}, the container needs {needs:g} s to start (assumed): "
-        f"{change}"
+        f"the {probe.kind} probe gives up after {probe.when}, the container needs {needs:g} s to start "
+        f"({'assumed' if evidence is Evidence.GUESS else evidence}): {change}"
     )
-    return _unready(f"too slow for its {probe.kind}Probe", status, words, start_evidence(context, workload))
+    return _unready(f"too slow for its {probe.kind}Probe", status, words, evidence)
 
 
 def why_container_unready(context: Context, pod: Obj, status: Obj, workload: str) -> Obstacle | None:

@@ -10,7 +10,7 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from kchaos.check.diagnosis import Effect
+from kchaos.check.diagnosis import Effect, advised
 from kchaos.check.property import Context, Guarantee, Property, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import named
@@ -18,7 +18,7 @@ from kchaos.models.api.pods import ended, terminating
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import faults_on
-from kchaos.properties.advice_texts import remedy
+from kchaos.properties.advice_texts import POD, remedy
 from kchaos.properties.common import Obj, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
 from kchaos.properties.pending_reasons import Obstacle
@@ -78,6 +78,12 @@ class WithPreemptions(UnderFaults):
                 f"also set maxSurge: 0 and maxUnavailable: 1 on {named(by.workload)}"
             )
         words = f"{by.workload.replace('/', ' ', 1)} (priority {by.priority}) preempts it"
+        if by.workload == workload:
+            words = f"its new pods have a higher priority ({by.priority}), and preempt the old ones"
+            how = (
+                f"leave room for maxSurge more pods, or roll out with a copy of {by.priority_class} that never preempts"
+            )
+            found = advised(PREEMPTED, f"{how} (preemptionPolicy: Never)", f"{POD}.priorityClassName")
         return Obstacle(f"{PREEMPTED} {workload}", words, found.leading_to(Effect.PREEMPTED), leads=True)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis
+from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Evidence
 from kchaos.check.property import Context
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import containers, pod_spec
@@ -54,6 +54,7 @@ class Cause(NamedTuple):
     earlier: str
     detail: str = ""
     split_from: tuple[str, ...] = ()
+    evidence: tuple[Evidence, ...] = ()
 
 
 def is_arbiter(context: Context, workload: str) -> bool:
@@ -108,7 +109,12 @@ def single_pod_cause(
         plain = "one pod with a disk" if claim else "kept in one place" if pinned_to(context, obj, names) else "one pod"
         before = (plain,) if kept.program is UNKNOWN else ("one database", plain)
         return Cause(
-            f"one pod of {kept.program.name}", remedy("one database", how=_second_pod(kept)), earlier, "", before
+            f"one pod of {kept.program.name}",
+            remedy("one database", how=_second_pod(kept)),
+            earlier,
+            "",
+            before,
+            (Evidence.GUESS if kept.program is UNKNOWN else Evidence.CATALOGUE,),
         )
     alone = remedy(RECREATE_ALONE) if runs_alone(context, obj) else NO_DIAGNOSIS
     if claim:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from kchaos.check.diagnosis import Effect
+from kchaos.check.property import Severity
 from kchaos.engine.rules import traits_of
 from kchaos.fix.edits import Op
 from kchaos.fix.recipes import (
@@ -135,7 +136,8 @@ def options(weakness: Weakness, scene: EditedObjects) -> list[Option]:
                 found[one.name] = one if before is None else one._replace(edits=(*before.edits, *one.edits))
     for recipe in BY_DIAGNOSIS.get(diagnosis.kind, ()) if diagnosis.object in scene.objects else ():
         found |= {one.name: one for one in recipe(diagnosis.object, weakness, scene)}
-    some = [one for one in found.values() if one.edits]
+    two_drains = indirect and weakness.severity is not Severity.ERROR  # no reason to give up a guarantee
+    some = [one for one in found.values() if one.edits and not (two_drains and one.gives_up)]
     ordinary = ("", placement.ZONE_LABELS)  # clouds label nodes with their zones
     some.sort(key=lambda one: (bool(one.gives_up), one.needs not in ordinary, _added_pods(one, scene)))
     return [*operators.advised(weakness, scene), *operators.in_resources(some, scene)]

@@ -35,7 +35,7 @@ ROUNDS = 4
 DATA_LOSS = ("KC213",)
 """Rules about data loss, whose edits are all kept: the simulation sees neither disk permissions nor folder names."""
 
-Key = tuple[str, str, str]
+Key = tuple[str, ...]
 
 
 class Pick(NamedTuple):
@@ -124,7 +124,7 @@ class Search:
         for name, one in {one.object: one for one in attempt.weak if one.rule in LOAD_RULES}.items():
             if name not in self._base.draft.objects:
                 continue
-            whole = one._replace(rule=LOAD_RULES[0], root=name)  # the same key, whichever rule shows in this round
+            whole = one._replace(rule=LOAD_RULES[0], root=name, severity=Severity.ERROR)  # one key for all rounds
             if whole.key in self._chosen:
                 self._revert(self._chosen[whole.key])
             search = self._under_load.setdefault(name, LoadSearch(self._lab, self._base, name, self._draft))

@@ -60,9 +60,9 @@ class Weakness(NamedTuple):
         return int(self.figures.get("pods_needed", 0))
 
     @property
-    def key(self) -> tuple[str, str, str]:
-        """Return the identity of the weakness, which stays the same after an edit."""
-        return (self.rule, self.root, self.object)
+    def key(self) -> tuple[str, ...]:
+        """Return the identity of the weakness, which stays the same unless an edit makes it milder or worse."""
+        return (self.rule, self.root, self.object, self.severity)
 
 
 class Option(NamedTuple):

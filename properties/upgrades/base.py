@@ -14,12 +14,13 @@ from kchaos.models.deploy.readiness import stored
 from kchaos.models.deploy.release import Release, Version, version_of
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.properties.common import workload_of
-from kchaos.properties.disruption import Handlers, UnderFaults
+from kchaos.properties.disruption import Handlers
+from kchaos.properties.preemption import WithPreemptions
 
 _SUPPOSED = {"prune": "if the deployer prunes (--prune), ", "wait": "if helm waits (--wait), "}
 
 
-class DuringUpgrade(UnderFaults):
+class DuringUpgrade(WithPreemptions):
     """Passes the marks of the undisturbed way forward to :meth:`step`, and all others to :meth:`other`."""
 
     def __init__(self, context: Context) -> None:

@@ -48,7 +48,7 @@ _CLAIMS = (
     (
         REQUESTS,
         "serves-through-upgrade",
-        "Labels, ports, names and replicas change in an order in which every Service keeps its pods.",
+        "Labels, ports, names, replicas and priorities change in an order in which every Service keeps its pods.",
         K8S + "concepts/services-networking/service/#field-spec-ports",
         Requests,
         NO_TRAITS,

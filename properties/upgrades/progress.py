@@ -19,7 +19,7 @@ from kchaos.models.deploy import phases
 from kchaos.models.deploy.readiness import keys_of, lacking, needed_id, unhealthy
 from kchaos.models.deploy.release import Release, Version, made_by_jobs
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
-from kchaos.properties.causes import obstacle, rollout_advice
+from kchaos.properties.causes import because, obstacle, rollout_advice
 from kchaos.properties.common import workload_of
 from kchaos.properties.disruption import Handlers, describe_faults
 from kchaos.properties.pending_reasons import CreateFailures, failing_command
@@ -114,16 +114,13 @@ class _Stalls(DuringUpgrade):
         self._unhealthy: set[str] = set()
         """The workloads that were not healthy before, and so prove nothing."""
 
-    def marks(self) -> Handlers:
-        return {**super().marks(), "event": self._event}
-
     def _event(self, mark: Mark) -> Iterable[Violation]:
         key = f"{mark.data['namespace']}/{mark.data['name']}"
         if (mark.data["kind"], mark.data["reason"]) == ("Job", "FailedCreate"):
             self._warnings[f"Job/{key}"] = mark.data["message"]
         elif mark.data["reason"] == "FailedAttachVolume" and (pod := self.live(f"Pod/{key}")) is not None:
             self._warnings[workload_of(self.context, pod)] = mark.data["message"]
-        return self._failures.event(mark)
+        return [*super()._event(mark), *self._failures.event(mark)]
 
     def _deploy(self, mark: Mark) -> Iterable[Violation]:
         if mark.data["state"] == "begun" and not self.runs:
@@ -318,4 +315,5 @@ class Interruptions(_Stalls):
                 found = self.violation(
                     t, workload, summary, advised("unguarded rollout", advice), False, outage_s=round(seconds, 1)
                 )
+                found = because(self.preempted(workload), found)
                 yield found if self.planned else replace(found, severity=Severity.INFO)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from kchaos.check.diagnosis import Diagnosis, Evidence, advised
 from kchaos.check.property import Violation
 from kchaos.history.record import Mark
-from kchaos.models.api.ids import named
+from kchaos.models.api.ids import given_name, named
 from kchaos.models.api.tree import Obj, get, leaves
 from kchaos.properties.messages import Message, Reason, read_message, trim_refusal
 from kchaos.properties.refusal_advice import holder_of, refusal_advice
@@ -58,7 +58,7 @@ def explained(mark: Mark, old: Obj | None, new: Obj) -> Refusal:
     """Return a refusal with the field that has changed, in place of the server's dump of it."""
     kind, _, name = mark.data["object"].split("/")
     said, words = read_message(mark.data["why"]), trim_refusal(mark.data["why"])
-    path = "spec.replicas" if said.first(Reason.FIELD_CONFLICT) else said.field
+    path = "spec.replicas" if said.first(Reason.FIELD_CONFLICT) else said.field.replace("clusterIPs[0]", "clusterIP")
     field, change = _change(old, new, path)
     nulls = (f"spec.{key}" for key, value in get(new, "spec", default={}).items() if value is None)
     if not field and path and (null := next((one for one in nulls if one.startswith(path)), "")):
@@ -71,6 +71,9 @@ def explained(mark: Mark, old: Obj | None, new: Obj) -> Refusal:
         )
     if reason := said.first(*_BY_REASON):
         diagnosis = advised(reason.value, _BY_REASON[reason])
+    elif said.first(Reason.IMMUTABLE) and (gone := _claim_names(old) - _claim_names(new)):
+        text = f"keep the claim template {min(gone)}: under another name, its pods get empty claims and lose their data"
+        diagnosis = advised("claim replaced", text)
     elif said.first(Reason.IMMUTABLE):
         template = _SELECTOR if path == "spec.selector" and kind != "Job" else _IMMUTABLE.get(kind, _ANY_FIELD)
         diagnosis = Diagnosis(
@@ -79,6 +82,10 @@ def explained(mark: Mark, old: Obj | None, new: Obj) -> Refusal:
     else:
         diagnosis = refusal_advice(mark.data["object"], mark.data["why"])
     return Refusal(words[:300] + change, diagnosis, field or path)
+
+
+def _claim_names(obj: Obj | None) -> set[str]:
+    return {given_name(claim) for claim in get(obj, "spec", "volumeClaimTemplates", default=())}
 
 
 def _change(old: Obj | None, new: Obj, path: str) -> tuple[str, str]:

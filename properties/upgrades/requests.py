@@ -20,6 +20,8 @@ from kchaos.models.autoscaling.autoscalers import autoscaler_of
 from kchaos.models.deploy.release import Version
 from kchaos.models.manifests.pod_templates import Pods, pods_of, serving_ports
 from kchaos.models.network.traffic import RATE
+from kchaos.properties.causes import because
+from kchaos.properties.disruption import Handlers
 from kchaos.properties.upgrades.base import DuringUpgrade, some
 
 NEW_SELECTOR = "selector changes first"
@@ -51,6 +53,27 @@ class Requests(DuringUpgrade):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._gaps: dict[str, _Gap] = {}
+        self._stopped: set[str] = set()
+
+    def marks(self) -> Handlers:
+        """Follow the serving pods too."""
+        return {**super().marks(), "members": self._members}
+
+    def _members(self, mark: Mark) -> Iterable[Violation]:
+        """Report a workload whose last pod stops after new pods have preempted it."""
+        ident = mark.data["workload"]
+        down = not mark.data["serving"] and self.ready_before(ident) and ident in self.after.objects
+        if (
+            down
+            and self.runs == 1
+            and not self.disturbed
+            and ident not in self._stopped
+            and (why := self.preempted(ident))
+        ):
+            self._stopped.add(ident)
+            summary = "none of its pods serves during the upgrade"
+            several = self.ready_before(ident) > 1 and not self.settings_of(ident).get("outage_s")
+            yield because(why, self.violation(mark.t, ident, summary, why.diagnosis, several, why.cause))
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         """Follow pods, Services and the sizes of workloads."""

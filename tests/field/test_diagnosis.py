@@ -15,7 +15,7 @@ from kchaos.engine.rules import all_rules, rule_of
 from kchaos.fix.trial import Lab, Meter
 from kchaos.models.api.tree import put
 from tests.field.answers import INPUTS
-from tests.properties.advice_setups import HOST, SERVICE, app, job, obj, rolling
+from tests.properties.advice_setups import HOST, IMPORTANT, SERVICE, apart, app, budget, claim, job, obj, rolling
 
 MOVES, ALONE = "fix-moves-pods-off-the-drains", "recreate-on-purpose"
 
@@ -204,3 +204,28 @@ def test_a_result_without_the_new_fields_gives_the_same_report(run):
         run_cli(["report", "saved.json", "-omd"])
         reports.append(Path("report.md").read_text(encoding="utf-8"))
     assert reports[0] == reports[1] and "Also with one pod" in reports[0]
+
+
+@pytest.mark.parametrize(("policy", "kinds"), [("PreemptLowerPriority", ["preempted"]), ("Never", [])])
+def test_new_pods_of_a_higher_priority_preempt_all_old_ones(run, policy, kinds):
+    old, priority = app(replicas=3, pod=apart("required"), **rolling(1, 3)), IMPORTANT | {"preemptionPolicy": policy}
+    new = put(old, "important", "spec", "template", "spec", "priorityClassName")
+    found = run([priority, new], "--nodes=3", [old])["alarms"]
+    assert [one["diagnosis"]["kind"] for one in found if one["severity"] == "error"] == kinds
+
+
+def test_a_renamed_claim_template_is_not_told_to_recreate_the_statefulset(run):
+    old, new = (app("StatefulSet", volumeClaimTemplates=[put(claim(), name, "metadata", "name")]) for name in "ab")
+    (found,) = run([new], "", [old])["alarms"]
+    assert found["diagnosis"]["kind"] == "claim replaced" and "orphan" not in found["advice"]
+
+
+def test_an_error_that_becomes_a_warning_is_patched_but_not_called_fixed(run):
+    strict = [budget(minAvailable=3), app(replicas=3, pod=apart("required"))]
+    change = run(strict, "--nodes=3 --faults=drain --fix")["change"]
+    assert (change["before"], change["after"], change["mended"], len(change["edits"])) == ([1, 0], [0, 1], [], 1)
+
+
+def test_no_patch_lets_a_pod_that_must_run_alone_be_evicted(run):
+    result = run([budget(minAvailable=1), app(replicas=1, strategy={"type": "Recreate"})], "--faults=drain --fix")
+    assert "replicas" not in result["alarms"][0]["advice"] and not result["change"]["edits"]

@@ -30,3 +30,8 @@ def test_names_say_nothing(message):
 def test_only_the_first_invalid_field_is_read():
     said = read_message('[spec.a: Required value, spec.b: Duplicate value: "x"]')
     assert (said.field, said.reasons) == ("spec.a", (Reason.REQUIRED,))
+
+
+def test_a_quota_says_how_much_is_in_use():
+    said = read_message("exceeded quota: q, requested: cpu=1,pods=1, used: cpu=2500m,pods=5, limited: cpu=2,pods=4")
+    assert said.names == {"quota": "q", "resource": "cpu", "used": "2500m", "limit": "2"}

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from kchaos.check.property import NO_TRAITS, Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.grouping import FindingWithExample
+from kchaos.engine.findings.order import OF_A_ROLLOUT
 from kchaos.engine.rules import traits_of
 from kchaos.properties.load import FAILURE, GROWTH, OPERATION, PEAK
 from kchaos.properties.load_causes import Cause
@@ -43,11 +44,18 @@ def _change(finding: Finding) -> Hashable:
     return (finding.object, finding.advice) if same_advice and len(finding.affected) == 1 else finding.fingerprint
 
 
-def _clarity(finding: Finding) -> tuple[int, int, bool, bool, str]:
+def _clarity(finding: Finding) -> tuple[int, int, bool, bool, bool, str]:
     place, of_zone = traits_of(finding.id).distance, any(step.do.startswith("zone-") for step in finding.steps[:1])
     # What mends the loss of a zone mends that of a node too.
     caller = finding.figures.get("cause") == Cause.CALLEE
-    return finding.severity.rank, place, caller, not of_zone, finding.fingerprint
+    return (
+        finding.severity.rank,
+        place,
+        caller,
+        not of_zone,
+        finding.fingerprint not in OF_A_ROLLOUT,
+        finding.fingerprint,
+    )
 
 
 def _without_repeats(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:

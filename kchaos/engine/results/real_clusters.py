@@ -19,6 +19,7 @@ from kchaos.engine.simulation.boot import Boot, System
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE
 from kchaos.models.snapshot.room import Room
 from kchaos.models.snapshot.standing import STANDING, Standing
+from kchaos.properties.advice_texts import NODE_OPTIONS
 from kchaos.properties.snapshots import UNJUDGED
 
 Singles = Mapping[tuple[str, str], Example]
@@ -31,6 +32,8 @@ def placed(finding: Finding, cluster: RealCluster) -> Finding:
     if finding.file not in (NAME, ""):
         return finding
     owners = tuple(filter(None, dict.fromkeys(map(cluster.owner_of, finding.affected))))
+    if (options := NODE_OPTIONS.keys() & finding.diagnosis.values) and finding.advice == finding.diagnosis.advice:
+        finding = finding.diagnosed(finding.diagnosis.having(**dict.fromkeys(options, "in its node pool")))
     evidence = dict.fromkeys(Evidence.SNAPSHOT if one is Evidence.FILES else one for one in finding.evidence)
     finding = replace(finding, evidence=tuple(evidence))
     return replace(finding, file="", line=0, owner=cluster.owner_of(finding.object), owners=owners)

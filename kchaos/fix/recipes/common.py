@@ -14,6 +14,7 @@ from kchaos.models.api.tree import get
 from kchaos.models.autoscaling.autoscalers import autoscaler
 
 STRATEGY = ("spec", "strategy")
+NEEDS_FOR_RECREATE = "with a server-side apply (Flux, helm 4), the live strategy patched to Recreate first"
 
 
 def set_field(subject: str, path: FieldPath, value: Any, name: str = "") -> Edit:

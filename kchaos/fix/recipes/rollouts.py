@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.recipes.common import STRATEGY, busy_count, set_field
+from kchaos.fix.recipes.common import NEEDS_FOR_RECREATE, STRATEGY, busy_count, replica_count, set_field
 from kchaos.fix.weakness import (
     EditedObjects,
     Option,
     Weakness,
 )
+from kchaos.models.api.ids import named
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.tree import get
 from kchaos.models.faults.catalog import faults_with
@@ -59,7 +60,8 @@ def stop_old_pod_first(subject: str, weakness: Weakness, scene: EditedObjects) -
         and get(obj, *STRATEGY, "type", default="RollingUpdate") == "RollingUpdate"
     ):
         edits = (set_field(subject, (*ROLLING, "maxUnavailable"), 1), set_field(subject, (*ROLLING, "maxSurge"), 0))
-        yield Option("a rollout stops one pod first", edits, "one pod of capacity during a rollout")
+        lost = "one pod of capacity" if replica_count(subject, scene) > 1 else f"the only pod of {named(subject)}"
+        yield Option("a rollout stops one pod first", edits, f"{lost} during a rollout")
 
 
 def need_no_spare_node(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
@@ -83,9 +85,15 @@ def recreate(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator
         (Edit(Op.REMOVE, subject, ROLLING),) if get(obj, *ROLLING) is not None and get(obj, *STRATEGY, "type") else ()
     )
     if get(obj, *STRATEGY) is not None and get(obj, *STRATEGY, "type") is None:
-        yield Option("the old pod goes first", (set_field(subject, STRATEGY, {"type": "Recreate"}),))
+        yield Option(
+            "the old pod goes first", (set_field(subject, STRATEGY, {"type": "Recreate"}),), needs=NEEDS_FOR_RECREATE
+        )
     else:
-        yield Option("the old pod goes first", (*without, set_field(subject, (*STRATEGY, "type"), "Recreate")))
+        yield Option(
+            "the old pod goes first",
+            (*without, set_field(subject, (*STRATEGY, "type"), "Recreate")),
+            needs=NEEDS_FOR_RECREATE,
+        )
 
 
 def raise_quota(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:

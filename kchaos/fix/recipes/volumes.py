@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from kchaos.fix.edits import Edit, Op
+from kchaos.fix.recipes.common import NEEDS_FOR_RECREATE
 from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.tree import Obj, get
@@ -34,7 +35,8 @@ def persistent_volume(subject: str, weakness: Weakness, scene: EditedObjects) ->
     elif not any(scene.obj(f"PersistentVolumeClaim/{subject.split('/')[1]}/{one.claim}") for one in wanted):
         edits = [edit for one in wanted for edit in _claim(subject, obj, found, one, scene)]
         once = tuple(one for index, one in enumerate(edits) if one not in edits[:index])
-        yield Option("a volume for the data", once, "", NEEDS)
+        recreates = any(edit.path == ("spec", "strategy") for edit in once)
+        yield Option("a volume for the data", once, "", NEEDS + f"; {NEEDS_FOR_RECREATE}" * recreates)
 
 
 def _fits(obj: Obj, found: Store, wanted: Plan) -> bool:
