@@ -190,7 +190,7 @@ def written_change(
         "root": places.root,
         "lines": changed_lines(diff),
         "patches": kustomization(before, after, rendered, places.base, places.says) if rendered else {},
-        "needs": tuple(dict.fromkeys(one.needs for one in options if one.needs)),
+        "needs": tuple(dict.fromkeys(need for one in options for need in one.needs.split("; ") if need)),
         "gives_up": tuple(
             dict.fromkeys(one.gives_up for one in options if one.gives_up and not _only_reverts(one, before))
         ),

@@ -70,10 +70,10 @@ class Meter:
         self._clock = clock
         self._until = clock() + seconds
 
-    def check(self) -> None:
+    def check(self, only_time: bool = False) -> None:
         """Raise BudgetSpent if no more examples may run."""
         late = self._clock() >= self._until and self.examples >= self._at_least
-        if late or (self._most is not None and self.examples >= self._most):
+        if late or (not only_time and self._most is not None and self.examples >= self._most):
             raise BudgetSpent
 
     def ran(self, one: Example) -> None:
@@ -231,9 +231,10 @@ class Lab:
         total = planned(plan, BudgetOption(), None)
 
         def ran(one: Example) -> None:
-            self.meter.ran(one)
+            if one.case.sort is CaseKind.LEVEL1:  # like the fresh run, pairs use up no budget of examples
+                self.meter.ran(one)
             if one.number < total - 1:
-                self.meter.check()
+                self.meter.check(only_time=one.number >= len(plan.level1) - 1)
 
         done = campaign(
             prepared.system,

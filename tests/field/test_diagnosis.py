@@ -229,3 +229,10 @@ def test_an_error_that_becomes_a_warning_is_patched_but_not_called_fixed(run):
 def test_no_patch_lets_a_pod_that_must_run_alone_be_evicted(run):
     result = run([budget(minAvailable=1), app(replicas=1, strategy={"type": "Recreate"})], "--faults=drain --fix")
     assert "replicas" not in result["alarms"][0]["advice"] and not result["change"]["edits"]
+
+
+@pytest.mark.parametrize("allowed", [False, True])
+def test_what_serves_no_requests_is_not_doubled_unasked(run, allowed):
+    scheduler = app(replicas=1, box={"ports": None, "readinessProbe": None})
+    change = run([scheduler, SERVICE], "--faults=pod-kill --fix", defaults={"side_by_side": allowed})["change"]
+    assert any("replicas" in edit for edit in change["edits"]) == allowed

@@ -72,7 +72,7 @@ def _suspects(finding: Finding, manifests: Mapping[str, Manifest]) -> Iterator[s
         )
     )
     for one in (one for one in manifests.values() if one.filled):
-        own = one.id in (*finding.affected, diagnosis.object)
+        own = one.id in (finding.object, *finding.affected, diagnosis.object)
         for path, variables, value, guessed in one.filled if own or given_name(one.obj) in values else ():
             if finding.examples and re.search(COUNT, f".{path_text(path)}"):
                 suspect = True

@@ -72,7 +72,7 @@ def _told(finding: Finding, manifests: Mapping[str, Manifest], accepts: Sequence
         finding = finding.worded(partial(ids.sub, kind))
     elif of_it and unsaid(its_name, finding.summary):
         finding = finding.worded(lambda text: f"{its_kind} {its_name}: {text}")
-    sidecars = {one["name"] for one in containers(made.obj)} - {one["name"] for one in containers(made.written.obj)}
+    sidecars = {one["name"] for one in containers(made.obj)} - {one.get("name") for one in containers(made.written.obj)}
     # Most findings have nothing to do with a sidecar.
     of_sidecar = (
         finding.figures.get(ADVISED) or advice != finding.advice or diagnosis.values.get("container") in sidecars

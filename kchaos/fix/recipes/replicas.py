@@ -13,8 +13,10 @@ from kchaos.fix.weakness import (
     Weakness,
 )
 from kchaos.models.api.tree import get
+from kchaos.models.api.workloads import containers
 from kchaos.models.autoscaling.autoscalers import autoscaler
 from kchaos.models.datastores.detect import stores
+from kchaos.properties.common import stated_for
 from kchaos.properties.disruption import TOO_EARLY
 
 
@@ -82,6 +84,9 @@ def second_replica(subject: str, weakness: Weakness, scene: EditedObjects) -> It
         return
     if not minimum_of(subject, scene) or not (edits := with_replicas(subject, 2, scene)):
         return  # only a stated load is a reason to give up scaling to zero
+    serves = any(one.get("ports") or one.get("readinessProbe") for one in containers(obj))
+    if not (serves or scene.scaler(subject) or stated_for(scene.settings, subject).get("side_by_side")):
+        return  # it may be a scheduler or a listener, whose work a second pod would do twice
     has_service = any(subject in behind for behind in scene.backing.values())
     needs = (
         ""

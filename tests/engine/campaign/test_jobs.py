@@ -79,7 +79,12 @@ def test_jobs_next_to_a_deployment() -> None:
             "KC201",
             "Insufficient cpu",
         ),
-        (JOB.replace("backoffLimit: 1", "activeDeadlineSeconds: 2"), Settings(), "KC321", "DeadlineExceeded"),
+        (
+            JOB.replace("backoffLimit: 1", "activeDeadlineSeconds: 2"),
+            Settings(defaults={"run_s": 5}),
+            "KC321",
+            "DeadlineExceeded",
+        ),
         (JOB + QUOTA, Settings(), "KC321", "exceeded quota"),
     ],
 )

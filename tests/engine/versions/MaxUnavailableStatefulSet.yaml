@@ -14,6 +14,11 @@ spec:
     spec:
       containers:
         - name: db
-          image: example.com/db:1
+          image: zookeeper:3.9
+          env: [{name: ZOO_SERVERS, value: db-0 db-1 db-2}]
+          volumeMounts: [{name: data, mountPath: /data}, {name: data, mountPath: /datalog, subPath: log}]
           readinessProbe: {tcpSocket: {port: 80}}
           resources: {requests: {cpu: 100m, memory: 64Mi}}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import pytest
 
+from kchaos.check.diagnosis import Diagnosis
 from kchaos.engine.findings.advised_fields import set_by
 from kchaos.engine.findings.grouping import findings_from_notes
 from kchaos.models.manifests.load import Text, load
 from kchaos.models.manifests.source import Deployed
+from kchaos.properties.advice import at_budget
+from kchaos.properties.advice_texts import remedy
 
 WEB = b"""\
 apiVersion: apps/v1
@@ -100,7 +103,10 @@ def test_values_of_a_release(line: int, where: str) -> None:
     releases = b"---\n".join(b"apiVersion: a/v2\nspec: {values: {replicaCount: %d}}\n" % count for count in (1, 3))
     text = CHART._replace(overrides=(VALUES, Text("r.yaml", releases)), deployed=Deployed("flux", "a", "r.yaml", line))
     (one,) = load([text]).manifests
-    assert set_by("set replicas: 2", one, {}) == f"replicas is set by replicaCount{where}"
+    assert (
+        set_by(Diagnosis(object=one.id, field="spec.replicas"), {one.id: one})
+        == f"replicas is set by replicaCount{where}"
+    )
     assert load([text._replace(sources=())]).manifests[0].place("spec.replicas")[:2] == ("r.yaml", line)
 
 
@@ -118,5 +124,5 @@ def test_advice_about_a_budget() -> None:
     data = b"apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: a}\nspec:\n  minAvailable: %s\n"
     text = CHART._replace(data=data % b"1", sources=(Text("c/templates/b.yaml", data % b"{{ .Values.least }}"),))
     web, budget = load([CHART, text]).manifests
-    advice = "PDB a allows no disruption: set maxUnavailable: 1, and run two or more replicas"
-    assert set_by(advice, web, {budget.id: budget}) == "minAvailable is set by least"
+    diagnosis = at_budget(remedy("PDB allows no eviction"), budget.obj)
+    assert set_by(diagnosis, {web.id: web, budget.id: budget}) == "minAvailable is set by least"

@@ -192,7 +192,7 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
             "Whether a restarted container serves only after a manual step, such as unsealing a vault. "
             "The step happens only after the fault is healed; the readinessProbe fails until then."
         ),
-        "side_by_side": "Whether advice and `--fix` may run two pods of a single replica with strategy Recreate.",
+        "side_by_side": "Whether `--fix` may run two pods of a single replica that has strategy Recreate, or no port.",
         "calls": (
             "Requests to the API server. Every running pod of the workload sends them with its service account, "
             "from its node over the network, through authentication, RBAC and admission. "
