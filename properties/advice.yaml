@@ -1,5 +1,5 @@
-# Each kind of cause has its advice, followed by the fields that this names, the most important first. POD stands for the
-# pod spec of a workload, and CONTAINER for one of its containers. Every row needs a test that simulates the advised
+# Each kind of cause has its advice, followed by the fields that this names, the most important first. POD stands for
+# the pod spec of a workload, and CONTAINER for one of its containers. Every row needs a test that simulates the advised
 # change and shows that the finding goes away (tests/properties/test_advice_texts.py).
 
 # a pod can't be scheduled
@@ -19,14 +19,14 @@ spread needs more domains: ["remove minDomains from its topologySpreadConstraint
 spread over a lost zone: ["nothing, if the other pods can carry the load: it waits until its nodes are back.
     `nodeTaintsPolicy: Honor` in the topologySpreadConstraint lets it use the remaining nodes",
     POD.topologySpreadConstraints]
-its disk's zone is full: ["the volume's zone is full: use a StorageClass that replicates across zones, or add a node to
-    that zone", spec.storageClassName]
+its disk's zone is full: ["the volume's zone is full: add a node to that zone, or copy the data to a new claim of a
+    StorageClass that replicates across zones", spec.storageClassName]
 no other node in its disk's zone: ["the volume of PVC {claim} is in zone {zone}, which has no other node for it: add a
     node to that zone"]
 its disk is on a drained node: ["the volume of PVC {claim} exists only on {node}, so its pod waits for that node: keep
     such pods on different nodes, or copy the data to a network disk"]
-a disk in a lost zone: ["use a StorageClass that replicates across zones{more}, or accept in kchaos.yaml that it goes
-    down with its zone", spec.storageClassName]
+a disk in a lost zone: ["copy the data to a new claim of a StorageClass that replicates across zones{more}, or accept in
+    kchaos.yaml that it goes down with its zone", spec.storageClassName]
 no provisioner: ["nothing provisions its volume: use a StorageClass that exists, or add a PersistentVolume (--context)",
     spec.storageClassName]
 missing PVC: ["add the PVC that it refers to: it is not in these files (--context)", POD.volumes]
@@ -118,8 +118,8 @@ started by hand: ["let it start unattended (Vault: auto-unseal), or have someone
     serves no requests"]
 stays on a dead node: ["it tolerates node.kubernetes.io/unreachable forever, so nothing moves it off a dead node:
     tolerate only the taints you need, or give that toleration `tolerationSeconds: 300`", POD.tolerations]
-one pod with a disk: ["a second pod on another node can't use PVC {claim}: make it ReadWriteMany and run two, if they
-    can share one disk; or set the allowed downtime in kchaos.yaml (outage_s)", POD.volumes]
+one pod with a disk: ["a second pod on another node can't use PVC {claim}: copy its data to a new ReadWriteMany claim
+    and run two, if they can share one disk; or set the allowed downtime in kchaos.yaml (outage_s)", POD.volumes]
 one database: ["{how}; or set the allowed downtime in kchaos.yaml (outage_s)"]
 held by a dead node: ["add a manual step to your runbook: once you are sure that the node is off, `kubectl taint nodes
     NODE node.kubernetes.io/out-of-service=nodeshutdown:NoExecute` frees {what} for another node"]

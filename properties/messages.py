@@ -66,7 +66,7 @@ class Reason(StrEnum):
     STALE_STRATEGY = "rollingUpdate left over", r"spec\.strategy\.rollingUpdate: Forbidden"
     SHRINKS = "claim shrinks", r"can not be less than"
     NO_RESIZE = "claim can't grow", r"support resize"
-    IMMUTABLE = "immutable field", r"is immutable|cannot change|may not change|statefulset spec for fields other than"
+    IMMUTABLE = "immutable field", r"(?:is|are) immutable|not (?:be )?(?:change|modif|updated)|updates (?:to|may not) "
     # validation
     PORT_RANGE = "port out of range", r"range of valid ports is (?P<low>\d+)-(?P<high>\d+)"
     NODE_PORT = "nodePort of another type", r"nodePort: Forbidden"

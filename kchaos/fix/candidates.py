@@ -120,9 +120,8 @@ BY_RULE: dict[str, tuple[Recipe, ...]] = {
 def options(weakness: Weakness, scene: EditedObjects) -> list[Option]:
     """Return the possible fixes of a weakness, best first: keeps the user's intent, needs nothing, adds fewest pods."""
     found: dict[str, Option] = {}
-    if (
-        traits_of(weakness.rule).includes == "KC202"
-    ):  # the outage of a controller or dependency is mended like any other
+    # The outage of a controller or of a dependency is fixed like any other.
+    if traits_of(weakness.rule).includes == "KC202":
         weakness = weakness._replace(rule="KC202")
     rule = weakness.rule if weakness.rule in (*CATALOG, *FIXABLE, *OF_THE_WAY) else USER_RULE
     diagnosis = weakness.diagnosis

@@ -58,10 +58,11 @@ def explained(mark: Mark, old: Obj | None, new: Obj) -> Refusal:
     """Return a refusal with the field that has changed, in place of the server's dump of it."""
     kind, _, name = mark.data["object"].split("/")
     said, words = read_message(mark.data["why"]), trim_refusal(mark.data["why"])
-    path = "spec.replicas" if said.first(Reason.FIELD_CONFLICT) else said.field.replace("clusterIPs[0]", "clusterIP")
-    field, change = _change(old, new, path)
+    path = "spec.replicas" if said.first(Reason.FIELD_CONFLICT) else said.field
+    written = path.replace("clusterIPs[0]", "clusterIP")  # the server copies this field into that list
+    field, change = _change(old, new, written)
     nulls = (f"spec.{key}" for key, value in get(new, "spec", default={}).items() if value is None)
-    if not field and path and (null := next((one for one in nulls if one.startswith(path)), "")):
+    if not field and path and (null := next((one for one in nulls if one.startswith(written)), "")):
         words += f" ({null} is null, which clears what the server has filled in)"
         return Refusal(
             words,
@@ -77,11 +78,11 @@ def explained(mark: Mark, old: Obj | None, new: Obj) -> Refusal:
     elif said.first(Reason.IMMUTABLE):
         template = _SELECTOR if path == "spec.selector" and kind != "Job" else _IMMUTABLE.get(kind, _ANY_FIELD)
         diagnosis = Diagnosis(
-            Reason.IMMUTABLE.value, template, values={"kind": kind, "name": name, "field": field or path}
+            Reason.IMMUTABLE.value, template, values={"kind": kind, "name": name, "field": field or written}
         )
     else:
         diagnosis = refusal_advice(mark.data["object"], mark.data["why"])
-    return Refusal(words[:300] + change, diagnosis, field or path)
+    return Refusal(words[:300] + change, diagnosis, field if field and written == path else path)
 
 
 def _claim_names(obj: Obj | None) -> set[str]:

@@ -131,7 +131,7 @@ def budget(chosen):
     return obj("PodDisruptionBudget", "added", "policy/v1", spec={"maxUnavailable": 1, "selector": chosen})
 
 
-@on(r"^run two or more replicas|ReadWriteMany and run two|^set minReplicas: 2 in \w+ ([\w-]+)")
+@on(r"^run two or more replicas|ReadWriteMany claim and run two|^set minReplicas: 2 in \w+ ([\w-]+)")
 def _(files, scaler):
     files.obj["spec"]["replicas"] = 2
     for one in files.named("HorizontalPodAutoscaler", scaler or ""):
@@ -139,12 +139,12 @@ def _(files, scaler):
     spread(files.obj, (HOST, ZONE), selector(files.obj))
 
 
-@on(r"PVC (\S+): make it ReadWriteMany")
+@on(r"PVC (\S+): copy its data to a new ReadWriteMany")
 def _(files, name):
     files.named("PersistentVolumeClaim", name)[0]["spec"]["accessModes"] = ["ReadWriteMany"]
 
 
-@on(r"^(?!a second pod).*; or set the allowed downtime")  # replication within a program is not simulated
+@on(r"^(?!a second pod).*(?:; or|run alone:) set the allowed downtime")  # programs do not replicate here
 def _(files):
     allowed = {f"{files.space}/{files.name}": {"outage_s": 3600}}
     files.options |= {"settings": Settings(workloads=allowed), "faults": files.finding.fault.split()[0]}
@@ -155,7 +155,7 @@ def _(files):
     files.options["faults"] = "out-of-service"
 
 
-@on(r"drain one node at a time")
+@on(r"uncordon each node before you drain the next")
 def _(files):
     files.finding = msgspec.structs.replace(files.finding, fault="drain")
 

@@ -17,8 +17,18 @@ MESSAGES = {
         Reason.WEBHOOK_DENIES
     ],
     'spec.template: Invalid value: {"args":["echo NAME already exists"]}: field is immutable': [Reason.IMMUTABLE],
+    'StorageClass "NAME" is invalid: parameters: Forbidden: updates to parameters are forbidden.': [
+        Reason.IMMUTABLE,
+        Reason.FORBIDDEN,
+    ],
+    'PriorityClass "NAME" is invalid: value: Forbidden: may not be changed in an update.': [
+        Reason.IMMUTABLE,
+        Reason.FORBIDDEN,
+    ],
 }
-WORDS = "web conflict anti-affinity volume persistentvolumeclaim insufficient replicasets Multi-Attach rollingUpdate"
+WORDS = (
+    "immutable conflict anti-affinity volume persistentvolumeclaim insufficient replicasets Multi-Attach rollingUpdate"
+)
 
 
 @pytest.mark.parametrize("message", MESSAGES)

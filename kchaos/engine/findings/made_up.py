@@ -79,7 +79,8 @@ def _suspects(finding: Finding, manifests: Mapping[str, Manifest]) -> Iterator[s
             else:
                 in_field = own and any(_keys(path)[: len(field)] == field for field in fields)
                 names = set() if finding.id == "KC310" else {*one.id.split("/")}  # only a selector is about names
-                suspect = in_field or str(value) in values - names or path[-1] in diagnosis.values.get("quoted", ())
+                in_values = path[-1] != "image" and str(value) in values - names
+                suspect = in_field or in_values or path[-1] in diagnosis.values.get("quoted", ())
             yield from variables if guessed and suspect else ()
 
 
