@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import TypeVar
 
@@ -13,6 +14,8 @@ from kchaos.models.api.tree import Obj, get, mappings
 T = TypeVar("T")
 Entries = Callable[[str, str], Mapping[str, T]]
 _KINDS = (("ConfigMap", "configMap"), ("Secret", "secret"))
+REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
+MAX_VALUE = 1024 * 1024
 
 
 def variables_of(container: Obj, entries: Entries[T]) -> Iterator[tuple[str, T | None, int, Obj]]:
@@ -25,6 +28,19 @@ def variables_of(container: Obj, entries: Entries[T]) -> Iterator[tuple[str, T |
         refs = ((kind, ref) for kind, field in _KINDS if (ref := get(item, "valueFrom", f"{field}KeyRef")))
         found = (entries(kind, str(get(ref, "name", default=""))).get(str(get(ref, "key"))) for kind, ref in refs)
         yield str(item.get("name")), next(found, None), index, item
+
+
+def with_references(text: str, values: Mapping[str, str]) -> str:
+    """Replace ``$(NAME)`` as the kubelet does in commands and variables. Unknown names stay as they are."""
+    room = MAX_VALUE
+
+    def value(found: re.Match[str]) -> str:
+        nonlocal room
+        result = "$" if found[0] == "$$" else values.get(found[1], found[0])[:room]
+        room = max(0, room - len(result))
+        return result
+
+    return REFERENCE.sub(value, text)
 
 
 def files_of(container: Obj, pod_spec: Obj, entries: Entries[T]) -> Iterator[tuple[str, T]]:

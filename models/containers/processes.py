@@ -10,10 +10,11 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from kchaos.models.api.container_settings import with_references
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.containers.pod_certificates import PodCertificates
 from kchaos.models.containers.program import Run, outcome, own_run
-from kchaos.models.containers.surroundings import Surroundings, Volumes, with_references
+from kchaos.models.containers.surroundings import Surroundings, Volumes
 from kchaos.models.node.assumptions import DEFAULTS
 from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.node.probes import Ticks

@@ -7,11 +7,12 @@ from collections import deque
 from collections.abc import Callable
 from functools import lru_cache
 
+from kchaos.models.api.container_settings import with_references
 from kchaos.models.api.tree import Obj
 from kchaos.models.containers.endless import never_ends
 from kchaos.models.containers.shell import Shell
 from kchaos.models.containers.steps import Output, Pause, Process, Read, Unknown
-from kchaos.models.containers.surroundings import Surroundings, with_references
+from kchaos.models.containers.surroundings import Surroundings
 
 MAX_LOG_BYTES = 1024 * 1024
 """Older output is dropped. Each write counts 100 bytes more, for the memory that it takes."""

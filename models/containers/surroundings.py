@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property, partial
 
+from kchaos.models.api.container_settings import REFERENCE, with_references
 from kchaos.models.api.gotext import quote
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.selectors import compile_selector
@@ -26,23 +27,8 @@ _SOURCES = {"configMap": ("configmaps", "ConfigMap"), "secret": ("secrets", "Sec
 _LOCALHOST = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n"
 _ENV_LINE = re.compile(r"^[ \t]*([^\s=#]+)=(?:'([^']*)'|(?=[ \t]))", re.MULTILINE)
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-_REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
 _SUBSCRIPT = re.compile(r"metadata\.(labels|annotations)\['(.*)'\]")
-_MAX_VALUE = 1024 * 1024
 REDACTED = "[redacted]"
-
-
-def with_references(text: str, values: Mapping[str, str]) -> str:
-    """Replace ``$(NAME)`` as the kubelet does in commands and variables. Unknown names stay as they are."""
-    room = _MAX_VALUE
-
-    def value(found: re.Match[str]) -> str:
-        nonlocal room
-        result = "$" if found[0] == "$$" else values.get(found[1], found[0])[:room]
-        room = max(0, room - len(result))
-        return result
-
-    return _REFERENCE.sub(value, text)
 
 
 def pem_blocks(text: str) -> list[str]:
@@ -314,7 +300,7 @@ class Surroundings:
     def _sub_path(self, mount: Obj) -> str:
         """Return the part of a volume that a mount shows. Raises Lacking."""
         expression = mount.get("subPathExpr", "")
-        names = {found[1] for found in _REFERENCE.finditer(expression) if found[1] is not None}
+        names = {found[1] for found in REFERENCE.finditer(expression) if found[1] is not None}
         if missing := sorted(name for name in names if not self.variables.get(name)):
             raise Lacking(f"missing value for {', '.join(missing)}")
         path = with_references(expression, self.variables) if expression else str(mount.get("subPath", ""))

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
-from kchaos.models.api.container_settings import files_of, variables_of
+from kchaos.models.api.container_settings import files_of, variables_of, with_references
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj, as_mapping, get
 from kchaos.models.api.tree import mappings as mappings
@@ -63,6 +63,14 @@ def holds(fact: Fact | bool | None, text: str) -> bool:
     return (not fact.when or found_in(text, fact.when)) and not found_in(text, fact.unless)
 
 
+def _filled(text: str, variables: Mapping[str, str]) -> str:
+    """Return a text with the values of its ``$(NAME)``. A reference to a hidden value stays as it is."""
+    if "$(" not in text:
+        return text
+    short = {name: value for name, value in variables.items() if len(value) < 4000}  # or they could grow without end
+    return with_references(text, {name: value for name, value in short.items() if HIDDEN not in value})
+
+
 class Container:
     """A container of the pod ``pod``. ``own`` are the user's entries of the catalogue."""
 
@@ -70,13 +78,15 @@ class Container:
         self.spec, self.pod, self._configs, self._own = spec, pod, configs, own
         self.name, self.image = str(spec.get("name", "")), str(spec.get("image", ""))
         self.words = words_of(spec, "command", "args")
+        if "$(" in (line := "\n".join(self.words)):
+            self.words = re.split("[\n ]", _filled(line, self.env))
 
     @cached_property
     def env(self) -> dict[str, str]:
         """Return its variables."""
         found: dict[str, str] = {}
         for name, entry, _, item in variables_of(self.spec, self._entries):
-            written = HIDDEN if "valueFrom" in item else item.get("value") or ""
+            written = HIDDEN if "valueFrom" in item else _filled(str(item.get("value") or ""), found)
             found[name] = " ".join(str(written if entry is None else entry).split())
         return found
 

@@ -10,6 +10,7 @@ from kchaos.models.datastores.data_volume import volume_advice
 from kchaos.models.datastores.detect import Importance, store
 from kchaos.models.manifests.redact import redact
 from kchaos.models.programs.catalogue import Program, built_in, own_programs
+from kchaos.models.programs.containers import Container
 from kchaos.models.programs.voters import ensembles
 from tests.models.test_datastores import CLAIM, EMPTY, workload
 from tests.support import ROOT
@@ -128,3 +129,9 @@ def test_members_in_workloads_of_their_own(listed, sizes):
 )
 def test_readable_variables_hold_no_secret(values):
     assert "MARKER" not in str(redact(workload("etcd", env=env(**values))))
+
+
+def test_references_to_readable_variables_are_filled_in():
+    env = [{"name": "DIR", "value": "$(BASE)/db"}, {"name": "KEY", "valueFrom": {"secretKeyRef": {"name": "s"}}}]
+    spec = {"envFrom": [{"configMapRef": {"name": "c"}}], "env": env, "args": ["--dbpath=$(DIR)", "--key=$(KEY)"]}
+    assert Container(spec, {}, {"c": {"BASE": "/srv"}}).options(["dbpath", "key"]) == ["/srv/db", "$(KEY)"]

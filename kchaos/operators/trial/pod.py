@@ -13,12 +13,13 @@ from urllib.parse import urlsplit
 
 from msgspec.structs import replace
 
+from kchaos.models.api.container_settings import with_references
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj, get, merge
 from kchaos.models.apiserver.store import Event, Store
 from kchaos.models.certificates.kubeadm import SERVER
 from kchaos.models.containers.files import FileSystem, below, normal
-from kchaos.models.containers.surroundings import Surroundings, with_references
+from kchaos.models.containers.surroundings import Surroundings
 from kchaos.operators.inputs.chart import arguments, client_configs, routes_to, services_of
 from kchaos.operators.setup import Setup
 from kchaos.operators.trial.process import Start
