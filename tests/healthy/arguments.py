@@ -73,7 +73,7 @@ ARGUMENTS = (
     Argument("KC202", "during drain of .* and drain of", "two drains", TWO_DRAINS),
     Argument("KC202", "during (rollback|rollout|image-pull-failure) of DaemonSet", "daemons", DAEMONS),
     Argument("KC202", "its only pod was down", "one replica", ONE_POD),
-    Argument("KC240", "hangs on this one", "one pod behind many", HANGS),
+    Argument("KC240", "depends on this single pod", "one pod behind many", HANGS),
     Argument("KC203", "drain", "a second drain", SECOND_DRAIN),
     Argument("KC210", "", "killed while it starts", KILLED),
     Argument("KC213", "", "data in its pod", DATA),
