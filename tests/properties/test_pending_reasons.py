@@ -44,13 +44,13 @@ def found(text: str, ident: str, nodes: int = 3, **assumed: Any) -> list[Violati
     [
         (
             LIVENESS,
-            "the liveness probe gives up after 10 to 15 s, the container needs 90 s to start (assumed): "
+            "the liveness probe gives up after 10 to 15 s, the container needs 90 s to start (kchaos.yaml): "
             "add a startupProbe",
             "add a startupProbe",
         ),
         (
             STARTUP,
-            "the startup probe gives up after 15 to 20 s, the container needs 90 s to start (assumed)",
+            "the startup probe gives up after 15 to 20 s, the container needs 90 s to start (kchaos.yaml)",
             "failureThreshold * periodSeconds",
         ),
     ],
