@@ -189,8 +189,9 @@ class _Placed(UnderFaults):
             grown = _follows_load(self.context, owner) and owner not in self._never_placed
             if self._scale_ups.on_its_way(owner) or (grown and self._age_s(pod, t) < NEW_POD_S):
                 continue
-            diagnosis = placement_advice(self.context, pod, scheduler_message(pod))
-            if any(not other.startswith("DaemonSet/") for other in room.outranked(pod, scheduler_message(pod))):
+            message = scheduler_message(pod)
+            diagnosis = placement_advice(self.context, pod, message)
+            if any(not other.startswith("DaemonSet/") for other in room.outranked(pod, message)):
                 diagnosis = diagnosis.then("; if it matters more, give it a higher priorityClassName")
             violation = Violation(
                 t=t,

@@ -21,7 +21,10 @@ Marks = Mapping[str, Callable[[Mark], Iterable[Violation]]]
 KEPT, RECOVERS = "KC411", "KC415"
 _RV = attrgetter("rv")
 _NOUNS = {"ADDED": "creation", "MODIFIED": "update", "DELETED": "deletion"}
-_ADVICE = "your manifests are not the cause: if etcd's own properties held, please report this with the run files"
+_WRONG_STORE = advised(
+    "wrong store",
+    "your manifests are not the cause: if etcd's own properties held, please report this with the run files",
+)
 _LOSS_ADVICE = (
     "if etcd's own properties failed too, upgrade etcd (before 3.5.5, a kill can lose a write) and check its disks; "
     "otherwise please report this with the run files"
@@ -39,7 +42,7 @@ def _wrong_answer(mark: Mark, key: str, text: str, root: str) -> Violation:
         object=_id(data["resource"], key),
         summary=f"{data['server']} (on member {data['member']}) {text}",
         root=root,
-        diagnosis=advised("wrong store", _ADVICE),
+        diagnosis=_WRONG_STORE,
         figures={"server": data["server"], "member": data["member"]},
     )
 
@@ -259,22 +262,10 @@ class _Recovers(BaseMonitor):
         late = f"{mark.data['after_s']:.0f} s after the last fault"
         if not mark.data["working"]:
             text = f"an API server is not ready, or no controller manager or scheduler leads, {late}"
-            yield Violation(
-                t=mark.t,
-                object="control plane",
-                summary=text,
-                root="not working",
-                diagnosis=advised("wrong store", _ADVICE),
-            )
+            yield Violation(t=mark.t, object="control plane", summary=text, root="not working", diagnosis=_WRONG_STORE)
         for node, service in mark.data["stale_rules"]:
             text = f"its rules on {node} differ from the store {late}"
-            yield Violation(
-                t=mark.t,
-                object=f"Service/{service}",
-                summary=text,
-                root="rules",
-                diagnosis=advised("wrong store", _ADVICE),
-            )
+            yield Violation(t=mark.t, object=f"Service/{service}", summary=text, root="rules", diagnosis=_WRONG_STORE)
 
 
 _CONCEPTS = "https://kubernetes.io/docs/reference/using-api/api-concepts/"

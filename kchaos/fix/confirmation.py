@@ -90,7 +90,8 @@ def _compared(change: ChangeResult, first: Result, fresh: Result, expected: Iter
     names = [f"{one.id} of {name}" for one in more for name in one.affected]
     errors = sum(one.severity is Severity.ERROR for one in more)
     after = change.after[0] + errors, change.after[1] + len(more) - errors
-    mended = tuple(key for key in change.mended if key not in fingerprints_in(more))
+    remaining = fingerprints_in(more)
+    mended = tuple(key for key in change.mended if key not in remaining)
     refused = [would_cause(one) for one in new_errors(first.findings, fresh.findings)]
     if refused or (not mended and after >= change.before):
         return ChangeResult(

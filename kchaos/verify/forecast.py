@@ -25,7 +25,7 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import active
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import minor_version, nearest
-from kchaos.models.api.workloads import pod_template, workload_id
+from kchaos.models.api.workloads import pod_spec, workload_id
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.pod_templates import CLAIM
 from kchaos.models.needs.plan import NEEDS
@@ -174,7 +174,7 @@ def _by_place(system: System, pods: Mapping[str, list[tuple[str, Obj]]], is_zone
 
 def _as_admitted(running: Running, real: Obj) -> Running:
     """Return pods that keep the requests and limits which admission gave them, also under the user's template."""
-    spec = pod_template(real)["spec"]
+    spec = pod_spec(real)
     given = {one["name"]: one.get("resources", {}) for one in (*spec["containers"], *spec.get("initContainers", ()))}
     return replace(running, pods=tuple(replace(one, resources=given | one.resources) for one in running.pods))
 

@@ -16,6 +16,8 @@ Entries = Callable[[str, str], Mapping[str, T]]
 _KINDS = (("ConfigMap", "configMap"), ("Secret", "secret"))
 REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
 MAX_VALUE = 1024 * 1024
+MAX_NESTED = 4000
+"""Readers of manifests do not put a longer value into another, where it could grow without end."""
 
 
 def variables_of(container: Obj, entries: Entries[T]) -> Iterator[tuple[str, T | None, int, Obj]]:

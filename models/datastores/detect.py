@@ -13,11 +13,11 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, get, mappings
 from kchaos.models.api.workloads import pod_spec
 from kchaos.models.manifests.redact import hashed
 from kchaos.models.programs.catalogue import Data, Program, built_in
-from kchaos.models.programs.containers import HIDDEN, Configs, Container, holds, mappings, running
+from kchaos.models.programs.containers import HIDDEN, Configs, Container, holds, running
 from kchaos.models.programs.images import is_named, major_version, with_vendor
 
 UNKNOWN = Program(name="unknown software")

@@ -12,8 +12,8 @@ import msgspec
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import given_name, given_namespace, object_id
 from kchaos.models.api.resources import by_kind
-from kchaos.models.api.tree import Obj, as_mapping, get
-from kchaos.models.programs.containers import mappings, words_of
+from kchaos.models.api.tree import Obj, as_mapping, get, mappings
+from kchaos.models.programs.containers import words_of
 from kchaos.scenario import wrong
 
 Way = Literal["install", "upgrade", "rollback"]

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kchaos.models.api.ids import given_name, object_id
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, mappings
 from kchaos.models.manifests.pod_templates import Pods
 from kchaos.models.manifests.redact import SECRET_NAME
 from kchaos.models.needs.addresses import MIGRATES, Address, address, words
@@ -17,7 +17,6 @@ from kchaos.models.needs.graph import OUTSIDE, Basis, Edge
 from kchaos.models.needs.services import UNKNOWN, Services
 from kchaos.models.needs.settings import Given, Line, Stored
 from kchaos.models.programs.catalogue import Needed, NeededTo
-from kchaos.models.programs.containers import mappings
 
 LISTED = 3
 """Settings are a list of all addresses if they name the Services of so many workloads that have the same settings."""

@@ -7,11 +7,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from kchaos.models.api.ids import given_name, given_namespace, object_id
-from kchaos.models.api.tree import Obj, as_mapping, get
+from kchaos.models.api.tree import Obj, as_mapping, get, mappings
 from kchaos.models.manifests.loaded import Manifest
 from kchaos.models.manifests.operated import role_labels
 from kchaos.models.manifests.pod_templates import Pods
-from kchaos.models.programs.containers import mappings
 
 UNKNOWN = "_"
 """Stands for the value of a variable that the files do not give."""

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import yaml
 
-from kchaos.models.api.container_settings import files_of, variables_of
+from kchaos.models.api.container_settings import MAX_NESTED, files_of, variables_of
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.loaded import Manifest
@@ -26,8 +26,6 @@ from kchaos.models.needs.graph import Evidence
 from kchaos.models.needs.services import UNKNOWN
 from kchaos.models.programs.containers import MAX_FILE
 
-MAX_VALUE = 4000
-"""A longer value is not put into another, where it could grow without end."""
 _REFERENCE = re.compile(r"\$\((\w+)\)|\$\{(\w+)(?::?-([^{}]*))?\}|\$(\w+)|\$\([^()]*\)|\{\{[^{}]*\}\}")
 _ASSIGNMENT = re.compile(r"""\s*(?:export )?(\w+)=["']?([\w.:/,-]+)["']?;?\s*""")
 _HEADING = re.compile(r"""[\s-]*+["']?([\w.-]+)["']?\s*[:=]\s*[\[|>-]*\s*""")
@@ -195,7 +193,7 @@ def _filled(text: str, variables: Mapping[str, Line]) -> tuple[str, bool]:
 
     def value(reference: re.Match[str]) -> str:
         name = reference[1] or reference[2] or reference[4] or ""
-        if (known := variables.get(name)) and len(known.value) < MAX_VALUE:
+        if (known := variables.get(name)) and len(known.value) < MAX_NESTED:
             used.append(known)
             return known.value
         if link := _LINK.fullmatch(name):  # which the kubelet sets for each Service

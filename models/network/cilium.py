@@ -11,9 +11,8 @@ from typing import Any
 
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.selectors import compile_selector
-from kchaos.models.api.tree import Obj, as_mapping, get
+from kchaos.models.api.tree import Obj, as_mapping, get, mappings
 from kchaos.models.network.admits import ADDS_ONLY, NAME, NO_POD
-from kchaos.models.programs.containers import mappings
 
 KINDS = ("CiliumNetworkPolicy", "CiliumClusterwideNetworkPolicy")
 ONLY_DENIES = "onlyDenies"

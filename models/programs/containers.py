@@ -7,10 +7,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
-from kchaos.models.api.container_settings import files_of, variables_of, with_references
+from kchaos.models.api.container_settings import MAX_NESTED, files_of, variables_of, with_references
 from kchaos.models.api.ids import given_name, given_namespace
-from kchaos.models.api.tree import Obj, as_mapping, get
-from kchaos.models.api.tree import mappings as mappings
+from kchaos.models.api.tree import Obj, as_mapping, get, mappings
 from kchaos.models.manifests.redact import hashed
 from kchaos.models.programs.catalogue import Fact, Program, built_in
 from kchaos.models.programs.images import programs_in
@@ -67,8 +66,8 @@ def _filled(text: str, variables: Mapping[str, str]) -> str:
     """Return a text with the values of its ``$(NAME)``. A reference to a hidden value stays as it is."""
     if "$(" not in text:
         return text
-    short = {name: value for name, value in variables.items() if len(value) < 4000}  # or they could grow without end
-    return with_references(text, {name: value for name, value in short.items() if HIDDEN not in value})
+    readable = {name: value for name, value in variables.items() if len(value) < MAX_NESTED and HIDDEN not in value}
+    return with_references(text, readable)
 
 
 class Container:

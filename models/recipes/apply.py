@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from kchaos.models.api.ids import given_name, label
-from kchaos.models.api.tree import Obj, as_mapping, get, put
+from kchaos.models.api.tree import Obj, as_mapping, get, mappings, put
 from kchaos.models.api.workloads import pod_template
 from kchaos.models.manifests.custom_resources import group_kind, group_of
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.operated import MADE_FOR
 from kchaos.models.manifests.redact import redact
-from kchaos.models.programs.containers import mappings
 from kchaos.models.recipes.catalogue import PODS, Recipe, WrittenRecipe, built_in
 
 STOOD_IN = "KC351"

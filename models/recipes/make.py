@@ -18,7 +18,7 @@ from kchaos.models.api.defaults import POD_SPECS
 from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.schema import schema_errors
-from kchaos.models.api.tree import Obj, as_mapping, get, put
+from kchaos.models.api.tree import Obj, as_mapping, get, mappings, put
 from kchaos.models.api.workloads import pod_template
 from kchaos.models.manifests.custom_resources import group_kind
 from kchaos.models.manifests.edits import without_field
@@ -26,7 +26,6 @@ from kchaos.models.manifests.loaded import Made, Manifest, Source, path_text, st
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.operated import ANNOTATION, GATE, Advice, Operated, Runs, operated, with_revision_label
 from kchaos.models.node.assumptions import DEFAULTS, assume
-from kchaos.models.programs.containers import mappings
 from kchaos.models.recipes.catalogue import PODS, Check, WrittenRecipe
 from kchaos.models.recipes.expressions import merged
 from kchaos.models.recipes.template import MOST_PODS, BadCount, BadRecipe, Rendered, Renderer, Scope, Sources, count

@@ -264,7 +264,7 @@ def _(files, path):
     files.containers[0].setdefault("volumeMounts", []).append({"name": "kept", "mountPath": path})
 
 
-@on(r"mount the volume (\S+) at (\S+)")
+@on(r"the volume (\S+) holds, mount it or a new claim at (\S+), and")
 def _(files, volume, path):
     next(one for one in files.containers[0]["volumeMounts"] if one["name"] == volume)["mountPath"] = path
 

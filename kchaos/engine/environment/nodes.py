@@ -21,7 +21,7 @@ from kchaos.hints import did_you_mean
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import annotations_of
 from kchaos.models.api.quantity import exact as quantity
-from kchaos.models.api.tree import Obj, as_mapping, get, put
+from kchaos.models.api.tree import Obj, as_mapping, get, mappings, put
 from kchaos.models.api.versions import minor_version
 from kchaos.models.autoscaling.autoscalers import autoscalers, replicas_of
 from kchaos.models.controllers.volumes_decide import ZONE
@@ -30,7 +30,6 @@ from kchaos.models.manifests.yamltree import Document, Problem, line_of, parse
 from kchaos.models.node.static_pods import CONTROL_PLANE_ROLES
 from kchaos.models.node.topology import NodeSpec, Topology, spread_over_zones
 from kchaos.models.nodescaling.idle import KEEP_NODE
-from kchaos.models.programs.containers import mappings
 
 ZONES = 3
 SIZES = ((8, 32), (16, 64), (32, 128), (64, 256))

@@ -7,12 +7,11 @@ from collections.abc import Iterable, Iterator
 from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Traits
 from kchaos.models.api.ids import given_name, label
-from kchaos.models.api.tree import get
+from kchaos.models.api.tree import get, mappings
 from kchaos.models.manifests.custom_resources import group_kind, pod_creator, signs_of_pods
 from kchaos.models.manifests.deployers import unread_note
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note, Rule
-from kchaos.models.programs.containers import mappings
 
 _DEFINITION = "CustomResourceDefinition"
 OPERATOR = "its operator creates pods that are not in these files, so their behaviour is not known"

@@ -7,14 +7,14 @@ from collections.abc import Iterator, Sequence
 
 from kchaos.check.diagnosis import Evidence
 from kchaos.models.api.ids import given_name
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, mappings
 from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK
 from kchaos.models.deploy.release import annotation, listed
 from kchaos.models.manifests.loaded import Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.needs.addresses import MIGRATES
-from kchaos.models.programs.containers import Container, mappings, running, words_of
+from kchaos.models.programs.containers import Container, running, words_of
 
 _FORMS_A_CLUSTER = re.compile(r"\binit\b|--cluster create|\bbootstrap\b")
 _OF_THE_PROCESS = re.compile(r"(?i)health|ping|live|status|version|/up\b")

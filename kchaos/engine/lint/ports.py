@@ -8,11 +8,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from kchaos.check.diagnosis import Evidence
 from kchaos.hints import closest
 from kchaos.models.api.selectors import from_map
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, get, mappings
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.manifests.pod_templates import Pods, ports_of, serving_ports
-from kchaos.models.programs.containers import Configs, configs_by_namespace, mappings, running
+from kchaos.models.programs.containers import Configs, configs_by_namespace, running
 from kchaos.models.programs.images import is_official
 
 PROBES = ("startupProbe", "readinessProbe", "livenessProbe")

@@ -11,7 +11,7 @@ from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.lint.ports import PROBES
 from kchaos.engine.lint.security_context import context_notes, mount_notes
 from kchaos.models.api.ids import given_name, object_id
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, get, mappings
 from kchaos.models.api.workloads import starts_in_order
 from kchaos.models.datastores.detect import stores
 from kchaos.models.manifests.load import Loaded, Manifest
@@ -24,7 +24,6 @@ from kchaos.models.programs.containers import (
     Container,
     configs_by_namespace,
     holds,
-    mappings,
     running,
     words_of,
 )

@@ -14,12 +14,11 @@ from kchaos.engine.lint.ports import port_notes
 from kchaos.hints import closest
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.selectors import from_map
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, get, mappings
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import ASSUMED, DOCS, MISSPELT, NOT_IN_INPUT, Note, Rule
 from kchaos.models.manifests.pod_templates import CLAIM, Need, Pods, needs_of, pods_of
 from kchaos.models.manifests.previews import why_no_secrets
-from kchaos.models.programs.containers import mappings
 from kchaos.models.security.rbac import Rbac
 
 LISTED = 6

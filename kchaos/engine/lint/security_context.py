@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Traits
-from kchaos.models.api.tree import get
+from kchaos.models.api.tree import get, mappings
 from kchaos.models.datastores.detect import Store
 from kchaos.models.manifests.notes import Note, Rule
 from kchaos.models.manifests.pod_templates import Pods
-from kchaos.models.programs.containers import Container, holds, mappings
+from kchaos.models.programs.containers import Container, holds
 from kchaos.models.programs.images import is_named, is_official
 
 RULE = "KC358"

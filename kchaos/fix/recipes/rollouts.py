@@ -81,19 +81,13 @@ def recreate(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator
         or get(obj, *STRATEGY, "type") == "Recreate"
     ):
         return
-    without = (
-        (Edit(Op.REMOVE, subject, ROLLING),) if get(obj, *ROLLING) is not None and get(obj, *STRATEGY, "type") else ()
-    )
     if get(obj, *STRATEGY) is not None and get(obj, *STRATEGY, "type") is None:
-        yield Option(
-            "the old pod goes first", (set_field(subject, STRATEGY, {"type": "Recreate"}),), needs=NEEDS_FOR_RECREATE
-        )
+        edits = [set_field(subject, STRATEGY, {"type": "Recreate"})]
     else:
-        yield Option(
-            "the old pod goes first",
-            (*without, set_field(subject, (*STRATEGY, "type"), "Recreate")),
-            needs=NEEDS_FOR_RECREATE,
-        )
+        edits = [set_field(subject, (*STRATEGY, "type"), "Recreate")]
+        if get(obj, *ROLLING) is not None and get(obj, *STRATEGY, "type"):
+            edits.insert(0, Edit(Op.REMOVE, subject, ROLLING))
+    yield Option("the old pod goes first", tuple(edits), needs=NEEDS_FOR_RECREATE)
 
 
 def raise_quota(subject: str, weakness: Weakness, scene: EditedObjects) -> Iterator[Option]:
