@@ -61,7 +61,8 @@ class Twin(NamedTuple):
             return None
         if self.of_workload:
             own, other = (name.partition("/")[2] for name in next(iter(self.names.items())))
-            if any(_word(own).search(f"{found.root} {found.cause}".replace(other, "")) for _, found in new.violations):
+            not_renamed = (f"{found.root} {found.cause} {found.diagnosis.template}" for _, found in new.violations)
+            if any(_word(own).search(part.replace(other, "")) for part in not_renamed):
                 return None
             told = (
                 (rule, _renamed(v, old, partial(_word(own).sub, other)))

@@ -9,10 +9,13 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from kchaos.check.diagnosis import Diagnosis, advised
+from kchaos.check.property import Violation
 from kchaos.engine.campaign import shared_runs, sharing
 from kchaos.engine.campaign.examples import Case, CaseKind, Variants, example
 from kchaos.engine.campaign.rounds import campaign
 from kchaos.engine.campaign.sweep import sweep
+from kchaos.engine.campaign.twins import Twin
 from kchaos.engine.simulation.boot import boot
 from kchaos.harness.system.cache import Cache
 from kchaos.models.api.tree import put
@@ -125,6 +128,20 @@ def test_a_copy_violates_what_its_own_run_does(objects, faults):
             for each in (one, own)
         ]
         assert told[0] == told[1] and one.figures.drains.keys() == own.figures.drains.keys()
+
+
+def test_a_copy_never_advises_a_change_of_its_original():
+    system = system_of(text_of(plain(2)))
+    original = example(Variants(system, boot(system), 0), 0, Case(CaseKind.LEVEL1, Scenario(), 1))[0]
+    twin = Twin(0, {"default/app-0": "default/app-1", "default/app-1": "default/app-0"}, True)
+
+    def copy(diagnosis):
+        violation = Violation(t=0, object="Deployment/default/app-0", summary="down", diagnosis=diagnosis)
+        return twin.copy(original._replace(violations=(("KC202", violation),), shared=True))
+
+    ((_, copied),) = copy(Diagnosis("strict", "relax PDB {name}", values={"name": "app-0"})).violations
+    assert copied.advice == "relax PDB app-1"
+    assert copy(advised("strict", "relax PDB app-0")) is None
 
 
 def test_an_edit_repeats_only_the_faults_of_its_workload(tmp_path, monkeypatch):
