@@ -10,8 +10,10 @@ import msgspec
 
 from kchaos.engine.campaign.jobs import jobs_hit_by_faults
 from kchaos.engine.campaign.rounds import CampaignRun
+from kchaos.engine.environment.assumed_objects import objects_to_assume
 from kchaos.engine.environment.node_pools import without_storm
-from kchaos.engine.inputs.needs import read_needs
+from kchaos.engine.environment.nodes import ClusterNodes
+from kchaos.engine.inputs.needs import ReadNeeds
 from kchaos.engine.inputs.property_rules import merge_properties
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.inputs.size_limit import refuse_too_many, refuse_too_much_load
@@ -36,6 +38,7 @@ from kchaos.engine.simulation.parts import is_large
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
+from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import version_remark
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.load.plan import fully_grown, plan_of
@@ -59,35 +62,51 @@ def prepare(request: RunRequest, listener: Listener | None = None, even_empty: b
 
 def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Listener | None = None) -> Prepared:
     """Choose nodes for the loaded objects and boot them. Raises InvalidScenario."""
-    listener = listener or Listener()
-    objects = [one.obj for one in loaded.manifests]
-    custom = [one.obj for one in [*loaded.custom, *context.custom]]
-    generated = keda_autoscalers(custom)
     manifests = [*loaded.manifests, *context.manifests]
     refuse_too_many(manifests)
-    around = [one.obj for one in context.manifests]
-    plan = plan_of({"objects": objects, "context": around, "custom": custom, "load": request.settings.load})
-    refuse_too_much_load(plan, [*objects, *generated], request.settings)
-    nodes = request.cluster_nodes(fully_grown([*objects, *generated], plan))
+    nodes = nodes_for(request, loaded, context)
     refuse_too_many(manifests, nodes.topology.nodes)
-    beside = [*nodes.objects, *generated, *around]
-    names = {one.id for one in loaded.manifests}
-    declared = merge_properties(request.settings.declared(), request.properties)
-    inputs = inputs_of(
-        [without_storm(one, nodes.topology.nodes) for one in objects],
-        [one for one in beside if object_id(one) not in names],
-        request.settings,
-        request.kubernetes,
-        declared,
-        custom,
-        request.members,
-    )
-    topology: dict[str, Any] = msgspec.to_builtins(nodes.topology)
-    needs = read_needs(loaded, context, request.settings, request.namespace)
-    needs = needs if request.cluster is None else request.cluster.without_hidden_hosts(needs)
-    system = build(topology, request.in_its_cluster(inputs, manifests) | stored(needs.graph))
-    listener.loaded(loaded, nodes)
+    needs = request.needs(loaded, context)
+    system = build(msgspec.to_builtins(nodes.topology), scenario_inputs(request, loaded, context, nodes, needs))
+    (listener or Listener()).loaded(loaded, nodes)
     return Prepared(loaded, context, nodes, system, boot(system, request.seed), needs)
+
+
+def nodes_for(request: RunRequest, loaded: Loaded, context: Loaded, coming: Sequence[Obj] = ()) -> ClusterNodes:
+    """Return nodes for the objects at peak load, and for those that a step will apply. Raises InvalidScenario."""
+    objects, around, custom = _objects(loaded, context)
+    plan = plan_of({"objects": objects, "context": around, "custom": custom, "load": request.settings.load})
+    objects += keda_autoscalers(custom)
+    refuse_too_much_load(plan, objects, request.settings)
+    return request.cluster_nodes(fully_grown([*objects, *coming], plan))
+
+
+def scenario_inputs(
+    request: RunRequest,
+    loaded: Loaded,
+    context: Loaded,
+    nodes: ClusterNodes | None,
+    needs: ReadNeeds | None,
+    coming: Sequence[Obj] = (),
+) -> dict[str, Any]:
+    """Return all that a scenario stores of an application. ``coming`` are the objects that a step will apply."""
+    objects, around, custom = _objects(loaded, context)
+    if nodes is not None:  # each of several clusters has its own
+        objects = [without_storm(one, nodes.topology.nodes) for one in objects]
+        around = [*nodes.objects, *keda_autoscalers(custom), *around]
+    names = {one.id for one in loaded.manifests}
+    around = [one for one in around if object_id(one) not in names]
+    around += objects_to_assume([*objects, *coming], around) if coming else ()
+    declared = merge_properties(request.settings.declared(), request.properties)
+    inputs = inputs_of(objects, around, request.settings, request.kubernetes, declared, custom, request.members, coming)
+    inputs = request.in_its_cluster(inputs, [*loaded.manifests, *context.manifests])
+    return inputs | (stored(needs.graph) if needs else {})
+
+
+def _objects(loaded: Loaded, context: Loaded) -> tuple[list[Obj], ...]:
+    """Return the application's objects, those around it, and the custom resources of both."""
+    parts = (loaded.manifests, context.manifests, (*loaded.custom, *context.custom))
+    return tuple([one.obj for one in part] for part in parts)
 
 
 class InputNotes:
@@ -98,7 +117,7 @@ class InputNotes:
         settings = self._settings = request.settings
         around = [one.obj for one in context.manifests]
         remark = version_remark(settings.wanted_version(prepared.cluster_nodes.version))
-        needs = needs or read_needs(loaded, context, settings, request.namespace)
+        needs = needs or request.needs(loaded, context)
         self._first = [*loaded.notes, *context.notes]
         self._first += manifest_notes(loaded, booted, around, settings.webhooks, needs.lookups)
         made = {one.id for one in loaded.manifests if one.is_made}

@@ -13,7 +13,7 @@ from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import Replay
 from kchaos.engine.inputs.deploy.units import Upgrading
-from kchaos.engine.inputs.needs import ReadNeeds
+from kchaos.engine.inputs.needs import ReadNeeds, read_needs
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.result import Result
@@ -135,14 +135,22 @@ class RunRequest(NamedTuple):
         """Return a scenario's inputs with the state of the real cluster, if there is one."""
         return inputs if self.cluster is None else self.cluster.added_to(inputs, manifests)
 
-    def load(self) -> tuple[Loaded, Loaded]:
-        """Return the objects of the application, and those around it. Raises InvalidScenario."""
-        loaded = load(self.texts, self.namespace, self.features, self.settings.custom_resources)
-        context = load(self.context, self.namespace, self.features, stand_ins=loaded.stand_ins)
-        if self.cluster is not None and self.upgrade.old is None:  # its operators have acted
+    def load(self, redacted: bool = True) -> tuple[Loaded, Loaded]:
+        """Return the objects of the application, and those around it. Raises InvalidScenario.
+
+        Only served clusters turn ``redacted`` off. They get no recipes, because real operators can run there.
+        """
+        loaded = load(self.texts, self.namespace, self.features, self.settings.custom_resources, redacted)
+        context = load(self.context, self.namespace, self.features, redacted=redacted, stand_ins=loaded.stand_ins)
+        if not redacted or (self.cluster is not None and self.upgrade.old is None):  # a real one's operators have acted
             return loaded, context
         context = context if self.cluster is not None else self.operated(context)
         return self.operated(loaded, context), context
+
+    def needs(self, loaded: Loaded, context: Loaded) -> ReadNeeds:
+        """Return who needs whom among loaded objects."""
+        needs = read_needs(loaded, context, self.settings, self.namespace)
+        return needs if self.cluster is None else self.cluster.without_hidden_hosts(needs)
 
     def only_reads(self, booted: Boot) -> bool:
         """Return whether nothing but the reading of the input is judged."""
