@@ -88,6 +88,8 @@ class Replayed(NamedTuple):
     virtual_s: float
     story: Callable[[], list[str]]
     """Tells what led to the worst violation."""
+    reasons: Sequence[str] = ()
+    """Why a pass would prove nothing."""
 
 
 def _replay_saved(file: Path, run: Runner = run_scenario) -> Replayed:
@@ -98,21 +100,22 @@ def _replay_saved(file: Path, run: Runner = run_scenario) -> Replayed:
 
 def _replay_clusters(file: Path, scenario: Scenario, options: ReplayOptions | None = None) -> Replayed:
     """Run a scenario of several clusters, on the files of --with if there are any."""
-    from kchaos.commands.saved.replay_clusters import booted_as_saved, on_files, story_of
+    from kchaos.commands.saved.replay_clusters import booted_as_saved, left_out, on_files, story_of
     from kchaos.engine.modes.clusters.session.session import run_all
 
     accepts: Sequence[Accept] = ()
+    reasons: list[str] = []
     if options is not None and options.paths:
         spread, booted, now = on_files(file, scenario, options)
         _warn((*spread.loaded.notes, *spread.notes), booted.boots.values())
         _require_load(file, scenario, booted.whole)
-        scenario, accepts = now, spread.settings.accept
+        scenario, accepts, reasons = now, spread.settings.accept, left_out(spread, booted)
     else:
         booted = booted_as_saved(file, scenario)
     outcome = run_all(booted, scenario)
     replayed = _split_accepted(outcome, accepts)
     worst = replayed.violations[0][1] if replayed.violations else None
-    return replayed._replace(story=partial(story_of, outcome, worst))
+    return replayed._replace(story=partial(story_of, outcome, worst), reasons=reasons)
 
 
 def _warn(notes: Iterable[Note], boots: Iterable[Boot]) -> None:
@@ -147,21 +150,22 @@ def replay_on_files(file: Path, options: ReplayOptions, run: Runner) -> Replayed
     if has_upgrade(scenario):
         return _replay_upgrade(file, options, run)
     if scenario.cluster:
-        from kchaos.commands.saved.replay_clusters import booted_now
+        from kchaos.commands.saved.replay_clusters import booted_now, left_out
 
         spread, each = booted_now(file, scenario, options)
         system, booted, accepts = each.systems[scenario.cluster], each.boots[scenario.cluster], spread.settings.accept
         _warn((*spread.loaded.notes, *spread.notes), [booted])
+        reasons = left_out(spread, each)
     else:
         prepared, accepts = _prepare(options, scenario)
-        system, booted = prepared.system, prepared.booted
+        system, booted, reasons = prepared.system, prepared.booted, []
     _require_load(file, scenario, system)
     found, gone = cases([CorpusEntry(str(file), "", scenario)], system)
     for why in gone.values():
         hint = "its steps refer to something that is not in these files; without --with it runs on its saved objects"
         raise InvalidScenario(why, location=Location(str(file)), hint=hint)
     variants = Variants(system, booted, scenario.seed)
-    return _split_accepted(run(*variants.of(found[0]), variants.whole(found[0])), accepts)
+    return _split_accepted(run(*variants.of(found[0]), variants.whole(found[0])), accepts)._replace(reasons=reasons)
 
 
 def _replay_upgrade(file: Path, options: ReplayOptions, run: Runner) -> Replayed:
@@ -241,9 +245,9 @@ def replay(
     violations = replayed.violations
     faults = [one for one in replayed.steps if one["name"] != UPGRADE]  # a fix may be to change nothing
     idle = bool(paths and faults) and all(one["status"] != "bit" for one in faults)
-    code = _exit_code(replayed, idle)
+    code = _exit_code(replayed, idle or bool(replayed.reasons))
     if as_json:
-        print_document(_fields(replayed), violations)
+        print_document(_fields(replayed) | ({"reasons": replayed.reasons} if replayed.reasons else {}), violations)
         return int(code)
     for sentence in replayed.story():
         click.echo(terminal_safe(sentence))
@@ -256,6 +260,8 @@ def replay(
         click.echo("no violation" if not replayed.accepted else "no other violation")
     if scenario.cluster:
         click.echo(terminal_safe(_ALONE.format(scenario.cluster)))
+    for reason in replayed.reasons:
+        click.echo(terminal_safe(f"unknown: {reason}"))
     if idle:
         click.echo(
             terminal_safe(

@@ -70,6 +70,25 @@ def reads(name="settings", ref="configMapRef"):
     return {"envFrom": [{ref: {"name": name}}]}
 
 
+def waits_for(name):
+    """Return the part of a workload's spec with which its pods wait for a Service."""
+    wait = {"name": "wait", "image": "busybox:1", "command": ["sh", "-c", f"until nc -z {name} 80; do sleep 1; done"]}
+    return {"template": {"spec": {"initContainers": [wait]}}}
+
+
+def postgres(size="1Gi", instances=2):
+    return obj("Cluster", "db", api="postgresql.cnpg.io/v1", spec={"instances": instances, "storage": {"size": size}})
+
+
+def configured(objects, **stated):
+    """Return the files of some objects with a kchaos.yaml."""
+    return {"app.yaml": yaml.safe_dump_all(objects), "kchaos.yaml": yaml.safe_dump(stated)}
+
+
+def findings(result, rule):
+    return [one for finding in result["findings"] for one in (finding, *finding["consequences"]) if one["id"] == rule]
+
+
 def hook(events, weight=0, policy=""):
     return {"helm.sh/hook": events, "helm.sh/hook-weight": str(weight), "helm.sh/hook-delete-policy": policy}
 

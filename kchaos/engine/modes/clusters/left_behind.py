@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Mapping, Sequence
 
 from kchaos.engine.inputs.needs import edges_in
+from kchaos.engine.modes.clusters.inputs.policy_checks import NOT_SIMULATED
 from kchaos.engine.modes.clusters.reach import companions, is_workload
+from kchaos.engine.simulation.boot import System
 from kchaos.harness.words import listed
 from kchaos.models.api.ids import given_name, given_namespace, label, named, object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.karmada.policies import PROPAGATION, is_skipped, match, policy_for
-from kchaos.models.manifests.load import Manifest
+from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.pod_templates import needs_of, pods_of
+from kchaos.models.needs.plan import NEEDS, NO_NEEDS, title
 
 _EFFECTS = {
     "Service": "no request reaches its pods there",
@@ -99,3 +102,28 @@ def calls_across(
                 "run both in the same clusters, or accept KC343 if a mesh joins them",
                 caller,
             )
+
+
+def needs_left_out(
+    loaded: Loaded, reach: Mapping[str, set[str]], whole: System, systems: Mapping[str, System]
+) -> Iterator[Note]:
+    """Report the needs that do not act in a cluster where their workload may run. A guess is only a remark."""
+    plan, by_id = whole.settings.get(NEEDS, NO_NEEDS), {one.id: one for one in loaded.manifests}
+    for need in (one for one in plan.edges if one.source in by_id):
+        plans = {name: systems[name].settings[NEEDS] for name in sorted(reach[need.source])}
+        apart = [name for name, one in plans.items() if need.target in plan.behind and need.target not in one.behind]
+        later = [name for name, one in plans.items() if need.acts and need.source not in one.acting]
+        if apart or later:
+            verb, absent = "needs" if need.certain else "may need", named(need.target if apart else need.source)
+            text = f"{named(need.source)} {verb} {title(need.target)}, but that is not simulated in "
+            text += f"{listed(apart or later, 3)}, where {absent} has no pod at first"
+            hint = f"run both in the same clusters from the start, or accept {NOT_SIMULATED} in kchaos.yaml"
+            yield by_id[need.source].note(NOT_SIMULATED, "unknown" if need.certain else "info", "", text, hint)
+
+
+def recipes_left_out(loaded: Loaded) -> Iterator[Note]:
+    """Report the objects that recipes apply to. KC311 names those that are known to lead to pods."""
+    for one in {one.written.id: one.written for one in loaded.manifests if one.made}.values():
+        text = f"the recipe for {label(one.obj)} is left out: policies and placement do not reach what recipes make"
+        hint = "run it without --clusters too" + f", and accept {NOT_SIMULATED} in kchaos.yaml" * (not one.pods)
+        yield one.note(NOT_SIMULATED, "info" if one.pods else "unknown", "", text, hint)

@@ -23,6 +23,7 @@ from kchaos.engine.modes.clusters.campaign.search import Search
 from kchaos.engine.modes.clusters.campaign.spare import OutOfTime, spare_of
 from kchaos.engine.modes.clusters.findings import StoryBuilder
 from kchaos.engine.modes.clusters.inputs.read import Spread, spread_of
+from kchaos.engine.modes.clusters.left_behind import needs_left_out
 from kchaos.engine.modes.clusters.merge import busiest, workload_rows
 from kchaos.engine.modes.clusters.session.boot import BootedClusters, boot_all
 from kchaos.engine.modes.clusters.session.boot_systems import templates_of
@@ -112,6 +113,7 @@ class _Run:
         _refuse_unknown_keys(spread, booted)
         self._prepared = Prepared(spread.loaded, spread.context, spread.nodes[name], booted.whole, booted.boots[name])
         self._search = Search(self._request, spread, booted)
+        self._left_out = list(needs_left_out(spread.loaded, spread.reach, booted.whole, booted.systems))
         self._notes = [InputNotes(request, part.prepared) for part in self._search.parts]
 
     def search(self) -> None:
@@ -157,7 +159,7 @@ class _Run:
 
         true = (one for one in notes if one.rule not in DANGLING or wherever_it_is(one))
         distinct: dict[Note, Note] = {}
-        for one in (*spread.loaded.notes, *spread.context.notes, *spread.notes, *true):
+        for one in (*spread.loaded.notes, *spread.context.notes, *spread.notes, *self._left_out, *true):
             distinct.setdefault(one._replace(hint="", diagnosis=NO_DIAGNOSIS), one)  # these differ by cluster
         return list(distinct.values())
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from msgspec.structs import replace
 
@@ -19,8 +19,9 @@ from kchaos.engine.modes.clusters.inputs.layout_members import in_region
 from kchaos.engine.modes.clusters.inputs.plain_placement import placement_notes, plain_policies
 from kchaos.engine.modes.clusters.inputs.policy_checks import is_valid, misfit, problems
 from kchaos.engine.modes.clusters.inputs.policy_files import PolicyFiles, located, policy_files
-from kchaos.engine.modes.clusters.left_behind import calls_across, left_behind
+from kchaos.engine.modes.clusters.left_behind import calls_across, left_behind, recipes_left_out
 from kchaos.engine.modes.clusters.reach import is_workload, reach_of, targets_of
+from kchaos.engine.preparation import scenario_inputs
 from kchaos.engine.request import RunRequest
 from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.words import listed
@@ -34,7 +35,7 @@ from kchaos.models.karmada.overrides import OverrideError, overridden
 from kchaos.models.karmada.policies import OVERRIDE, PROPAGATION
 from kchaos.models.karmada.targets import Target
 from kchaos.models.load.plan import fully_grown, plan_of
-from kchaos.models.manifests.load import Loaded, Manifest, load
+from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.node.topology import Topology
 from kchaos.properties.user.declared import Declared
@@ -65,7 +66,10 @@ class Spread(NamedTuple):
     shapes: Mapping[str, Topology]
     """By cluster: its nodes before they were named after its region. They are equal for clusters that are alike."""
     settings: Settings
-    kubernetes: str
+    inputs: Mapping[str, Any]
+    """Those of a scenario, without the custom templates and what differs by cluster."""
+    reach: Mapping[str, set[str]]
+    """The clusters that each template may get to, now or after a loss."""
     declared: tuple[Declared, ...]
     """The user's properties."""
     not_modelled: tuple[str, ...] = ()
@@ -79,12 +83,17 @@ def spread_of(request: RunRequest, clusters: Clusters, redacted: bool = True) ->
     settings = request.settings
     # The clusters file may lie among the manifests.
     texts = [one for one in request.texts if hashlib.sha256(one.data).hexdigest() != clusters.sha256]
-    loaded = load(texts, request.namespace, request.features, settings.custom_resources, redacted)
-    context = load(request.context, request.namespace, request.features, {}, redacted, loaded.stand_ins)
+    loaded, context = request._replace(texts=texts).load(redacted)
     refuse_too_many([*loaded.manifests, *context.manifests])
     files = policy_files(loaded, request.namespace, redacted)
-    objects = [one.obj for one in (*files.templates.manifests, *files.templates.custom)]
     source = _source(files, settings)
+    # Policies name and patch what is written, and not what operators make of it in each cluster.
+    by_name = source != "everywhere" and any(one.is_made for one in loaded.manifests)
+    if loaded.written and (by_name or any(one.obj["kind"] in OVERRIDE for one in files.policies)):
+        files = policy_files(loaded.written, request.namespace, redacted)
+        files = files._replace(notes=(*files.notes, *recipes_left_out(loaded)))
+    objects = [one.obj for one in (*files.templates.manifests, *files.templates.custom)]
+    needs = request.needs(files.templates, context) if redacted else None
     written = [one.obj for one in files.policies]
     policies = written if source == "policies" else [*plain_policies(settings, clusters.layout, objects), *written]
 
@@ -112,7 +121,8 @@ def spread_of(request: RunRequest, clusters: Clusters, redacted: bool = True) ->
         clusters=clusters,
         shapes={name: one.topology for name, one in sized.items()},
         settings=settings,
-        kubernetes=request.kubernetes,
+        inputs=scenario_inputs(request, files.templates._replace(custom=()), context, None, needs),
+        reach=reach,
         declared=tuple(merge_properties(settings.declared(), request.properties)),
         not_modelled=files.not_modelled,
     )

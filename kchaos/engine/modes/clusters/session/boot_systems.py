@@ -11,7 +11,7 @@ from kchaos.engine.environment.assumed_objects import objects_to_assume
 from kchaos.engine.modes.clusters.inputs.read import Spread
 from kchaos.engine.simulation.addons import read_by_addons
 from kchaos.engine.simulation.boot import System
-from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.engine.simulation.system import build
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj
@@ -26,11 +26,9 @@ POLICIES, CUSTOM, BESIDE = "policies", "custom_templates", "beside"
 
 def stored_inputs(spread: Spread) -> dict[str, Any]:
     """Return the inputs of a scenario of all clusters."""
-    objects, around = ([one.obj for one in part.manifests] for part in (spread.loaded, spread.context))
-    custom = [one.obj for one in spread.context.custom]
     return {
-        **inputs_of(objects, around, spread.settings, spread.kubernetes, spread.declared, custom),
-        "context": around,  # what is assumed to exist depends on the cluster
+        **spread.inputs,
+        "context": [one.obj for one in spread.context.manifests],  # what is assumed to exist depends on the cluster
         CUSTOM: [one.obj for one in spread.loaded.custom],
         POLICIES: list(spread.policies),
         BESIDE: {name: list(one.objects) for name, one in spread.nodes.items() if one.objects},

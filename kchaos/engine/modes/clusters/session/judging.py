@@ -15,7 +15,7 @@ from kchaos.properties.user.declared import undecided
 
 AFTER_HEALING = ("KC031", "KC069", "KC208", "KC213")
 """What a cluster owes even after it was lost: its pods come back, with their data."""
-OF_THE_WHOLE = ("KC201", "KC202", "KC205", "KC206", "KC214", "KC215", "KC216", "KC218")
+OF_THE_WHOLE = ("KC201", "KC202", "KC205", "KC206", "KC214", "KC215", "KC216", "KC218", "KC240", "KC241")
 """Where the hub has moved a workload, KC230 to KC232 judge whether it has a place and serves."""
 
 
