@@ -17,7 +17,7 @@ from kchaos.models.api.pods import is_true
 from kchaos.models.api.request import Request, RequestOptions
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, drop, get, put
-from kchaos.models.api.workloads import ROLLED, workload_id
+from kchaos.models.api.workloads import ROLLED, pod_template, workload_id
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.deploy import phases as plans
 from kchaos.models.deploy.merge import server_side, three_way
@@ -34,6 +34,8 @@ from kchaos.models.deploy.release import (
     made_by_jobs,
 )
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
+from kchaos.models.needs.addon import Waits
+from kchaos.models.needs.plan import NO_NEEDS, Plan
 
 QUIET_S, STILL_S, LONGEST_S = 330.0, 1020.0, 2700.0
 """A wait is in vain once nothing was scheduled, or nothing has changed, for so long; and at the latest. The first is
@@ -85,6 +87,7 @@ class Deployment:
     async def run(self) -> None:
         """Deploy all releases side by side, and watch until the rollouts have ended."""
         self._mark("begun")
+        self._switch_needs()
         for name, (release, phases) in self._plans.items():
             self._rt.spawn(self._release(release, phases), f"deploy {name}")
         rolled = [ident for ident, obj in self._after.objects.items() if obj["kind"] in ROLLED]
@@ -97,6 +100,21 @@ class Deployment:
             self._mark("stopped")
         else:
             self._mark("settled", succeeded=all(self._ended.values()))
+
+    def _switch_needs(self) -> None:
+        """Let new pods wait for what the new version needs."""
+        needs, new, waits = self._after.needs, self._after.objects, self._cluster.addon(Waits)
+        if waits is None:
+            if needs is None or not needs.edges:
+                return
+            self._cluster.addons.append(waits := Waits(self._cluster, NO_NEEDS))
+        plan = waits.first_plan
+        if needs is not None:
+            tables = self._cluster.control.store.image().tables.values()
+            plan = Plan(needs, {*new, *(object_id(obj) for table in tables for obj in table.values())})
+        old = self._before.objects
+        replaced = {ident for ident in old if ident not in new or pod_template(old[ident]) != pod_template(new[ident])}
+        waits.switch(plan, replaced, {ident for ident, obj in new.items() if not get(obj, "spec", "selector")})
 
     def stop(self) -> None:
         """Kill the deployers: they write nothing more."""
@@ -204,6 +222,10 @@ class Deployment:
         """Yield the objects that an unhealthy one waits for. A claim waits for its first pod."""
         yield from (needed_id(obj, need) for need in lacking(obj, self._before, self._after, self._lookup))
         yield from self._awaited_by(object_id(obj))
+        plan = waits.plan if (waits := self._cluster.addon(Waits)) else NO_NEEDS
+        for need in (one for one in plan.acting.get(object_id(obj), ()) if one.target in plan.behind):
+            for any_of in ((need.target,), plan.behind[need.target]):
+                yield from () if any(stored(self._lookup, one) for one in any_of) else any_of
         for pods in pods_of((other, None) for other in self._after.objects.values() if obj["kind"] == CLAIM):
             mounts = object_id(obj) in (needed_id(pods.owner, need) for need in needs_of(pods))
             if mounts and self._applied.get(object_id(pods.owner)) != pods.owner:

@@ -13,6 +13,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import given_name, given_namespace, object_id
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj, as_mapping, get, mappings
+from kchaos.models.needs.plan import Stored
 from kchaos.models.programs.containers import words_of
 from kchaos.scenario import wrong
 
@@ -93,6 +94,8 @@ class Version(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     """The Services and Jobs without which a workload's pods seem not to get on."""
     provided: tuple[str, ...] = ()
     """Objects that exist although no release has them, or of which that is not known. They are never pruned."""
+    needs: Stored | None = None
+    """None if they are those of the scenario's inputs."""
 
     @cached_property
     def objects(self) -> dict[str, Obj]:

@@ -5,9 +5,12 @@ The mark ``need`` says when a container is held up, and has no ``why`` once that
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass
 from functools import partial
 
+from kchaos.models.api.pods import labels
+from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.cluster.addon import Addon
 from kchaos.models.cluster.simulated import Cluster
@@ -44,7 +47,7 @@ class Waits(Addon):
     """The waits and probes of a cluster."""
 
     def __init__(self, cluster: Cluster, plan: Plan) -> None:
-        self.plan = plan
+        self.plan = self.first_plan = plan
         self.reach = Reach(cluster, plan, cluster.schedule_recompute)
         self._cluster = cluster
         self._askers: dict[tuple[str, Asked], list[_Asker]] = {}
@@ -52,8 +55,24 @@ class Waits(Addon):
         self._answers: dict[tuple[str, Asked], Unmet | None] = {}
         self._told: dict[tuple[str, str, str], Unmet] = {}
         """What was last recorded, by pod, container and way."""
+        self._of_revision: dict[tuple[str, str], Plan] = {}
+        """The plans of the pod templates that an upgrade replaces."""
         if plan.acting:
             cluster.machines.each_kubelet(self._attach)
+
+    def switch(self, plan: Plan, replaced: Collection[str], without_pods: Collection[str]) -> None:
+        """Take the needs of another version. The present revisions of the ``replaced`` workloads keep theirs."""
+        for workload, revision in map(self._revision, self._cluster.control.store.table("pods").values()):
+            if revision and workload in replaced:
+                self._of_revision.setdefault((workload, revision), self.plan)
+        if plan.acting and not self.plan.acting:
+            self._cluster.machines.each_kubelet(self._attach)
+        self.plan = plan
+        self.reach.follow(plan, without_pods)
+
+    def _revision(self, pod: Obj) -> tuple[str, str]:
+        revision = labels(pod).get("pod-template-hash") or labels(pod).get("controller-revision-hash", "")
+        return workload_id(pod, self._cluster.control.store.get), revision
 
     def _attach(self, kubelet: Kubelet) -> None:
         kubelet.runtime.ending = partial(self._runs, kubelet)
@@ -61,7 +80,8 @@ class Waits(Addon):
 
     def _asked(self, state: PodState, c: Container) -> list[Asked]:
         ways: dict[str, list[Need]] = {}
-        for need in self.plan.acting.get(workload_id(state.pod, self._cluster.control.store.get), ()):
+        workload, revision = self._revision(state.pod)
+        for need in self._of_revision.get((workload, revision), self.plan).acting.get(workload, ()):
             if way := _way(need, state, c):
                 ways.setdefault(way, []).append(need)
         return [(way, tuple(needs)) for way, needs in ways.items()]

@@ -13,6 +13,8 @@ from kchaos.models.programs.catalogue import NeededTo
 
 NEEDS = "needs"
 """The key in a scenario's inputs, and in the settings of monitors."""
+COMING = "coming_needs"
+"""The key for the needs of the version that a step will apply. Monitors must know them from the start."""
 MOST_ENTRANCES = 20
 """Each costs a walk through the graph."""
 DNS = "Service/kube-system/kube-dns"
@@ -92,7 +94,7 @@ class Plan:
     or a host outside.
     """
 
-    def __init__(self, given: Stored, present: Collection[str]) -> None:
+    def __init__(self, given: Stored, present: Collection[str], coming: Stored | None = None) -> None:
         self.behind = {
             service: left
             for service, workloads in given.services.items()
@@ -124,6 +126,10 @@ class Plan:
             one: self._walk(self.box(one.service)) for one in given.entrances if one.service in self.behind
         }
         """For each, the last hop on the best way to each box. Its own box has none."""
+        for need in (one for one in coming.edges if one.acts) if coming else ():
+            self.acting.setdefault(need.source, [])
+            if coming and need.target in coming.services and all(one.target != need.target for one in self.edges):
+                self.behind.setdefault(need.target, coming.services[need.target])
 
     def box(self, target: str) -> str:
         """Return the box of a Service or host."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from enum import StrEnum
 
 from kchaos.models.api.pods import labels, namespace
@@ -56,13 +56,19 @@ class Reach:
 
     def __init__(self, cluster: Cluster, plan: Plan, changed: Callable[[], None]) -> None:
         self.away: Counter[str] = Counter()
-        self._cluster, self._plan, self._changed = cluster, plan, changed
+        self._cluster, self._changed = cluster, changed
         self._store = cluster.control.store
+        self._slices: dict[str, dict[str, Obj]] = {}
+        self.follow(plan)
+        self._store.subscribe(self._committed)
+
+    def follow(self, plan: Plan, without_pods: Container[str] = ()) -> None:
+        """Watch the Services of a plan, and still those of earlier plans unless they are now ``without_pods``."""
         asked = (DNS, *(need.target for need in plan.edges if need.acts or need.basis == "stated"))
-        self._slices: dict[str, dict[str, Obj]] = {service: {} for service in asked if service in plan.behind}
+        earlier = (service for service in self._slices if service not in without_pods)
+        self._slices = {service: {} for service in (*earlier, *(one for one in asked if one in plan.behind))}
         for key, piece in self._store.table("endpointslices").items():
             self._slices.get(_service_of(piece), {})[key] = piece
-        self._store.subscribe(self._committed)
 
     def _committed(self, event: Event) -> None:
         if event.resource == "endpointslices" and (known := self._slices.get(_service_of(event.obj))) is not None:
@@ -77,7 +83,7 @@ class Reach:
             return Why.AWAY
         if not _is_address(need.target) and (why := self._why_no_lookup(pod, node, need)):
             return why
-        if need.target not in self._plan.behind:
+        if need.target not in self._slices:
             return None
         spec = get(self._store.get("services", need.target.partition("/")[2]), "spec", default={})
         names = [one.get("name", "") for one in spec.get("ports") or () if need.port in (None, one["port"])]

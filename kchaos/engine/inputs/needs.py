@@ -22,6 +22,7 @@ from kchaos.models.manifests.pod_templates import pods_of
 from kchaos.models.needs.graph import OUTSIDE, Edge, Entrance, Evidence, Graph, merged
 from kchaos.models.needs.of_pods import PodNeeds
 from kchaos.models.needs.of_routes import route_needs
+from kchaos.models.needs.plan import Need
 from kchaos.models.needs.services import Services
 from kchaos.models.needs.settings import Stored
 from kchaos.models.programs.catalogue import NeededTo, own_programs
@@ -63,7 +64,9 @@ class Needs:
         self.mistakes: list[Mistake] = []
         self._stated = dict(self._read_stated())
 
-    def graph(self, custom: Sequence[Manifest], namespace: str, observed: Sequence[Observed] = ()) -> Graph:
+    def graph(
+        self, custom: Sequence[Manifest], namespace: str, observed: Sequence[Observed] = (), saved: Sequence[Need] = ()
+    ) -> Graph:
         """Return all needs, with those of the custom resources ``custom``, which are in ``namespace`` by default."""
         configs, own = configs_by_namespace(one.obj for one in self._manifests), own_programs(self._settings.programs)
         with_facts = [
@@ -82,6 +85,9 @@ class Needs:
                 target, evidence = self._server(call, client), (Evidence("service graph", call.file, call.line),)
                 to: NeededTo = "optional" if (client, target) in optional else "answer"
                 found.append(Edge(client, target, to, "observed", evidence))
+        for one in (one for one in saved if one.basis == "proved"):
+            evidence = (Evidence(one.by, "", 0),)
+            found.append(Edge(one.source, one.target, one.to, one.basis, evidence, one.port, one.container, one.probe))
         edges = self._corrected([*(edge for pods in self._pods for edge in self.of_pods.waits(pods)), *found])
         remarks = []
         if lists := [named(ident) for ident in self.of_pods.lists]:
@@ -212,11 +218,16 @@ class ReadNeeds(NamedTuple):
 
 
 def read_needs(
-    loaded: Loaded, context: Loaded, settings: Settings, namespace: str, observed: Sequence[Observed] = ()
+    loaded: Loaded,
+    context: Loaded,
+    settings: Settings,
+    namespace: str,
+    observed: Sequence[Observed] = (),
+    saved: Sequence[Need] = (),
 ) -> ReadNeeds:
-    """Return the needs of an application and of what exists beside it."""
+    """Return the needs of an application and of what exists beside it. ``saved`` has those that hashes now hide."""
     needs = Needs([*loaded.manifests, *context.manifests], settings)
-    graph = needs.graph([*loaded.custom, *context.custom], namespace, observed)
+    graph = needs.graph([*loaded.custom, *context.custom], namespace, observed, saved)
     return ReadNeeds(graph, needs.services, needs.mistakes, (*graph.edges, *needs.of_pods.peers))
 
 

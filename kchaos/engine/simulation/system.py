@@ -23,7 +23,7 @@ from kchaos.models.cluster.simulated import AssumptionTable
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE
 from kchaos.models.load.plan import plan_of
 from kchaos.models.manifests.operated import runs_of
-from kchaos.models.needs.plan import NEEDS, Plan, Stored
+from kchaos.models.needs.plan import COMING, NEEDS, Plan, Stored
 from kchaos.models.node.assumptions import Assumptions, assume
 from kchaos.models.node.topology import Topology
 from kchaos.models.programs.catalogue import Program, own_programs
@@ -96,8 +96,9 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
         gates = msgspec.convert(plain.get(GATES, {}), dict[str, bool])
         members = _members(plain)
         expectations = _expectations(settings, [*objects, *context], own_programs(plain.get("programs", ())))
-        if NEEDS in plain:
-            expectations[NEEDS] = Plan(msgspec.convert(plain[NEEDS], Stored), set(map(object_id, [*objects, *context])))
+        if NEEDS in plain or COMING in plain:
+            needs, coming = (msgspec.convert(plain.get(key, {}), Stored) for key in (NEEDS, COMING))
+            expectations[NEEDS] = Plan(needs, set(map(object_id, [*objects, *context])), coming)
         if STANDING in plain:
             expectations[STANDING] = msgspec.convert(plain[STANDING], Standing)
             expectations[UNJUDGED] = frozenset(map(object_id, context))

@@ -12,30 +12,31 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, with_consequences
 from kchaos.engine.campaign.examples import Example, Variants
 from kchaos.engine.campaign.rounds import CampaignRun
-from kchaos.engine.environment.assumed_objects import objects_to_assume
 from kchaos.engine.findings.grouping import FindingWithExample, findings_from_examples
 from kchaos.engine.findings.replays import Replay, build_stories
-from kchaos.engine.inputs.property_rules import merge_properties
-from kchaos.engine.preparation import InputNotes, assemble
+from kchaos.engine.preparation import InputNotes, assemble, nodes_for, scenario_inputs
 from kchaos.engine.request import OldVersion, Prepared, RunRequest
 from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.engine.simulation.boot import System, boot
-from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.engine.simulation.system import build
 from kchaos.engine.upgrade.known import OldFindings
 from kchaos.engine.upgrade.sides import (
     as_its_operator_would,
     as_upgrade,
+    before_install,
     changed_resources,
     charts_in,
+    expecting,
     loaded_with,
+    needs_of,
     unsupported_changes,
     with_hooks,
 )
-from kchaos.engine.upgrade.trials import Trials
+from kchaos.engine.upgrade.trials import STATED, Trials
 from kchaos.engine.upgrade.versions import version_of_files
 from kchaos.errors import InvalidScenario
-from kchaos.models.api.ids import label, object_id
-from kchaos.models.autoscaling.autoscalers import keda_autoscalers
+from kchaos.harness.words import listed
+from kchaos.models.api.ids import label, named, object_id
 from kchaos.models.deploy.phases import phases
 from kchaos.models.deploy.release import DEFINITION, Version, definition_of, is_served
 from kchaos.models.manifests.loaded import Loaded, Manifest
@@ -116,10 +117,11 @@ def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provid
         version = version_of_files(whole, request.upgrade, {*provided, *first}, prunes=False)
     others = [one.obj for one in prepared.loaded.manifests if one.id in provided]
     context = [obj for obj in (*prepared.system.context, *others) if object_id(obj) not in version.objects]
-    inputs = inputs_of(
-        [], context, replace(request.settings, load={}), request.kubernetes, (), coming=version.objects.values()
-    )
-    empty = build(msgspec.to_builtins(prepared.system.topology), inputs)
+    nothing, nodes = whole._replace(manifests=(), custom=()), prepared.cluster_nodes._replace(objects=tuple(context))
+    coming = list(filter(is_served, version.objects.values()))
+    inputs = scenario_inputs(request._replace(members=0), nothing, nothing, nodes, None, coming)
+    empty = build(msgspec.to_builtins(nodes.topology), before_install(inputs))
+    version = replace(version, needs=needs_of(request, whole, prepared.context))
     trials = Trials(Variants(empty, None, request.seed), request.seed, empty.topology.masters, Version(), version)
     trials.suppose()
     found = _explained(request, trials, whole, _OF_AN_INSTALL)
@@ -140,6 +142,7 @@ def _to_itself(request: RunRequest, new: Prepared, whole: Loaded, provided: Coll
     before, after = (version_of_files(side, request.upgrade, provided, (), prunes) for side in (whole, rendered.loaded))
     if before == after and all(len(phases(release, "upgrade")) == 1 for release in after.releases):
         return Rehearsed(notes=rendered.notes)
+    after = replace(after, needs=needs_of(request, rendered.loaded, new.context))
     variants = Variants(new.system, new.booted, request.seed)
     trials = Trials(variants, request.seed, new.system.topology.masters, before, after)
     found = _explained(request, trials, rendered.loaded, _OF_A_NEW_NUMBER)
@@ -189,12 +192,16 @@ def _from_old(
     gone = [ident for ident in services if all(one.id != ident for one in rendered.loaded.manifests)]
     before = version_of_files(old_whole, request.upgrade, {*absent, *(provided & _ids(whole, new.context))})
     after = version_of_files(as_its_operator_would(old_whole, rendered.loaded), request.upgrade, provided, gone)
+    after = replace(after, needs=needs_of(request, rendered.loaded, new.context))
+    if unloaded := [named(ident) for ident in new.system.load.targets if ident not in system.load.targets]:
+        remarks.append(f"the load on {listed(unloaded, 3)} begins only after the upgrade")
     trials = Trials(
         Variants(system, booted, request.seed), request.seed, system.topology.masters, before, after, is_over
     )
     trials.suppose()
     trials.disturb()
-    found = _explained(request, trials, rendered.loaded, (*rules.BY_ID, *(one.id for one in new.system.properties)))
+    ids = (*rules.BY_ID, *STATED, *(one.id for one in new.system.properties))
+    found = _explained(request, trials, rendered.loaded, ids)
     files = {one.id: _as_old(given, one.file) for one in old_whole.manifests}  # for what is gone
     findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
     result = _result(given.label, before, after, trials, remarks)
@@ -228,24 +235,16 @@ def _refuse_unread(given: OldVersion, loaded: Loaded) -> None:
 
 def _system(request: RunRequest, old: Prepared, new: Loaded) -> System:
     """Return the old version in a cluster that has the nodes and classes for both."""
-    objects = [one.obj for one in old.loaded.manifests]
     was = {one.id: one.obj for one in old.loaded.manifests}
     coming = [one.obj for one in new.manifests if was.get(one.id) != one.obj and is_served(one.obj)]
-    nodes = request.cluster_nodes([*objects, *coming])
-    custom = [one.obj for one in (*old.loaded.custom, *old.context.custom)]
-    around = [*nodes.objects, *keda_autoscalers(custom), *(one.obj for one in old.context.manifests)]
-    around += objects_to_assume([*objects, *coming], around)
-    context = {object_id(obj): obj for obj in around if object_id(obj) not in was}
-    declared = merge_properties(request.settings.declared(), request.properties)
-    inputs = inputs_of(
-        objects, list(context.values()), request.settings, request.kubernetes, declared, custom, coming=coming
-    )
-    return build(msgspec.to_builtins(nodes.topology), request.in_its_cluster(inputs, old.loaded.manifests))
+    nodes = nodes_for(request, old.loaded, old.context, coming)
+    inputs = scenario_inputs(request._replace(members=0), old.loaded, old.context, nodes, old.needs, coming)
+    return build(msgspec.to_builtins(nodes.topology), expecting(inputs, needs_of(request, new, old.context)))
 
 
 def _explained(request: RunRequest, trials: Trials, loaded: Loaded, ids: Collection[str]) -> Rehearsed:
     """Return the findings of some rules, each with its story, and at the line of its field."""
-    kept = (tuple(pair for pair in one.violations if pair[0] in ids) for one in trials.examples)
+    kept = (tuple(pair for pair in trials.judged(one) if pair[0] in ids) for one in trials.examples)
     examples = tuple(one._replace(violations=found) for one, found in zip(trials.examples, kept, strict=True))
     by_id = {one.id: one for one in (*loaded.manifests, *loaded.custom)}
     own = trials.variants.of(examples[0].case)[0].properties

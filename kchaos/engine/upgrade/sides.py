@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
-from typing import NamedTuple
+from typing import Any, NamedTuple
+
+import msgspec
 
 from kchaos.engine.inputs.deploy.units import Upgrading
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot
+from kchaos.engine.simulation.system import PROPERTIES
 from kchaos.engine.upgrade.drawn import differences, drawn_notes
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import label, object_id
@@ -17,6 +20,7 @@ from kchaos.models.manifests.load import Loaded, Manifest, Text, load
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.operated import operated
 from kchaos.models.manifests.stand_ins import StandIns
+from kchaos.models.needs.plan import COMING, NEEDS, Stored, stored
 
 _FIXED = ("volumeClaimTemplates", "serviceName", "podManagementPolicy")
 _FILLED_IN = ("persistentvolumeclaims", "services")
@@ -34,6 +38,23 @@ def loaded_with(request: RunRequest, texts: Sequence[Text], stand_ins: StandIns,
     customs = request.settings.custom_resources
     loaded = load(texts, request.namespace, request.features, customs, stand_ins=stand_ins, all_hooks=all_hooks)
     return request.operated(loaded, load(request.context, request.namespace, request.features))
+
+
+def needs_of(request: RunRequest, loaded: Loaded, context: Loaded) -> Stored:
+    """Return the needs of one side, as its version stores them."""
+    return msgspec.convert(stored(request.needs(loaded, context).graph).get(NEEDS, {}), Stored)
+
+
+def expecting(inputs: dict[str, Any], needs: Stored | None) -> dict[str, Any]:
+    """Return the inputs of an old version, with the needs of the new one if they add a wait or a probe."""
+    old = msgspec.convert(inputs.get(NEEDS, {}), Stored).edges
+    adds = needs is not None and any(one.acts and one not in old for one in needs.edges)
+    return inputs | {COMING: msgspec.to_builtins(needs)} if adds else inputs
+
+
+def before_install(inputs: dict[str, Any]) -> dict[str, Any]:
+    """Return inputs without the load and the user's properties, which are about an application that runs."""
+    return {key: value for key, value in inputs.items() if key not in ("load", PROPERTIES)}
 
 
 def as_its_operator_would(old: Loaded, new: Loaded) -> Loaded:
@@ -98,9 +119,9 @@ def as_upgrade(
     @cache
     def installed() -> Sequence[Obj]:
         tables = booted.image.store.tables if booted is not None else {}
-        stored = {object_id(obj): obj for name in _FILLED_IN for obj in tables.get(name, {}).values()}
+        filled = {object_id(obj): obj for name in _FILLED_IN for obj in tables.get(name, {}).values()}
         manifests = load(old, request.namespace, request.features, redacted=False).manifests
-        return list(({one.id: one.obj for one in manifests} | stored).values())
+        return list(({one.id: one.obj for one in manifests} | filled).values())
 
     def rendered(render: Callable[[Upgrading], list[Text]]) -> Loaded:
         texts = render(Upgrading(installed, by_helm, next_version))

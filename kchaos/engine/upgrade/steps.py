@@ -11,13 +11,24 @@ from msgspec.structs import replace
 from kchaos.engine.environment.assumed_objects import objects_to_assume
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.files import HelmOptions
-from kchaos.engine.inputs.property_rules import merge_properties
+from kchaos.engine.inputs.needs import read_needs
+from kchaos.engine.preparation import nodes_for, scenario_inputs
 from kchaos.engine.request import RunRequest, UpgradeOptions
+from kchaos.engine.simulation.addons import OPERATORS
 from kchaos.engine.simulation.scenario_checks import check_deployer
 from kchaos.engine.simulation.session import Session
-from kchaos.engine.simulation.system import inputs_of, members_of
+from kchaos.engine.simulation.system import members_of
 from kchaos.engine.upgrade.rehearsal import NEXT_VERSION
-from kchaos.engine.upgrade.sides import as_upgrade, charts_in, loaded_with
+from kchaos.engine.upgrade.sides import (
+    as_its_operator_would,
+    as_upgrade,
+    before_install,
+    charts_in,
+    expecting,
+    loaded_with,
+    needs_of,
+    unsupported_changes,
+)
 from kchaos.engine.upgrade.trials import CHAOS_S, upgrade_step
 from kchaos.engine.upgrade.versions import version_of_files
 from kchaos.errors import InvalidScenario, Location
@@ -25,9 +36,12 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, as_mapping
 from kchaos.models.deploy.release import Version, is_served, version_of
 from kchaos.models.faults.upgrade import UPGRADE
-from kchaos.models.manifests.load import Loaded, Text
+from kchaos.models.manifests.load import Loaded, Manifest, Text, load
+from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.operated import runs_of
 from kchaos.models.manifests.redact import redact
 from kchaos.models.manifests.stand_ins import StandIns, is_secret
+from kchaos.models.needs.plan import COMING, NEEDS, Stored, stored
 from kchaos.scenario import Scenario, Step
 
 
@@ -50,9 +64,16 @@ def next_step(so_far: Scenario, request: RunRequest, stand_ins: StandIns) -> Ste
             objects[object_id(step.args["object"])] = step.args["object"]
     old = _texts((objects if before is None else before.objects).values(), stand_ins)
     after = _new_version(request, stand_ins, old, [object_id(obj) for obj in so_far.inputs["context"]])
+    assumed, operates = so_far.inputs["assumptions"]["workloads"], OPERATORS in so_far.inputs
+    for key, runs in runs_of(after.objects.values()).items():
+        if (runs.operator and not operates) or (runs.assumes and key not in assumed):
+            message = f"a recipe makes {key} only in the new version, and a running cluster can't take up its operator"
+            raise InvalidScenario(
+                message, hint="deploy its resource from the start, or use `kchaos run NEW --from OLD`"
+            )
     if before is None:
         options = request.upgrade._replace(deployer=_options(after, guesses=True).deployer)
-        before = version_of_files(loaded_with(request, old, stand_ins), options)
+        before = version_of_files(_as_made(request, old, stand_ins), options)
     elif foreign := sorted(objects.keys() & after.objects.keys() - before.objects.keys()):
         message = f"{foreign[0]} was applied after an upgrade, so the deployer does not own it"
         raise InvalidScenario(message, hint="apply it before the first upgrade, or leave it out of the new version")
@@ -80,10 +101,14 @@ def to_current_files(scenario: Scenario, request: RunRequest) -> Scenario:
     objects, context = list(map(redact, scenario.inputs["objects"])), scenario.inputs["context"]
     releases = (replace(one, objects=tuple(map(redact, one.objects))) for one in before.releases)
     before = replace(before, releases=tuple(releases))
+    inputs = {key: value for key, value in scenario.inputs.items() if key != COMING}
     if f": {NEXT_VERSION}" in scenario.name:
         if request.upgrade.render is None or not charts_in(request.texts):
             raise InvalidScenario("it upgrades a chart to itself, and these files are no chart", hint="give the chart")
-        objects = [one.obj for one in loaded_with(request, request.texts, stand_ins, all_hooks=False).manifests]
+        loaded = loaded_with(request, request.texts, stand_ins, all_hooks=False)
+        objects = [one.obj for one in loaded.manifests]
+        inputs.pop(NEEDS, None)
+        inputs |= stored(request.needs(loaded, _context(request)).graph)
         before = version_of_files(_read(request, stand_ins), request.upgrade, saved.provided)
         after = _new_version(request, stand_ins, request.texts, saved.provided, next_version=True)
     else:
@@ -92,7 +117,9 @@ def to_current_files(scenario: Scenario, request: RunRequest) -> Scenario:
     step = replace(step, args={**step.args, **upgrade_step(before, after).args})
     context = [*context, *objects_to_assume([*objects, *filter(is_served, after.objects.values())], context)]
     steps = (*scenario.steps[:index], step, *scenario.steps[index + 1 :])
-    return replace(scenario, steps=steps, inputs={**scenario.inputs, "objects": objects, "context": context})
+    return replace(
+        scenario, steps=steps, inputs=expecting({**inputs, "objects": objects, "context": context}, after.needs)
+    )
 
 
 def in_current_cluster(scenario: Scenario, request: RunRequest) -> Scenario:
@@ -100,15 +127,37 @@ def in_current_cluster(scenario: Scenario, request: RunRequest) -> Scenario:
     steps, objects = [step for step in scenario.steps if step.do == UPGRADE], scenario.inputs["objects"]
     before, after = _side(steps[0], "before"), _side(steps[-1], "after")
     coming = [obj for ident, obj in after.objects.items() if before.objects.get(ident) != obj and is_served(obj)]
-    nodes = request.cluster_nodes([*objects, *coming])
-    given = [one.obj for one in loaded_with(request, request.context, StandIns(), all_hooks=False).manifests]
-    context = {object_id(obj): obj for obj in (*scenario.inputs["context"], *nodes.objects, *given)}
-    around = [obj for ident, obj in context.items() if ident not in before.objects]
-    settings = request.settings if before.releases else replace(request.settings, load={})
-    declared = merge_properties(settings.declared(), request.properties) if before.releases else ()
-    custom = scenario.inputs.get("custom", ())
-    inputs = inputs_of(objects, around, settings, request.kubernetes, declared, custom, members_of(scenario))
+    request, stand_ins, given = request._replace(members=members_of(scenario)), StandIns(), _context(request)
+    old = _as_made(request, _texts(objects, stand_ins), stand_ins)
+    saved = msgspec.convert(scenario.inputs.get(NEEDS, {}), Stored).edges
+    needs = read_needs(old, given, request.settings, request.namespace, saved=saved) if before.releases else None
+    old = old._replace(manifests=_bare(objects), custom=_bare(scenario.inputs.get("custom", ())))
+    given = given._replace(custom=())  # they are among the saved ones
+    nodes = nodes_for(request, old, given, coming)
+    beside = nodes._replace(objects=(*scenario.inputs["context"], *nodes.objects))
+    inputs = scenario_inputs(request, old, given, beside, needs, coming)
+    latest = {object_id(obj): obj for obj in inputs["context"]}
+    inputs["context"] = [obj for ident, obj in latest.items() if ident not in before.objects]
+    inputs = expecting(inputs, after.needs) if before.releases else before_install(inputs)
     return replace(scenario, topology=msgspec.to_builtins(nodes.topology), inputs=inputs)
+
+
+def _context(request: RunRequest) -> Loaded:
+    return request._replace(texts=()).load()[1]
+
+
+def _bare(objects: Iterable[Obj]) -> tuple[Manifest, ...]:
+    return tuple(Manifest(obj, "", 0, None) for obj in objects)
+
+
+def _as_made(request: RunRequest, texts: Sequence[Text], stand_ins: StandIns) -> Loaded:
+    """Load objects to which the recipes were applied already."""
+    return load(texts, request.namespace, request.features, stand_ins=stand_ins, all_hooks=True)
+
+
+def _refuse_errors(notes: Iterable[Note]) -> None:
+    for note in (note for note in notes if note.level == "error"):
+        raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
 
 
 def _side(step: Step, name: str) -> Version:
@@ -123,8 +172,7 @@ def _texts(objects: Iterable[Obj], stand_ins: StandIns) -> list[Text]:
 def _read(request: RunRequest, stand_ins: StandIns) -> Loaded:
     """Load the new version. What is missing by mistake would be pruned, so no mistake passes."""
     loaded = loaded_with(request, request.texts, stand_ins)
-    for note in (note for note in loaded.notes if note.level == "error"):
-        raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
+    _refuse_errors(loaded.notes)
     if not (loaded.manifests or loaded.custom):
         raise InvalidScenario("the new version has no Kubernetes object", hint="give its paths, or YAML text")
     return loaded
@@ -136,7 +184,12 @@ def _new_version(
     loaded = _read(request, stand_ins)
     loaded = as_upgrade(request, loaded, old, next_version).loaded if old else loaded
     gone = {text.name for text in old if text.name.startswith("Service/")} - {one.id for one in loaded.manifests}
-    return version_of_files(loaded, request.upgrade, provided, sorted(gone))
+    if loaded.written:
+        running = _as_made(request, old, stand_ins)
+        _refuse_errors(unsupported_changes(running, loaded))
+        loaded = as_its_operator_would(running, loaded)
+    version = version_of_files(loaded, request.upgrade, provided, sorted(gone))
+    return replace(version, needs=needs_of(request, loaded, _context(request)))
 
 
 def _options(version: Version, guesses: bool = False) -> UpgradeOptions:

@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from kchaos.check.property import Severity
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Severity, Violation
 from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants, example
 from kchaos.history.record import Run, Write
 from kchaos.models.api.pods import ready, terminating, uid
@@ -17,7 +18,9 @@ from kchaos.models.api.workloads import ROLLED, workload_id
 from kchaos.models.deploy.phases import hooks_of
 from kchaos.models.deploy.release import Version
 from kchaos.models.faults.upgrade import UPGRADE
-from kchaos.properties.upgrades.declared import BY_ID
+from kchaos.properties import load
+from kchaos.properties.needs import HANGS, HELD
+from kchaos.properties.upgrades.declared import BY_ID, ENDS
 from kchaos.scenario import At, Budget, Scenario, Step
 
 CHAOS_S = 12000.0
@@ -25,6 +28,8 @@ CHAOS_S = 12000.0
 LOST_S = 120.0
 """How long the node is lost: until it is noticed, and some more."""
 WRITES = ("created", "changed", "pruned", "replaced")
+STATED = (HANGS, HELD, load.OPERATION, load.REPLICAS, load.QUOTA, load.STORM)
+"""The rules of the campaign that judge an undisturbed upgrade too: those of needs and of load."""
 
 
 class Cost(NamedTuple):
@@ -77,6 +82,25 @@ class Trials:
         found, outcome = example(self.variants, len(self.examples), case)
         self.examples.append(found)
         return outcome.run
+
+    def judged(self, one: Example) -> Iterator[tuple[str, Violation]]:
+        """Yield the violations of an example that count. A wait without end explains a rollout without end."""
+        held = {
+            found.object: found for ident, found in one.violations if ident == HELD and "unbounded" in found.figures
+        }
+        stalled = {(HELD, found.object) for ident, found in one.violations if ident == ENDS}
+        for ident, found in one.violations:
+            if ident == ENDS and (wait := held.get(found.object)):
+                severity = wait.severity if wait.severity is Severity.WARNING else found.severity
+                summary = f"{found.summary}; {wait.summary}"
+                found = replace(found, summary=summary, severity=severity, cause=wait.cause, diagnosis=wait.diagnosis)
+            sure = found.severity is not Severity.INFO and Evidence.GUESS not in found.evidence
+            stays = found.object in self._after.objects or found.object not in self._before.objects
+            if ident not in STATED:
+                yield ident, found
+            elif one is self.examples[0] and sure and stays and (ident, found.object) not in stalled:
+                root = found.root or found.object  # of the campaign's finding, which the old version may have had too
+                yield ident, replace(found, root=f"{UPGRADE}: {root}", earlier=(root, *found.earlier))
 
     def objects(self, *states: str) -> list[str]:
         """Return the objects to which the undisturbed run has done one of these things."""

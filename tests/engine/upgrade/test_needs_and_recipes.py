@@ -1,0 +1,89 @@
+"""Needs, load and recipes act during an upgrade, each version with its own."""
+
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+import yaml
+
+from kchaos.engine.inputs.files import HelmOptions
+from kchaos.engine.preparation import prepare
+from kchaos.engine.simulation.session import Session
+from kchaos.engine.upgrade.steps import next_step, request_for, wait_for
+from kchaos.errors import InvalidScenario
+from kchaos.models.manifests.load import Text
+from kchaos.scenario import Scenario
+from tests.commands.test_cli import cli
+from tests.engine.upgrade.support import (
+    configured,
+    findings,
+    of_the_way,
+    postgres,
+    run,
+    service,
+    waits_for,
+    wave,
+    web,
+)
+
+__all__ = ["cli"]
+RECREATE = {"strategy": {"type": "Recreate"}}
+SERVICES = [service(), service("auth")]
+PLAIN = [web(spec=RECREATE), web("auth", RECREATE), *SERVICES]
+RING = [web(spec=RECREATE | waits_for("auth")), web("auth", RECREATE | waits_for("web")), *SERVICES]
+
+
+def replayed(cli, finding, *options):
+    return cli("replay", str(next(Path().rglob(finding["replay"]))), *options)[1]
+
+
+def test_a_new_ring_of_waits_keeps_the_upgrade_from_ending(cli):
+    found = findings(run(cli, PLAIN, RING), "KC252")
+    assert ["wait in a ring" in one["summary"] for one in found] == [True, True]
+
+
+def test_a_wait_that_is_turned_round_is_no_ring(cli):
+    result = run(cli, [RING[0], *PLAIN[1:]], [PLAIN[0], *RING[1:]])
+    assert (result["verdict"], of_the_way(result), findings(result, "KC241")) == ("pass", [], [])
+
+
+def test_a_stated_wait_for_a_later_wave_stops_the_first_install(cli):
+    files = configured([web(), web("auth", notes=wave(1)), *SERVICES], needs={"default/web": {"default/auth": "start"}})
+    (found,) = findings(run(cli, None, files), "KC251")
+    assert "KC251" in replayed(cli, found, "--with=new")
+
+
+@pytest.mark.parametrize(("unavailable", "verdict"), [(0, "pass"), (3, "fail")])
+def test_the_load_is_judged_during_an_upgrade(cli, unavailable, verdict):
+    spec = {"replicas": 4, "strategy": {"rollingUpdate": {"maxUnavailable": unavailable}}}
+    sleeps = {"preStop": {"sleep": {"seconds": 10}}}
+    old, new = ([web(spec=spec, image=image, lifecycle=sleeps), service()] for image in ("web:1", "web:2"))
+    load = {"default/web": {"requests_per_s": 300, "latency_s": 0.1, "concurrency": 10}}
+    result = run(cli, old, configured(new, load=load))
+    assert (result["verdict"], bool(findings(result, "KC221"))) == (verdict, verdict == "fail")
+
+
+def upgraded(old, new):
+    """Return the run of a test's cluster that helm upgrades."""
+
+    def request(objects):
+        return request_for(lambda _: [Text("app.yaml", yaml.safe_dump_all(objects).encode())], HelmOptions(), "helm3")
+
+    loaded, _, _, system, booted, _ = prepare(request(old))
+    with closing(Session(system, booted, Scenario(inputs=dict(system.inputs)))) as session:
+        wait_for(session, session.inject(next_step(session.scenario, request(new), loaded.stand_ins)))
+        return session.finish()
+
+
+def test_a_running_cluster_takes_up_new_waits():
+    assert "KC252" in {rule.id for rule, _ in upgraded(PLAIN, RING).violations}
+
+
+def test_a_running_cluster_keeps_what_recipes_made():
+    meshed = web(spec={"template": {"metadata": {"annotations": {"linkerd.io/inject": "enabled"}}}})
+    marks = upgraded([postgres(), meshed], [postgres("2Gi", 3), meshed]).run.marks("deploy")
+    done = {(one.data["state"], one.data.get("object")) for one in marks}
+    assert ("changed", "StatefulSet/default/db") in done
+    assert not [one for one in done if one[0] in ("pruned", "refused") or one[1] == "Deployment/default/web"]
+    with pytest.raises(InvalidScenario, match="makes default/db only in the new version"):
+        upgraded([web()], [web(), postgres()])
