@@ -76,24 +76,34 @@ class Names:
         found = self._store.table("endpointslices").values()
         return [one for one in found if one["metadata"]["namespace"] == space and labels(one).get(SERVICE) == name]
 
-    def _refresh(self, service: str) -> None:
-        """Resolve a Service as a pod in its namespace would, and cache the response for its TTL."""
-        self._due.pop(service, None)
+    def backends(self, service: str) -> list[Backend]:
+        """Return whom a client finds now: in the cached response if there is one, or else by a lookup."""
+        if service in self.entries:
+            return [backend for _, backend in self.entries[service].spread]
+        return self._resolve(service, "tcp", 0.0)[1]
+
+    def _resolve(self, service: str, protocol: str, ttl_s: float) -> tuple[Answer, list[Backend]]:
+        """Resolve a Service as a pod in its namespace would."""
         found = self._store.get("services", service)
         space, _, name = service.partition("/")
         slices = self._slices(service)
         zone = zone_of([*([found] if found is not None else []), *slices], [space])
-        server = Server(ttl=ceil(self._ttl_s[service]))
+        server = Server(ttl=ceil(ttl_s))
 
         def question(name: str, kind: str) -> Answer:
             # The name does not exist outside the cluster.
             return ask(server, zone, name, kind, lambda name, kind: Answer("NXDOMAIN"))
 
         answer = resolve(name, "A", search_of(space), question).answer
-        self._cached[service] = (self._now(), lifetime_s(answer))
+        by_address = {backend.address: backend for one in slices for backend in _backends(one, protocol)}
+        return answer, [by_address[record.data] for record in answer.answer if record.data in by_address]
+
+    def _refresh(self, service: str) -> None:
+        """Resolve a Service, and cache the response for its TTL."""
+        self._due.pop(service, None)
         port = self._ports[service]
-        by_address = {backend.address: backend for one in slices for backend in _backends(one, port)}
-        backends = [by_address[record.data] for record in answer.answer if record.data in by_address]
+        answer, backends = self._resolve(service, port.protocol, self._ttl_s[service])
+        self._cached[service] = (self._now(), lifetime_s(answer))
         spread = tuple((1.0 / len(backends), backend) for backend in backends)
         self.entries[service] = Entry(
             ((port._replace(protocol="tcp"), NO_ENDPOINTS),), spread, "" if spread else NO_RECORD
@@ -101,10 +111,10 @@ class Names:
         self._changed()
 
 
-def _backends(one: Obj, port: ServicePort) -> Iterator[Backend]:
+def _backends(one: Obj, protocol: str) -> Iterator[Backend]:
     """Yield the backends in an EndpointSlice. kube-proxy does not read the slices of headless Services."""
     space = one["metadata"]["namespace"]
-    numbers = tuple((port.protocol, int(found["port"])) for found in one.get("ports") or () if found.get("port"))
+    numbers = tuple((protocol, int(found["port"])) for found in one.get("ports") or () if found.get("port"))
     for endpoint in one.get("endpoints") or ():
         target = endpoint.get("targetRef") or {}
         pod = f"{space}/{target['name']}" if target.get("kind") == "Pod" else ""
