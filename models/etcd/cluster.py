@@ -59,6 +59,8 @@ class EtcdCluster:
         self.name_of: dict[int, str] = {0: ""}
         self.refusals: dict[str, str] = {}
         """Why a member has ended by itself, or did not start. Its next start clears that."""
+        self.repairs: list[tuple[str, float]] = []
+        """Who has cut a torn record off its WAL at a start, and when."""
         self.on_events: Callable[[str, Sequence[api.Event]], None] | None = None
         """Hears of each revision that each member applies, before any client does."""
         self.root_password = ""
@@ -295,6 +297,8 @@ class EtcdCluster:
             return
         self.refusals.pop(name, None)
         self.members[name], seat.up_s = member, self.world.loop.time()
+        if member.files.repaired:
+            self.repairs.append((name, seat.up_s))
         self.learn(member.state)
         member.report_to(self._mark)
         member.run(campaign or len(self.seats) == 1)

@@ -63,6 +63,7 @@ class Files:
         self._chain: Records | int = 0
         self._reopened: Tail | None = None
         self._file = self._database = -1
+        self.repaired = False
 
     @property
     def busy(self) -> bool:
@@ -103,6 +104,7 @@ class Files:
         if found is None:
             return None
         recovered, tail = found
+        self.repaired = recovered.repaired
         self._owner, self._state = Owner(recovered.member, recovered.cluster), recovered.state
         self._snapshot = recovered.snapshot.log_index if recovered.snapshot else 0
         self._last = self._snapshot + len(recovered.entries)
