@@ -210,5 +210,9 @@ class _View(ClusterView):
         found = super().list(kind, namespace and self._space(namespace))
         return [one for one in found if namespace_of(one) in ("", self._space(namespace_of(one)))]
 
+    def _require_simulated(self, query: str) -> None:
+        message = f"cluster.{query} needs a simulated cluster, and --kchaos-verify runs on a real one"
+        raise InvalidScenario(message, hint="deselect this test")
+
     def _space(self, namespace: str) -> str:
         return self._stage.key(f"{namespace}/").removesuffix("/")

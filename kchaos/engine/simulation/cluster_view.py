@@ -1,10 +1,18 @@
-"""A test's view of the objects currently stored in a cluster. Reading does not affect the run."""
+"""A test's view of a cluster: its objects, rights, network and etcd. Reading does not affect the run."""
 
 from __future__ import annotations
 
+from functools import cached_property
+
+from kchaos.engine.simulation.queries.answer import Answer
+from kchaos.engine.simulation.queries.etcd import EtcdView, Witness, witness_of
+from kchaos.engine.simulation.queries.network import reaches
+from kchaos.engine.simulation.queries.order import OrderReader, PodOrder
+from kchaos.engine.simulation.queries.past import Past
+from kchaos.engine.simulation.queries.rbac import decide
+from kchaos.engine.simulation.queries.requests import Requests
 from kchaos.errors import InvalidScenario
 from kchaos.hints import similar
-from kchaos.history.record import Write
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import ready, terminating
 from kchaos.models.api.resources import by_kind
@@ -16,13 +24,15 @@ from kchaos.models.manifests.stand_ins import StandIns, is_secret
 
 
 class ClusterView:
-    """A read-only view of a cluster. Objects are shared JSON trees: never modify them."""
+    """A read-only view of a cluster. Objects are shared JSON trees: never modify them.
 
-    __slots__ = ("_cluster", "_stand_ins")
+    Keep one for a whole run: it reads each entry of the history only once.
+    """
 
     def __init__(self, cluster: Cluster, stand_ins: StandIns | None = None) -> None:
         self._cluster = cluster
         self._stand_ins = stand_ins
+        self._orders: dict[str, OrderReader] = {}
 
     def __repr__(self) -> str:
         return "cluster"
@@ -58,6 +68,45 @@ class ClusterView:
         prefix = f"{namespace}/" if namespace else ""
         return [self._shown(obj) for key, obj in sorted(table.items()) if key.startswith(prefix)]
 
+    def can(self, subject: str, verb: str, resource: str, *, namespace: str | None = None, name: str = "") -> Answer:
+        """Return whether RBAC allows a request: by default in the subject's namespace, with "*" in all."""
+        self._require_simulated("can()")
+        _, request = self._requests.parse(subject, verb, resource, namespace, name)
+        return decide(self._cluster.control.security, request)
+
+    def reaches(self, source: str, destination: str, *, port: int | str | None = None, protocol: str = "TCP") -> Answer:
+        """Return whether any running pod of ``source`` can connect to a workload, pod or Service now."""
+        self._require_simulated("reaches()")
+        return reaches(self._cluster, self._past, source, destination, port, str(protocol).lower())
+
+    def order(self, statefulset: str) -> PodOrder:
+        """Return the order in which a StatefulSet's pods came and went since the install."""
+        self._require_simulated("order()")
+        if str(statefulset) not in self._orders:
+            self._orders[statefulset] = OrderReader(self._past, statefulset)
+        return self._orders[statefulset].order()
+
+    @property
+    def etcd(self) -> EtcdView:
+        """Return the state of the simulated or real etcd, with its elections and restarts."""
+        self._require_simulated("etcd")
+        return self._witness.view(self._cluster.control.store.revision).shifted(self._past.since_chaos)
+
+    def _require_simulated(self, query: str) -> None:
+        """Let the view of a real cluster refuse a query."""
+
+    @cached_property
+    def _past(self) -> Past:
+        return Past(self._cluster.recorder)
+
+    @cached_property
+    def _requests(self) -> Requests:
+        return Requests(self._past)
+
+    @cached_property
+    def _witness(self) -> Witness:
+        return witness_of(self._cluster)
+
     def _shown(self, obj: Obj) -> Obj:
         """Give a test the real values of its Secrets, which the simulation does not have."""
         return self._stand_ins.revealed(obj) if self._stand_ins is not None and is_secret(obj) else obj
@@ -65,12 +114,7 @@ class ClusterView:
     def _ever_existed(self, target: str) -> bool:
         """Return whether an object existed at any time in the run."""
         resource, space, name = parse_object_target(target)
-        key, history = f"{space}/{name}", self._cluster.recorder.so_far()
-        if self.get(target) is not None or key in history.header.initial.get(resource.plural, {}):
-            return True
-        return any(
-            isinstance(one, Write) and one.resource == resource.plural and one.key == key for one in history.entries
-        )
+        return self.get(target) is not None or f"{space}/{name}" in self._past.objects(resource.plural)
 
     def _hint(self, target: str) -> str:
         kind = target.partition("/")[0]

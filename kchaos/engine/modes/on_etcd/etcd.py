@@ -18,6 +18,7 @@ from kchaos.engine.modes.on_etcd.connection import RealConnection, Shared
 from kchaos.engine.modes.on_etcd.faults import EtcdFaults
 from kchaos.engine.modes.on_etcd.options import EtcdOptions
 from kchaos.engine.modes.on_etcd.recorded import RecordedCalls, has_reliable_progress, snapshot
+from kchaos.engine.modes.on_etcd.witness import RealWitness
 from kchaos.errors import KchaosError
 from kchaos.etcd.checkers.operations import label_of
 from kchaos.etcd.client.client import Client
@@ -65,6 +66,9 @@ class RealEtcd:
         self.recorder = Recorder(Header(kchaos=__version__), self.bridge.now)
         self.recorder.listeners.append(self._on_entry)
         self._target = Target(self.cluster, self.recorder.mark, self.bridge.now)
+        self.witness = RealWitness(self._target, self.bridge)
+        if judged:
+            self.recorder.listeners.append(self.witness.on_entry)
         self.members = Members(self._target)
         self.faults = EtcdFaults(self.bridge, self._target)
         self._direct: dict[str, Client] = {}
