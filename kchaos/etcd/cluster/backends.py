@@ -35,7 +35,7 @@ def cluster_of(
             )
         from kchaos.etcd.cluster.processes import ProcessCluster
 
-        return ProcessCluster(size, binary or "etcd", flags=flags, hook=_remove_labelled, clients=clients, setup=setup)
+        return ProcessCluster(size, binary or "etcd", flags=flags, hook=remove_labelled, clients=clients, setup=setup)
     if backend == "containers":
         if binary is not None:
             raise InvalidScenario(
@@ -50,8 +50,8 @@ def cluster_of(
     raise InvalidScenario(f"there is no backend {backend!r}", hint=f"write {' or '.join(BACKENDS)}")
 
 
-def _remove_labelled(label: str) -> None:
-    """Remove the containers of a dead run before processes start. Without Docker, a later run has to do it."""
+def remove_labelled(label: str) -> None:
+    """Remove the containers of a dead run. Without Docker, a later run has to do it."""
     from kchaos.etcd.containers.daemon import Daemon
 
     try:

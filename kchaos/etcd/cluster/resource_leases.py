@@ -1,10 +1,10 @@
-"""Leases: locked files that list a run's external resources, so that a later run can clean up after a dead one.
+"""Leases: locked files that list a run's external resources, so that they can be removed after its death.
 
 A lease is a file of JSON lines in the user's state directory: processes (pid and create time), a folder, a Docker
-label. Its owner holds an flock on it, which the kernel drops however the owner ends. At the start of each run,
-:func:`sweep` locks every lease whose owner is dead and removes exactly what it lists. Processes are matched by pid and
-create time, never by name. Each also has the lease's id in its environment (:data:`MARK`), in case the owner dies
-before recording it.
+label. Its owner shares an flock on it with a watchdog process, which removes exactly what it lists if the owner dies.
+In case the watchdog fails or dies too, each run starts with a :func:`sweep` of the leases that are no longer locked.
+Processes are matched by pid and create time, never by name. Each also has the lease's id in its environment
+(:data:`MARK`), in case the owner dies before recording it.
 """
 
 from __future__ import annotations
@@ -15,6 +15,8 @@ import logging
 import os
 import shutil
 import stat
+import subprocess
+import sys
 import tempfile
 import time
 import uuid
@@ -31,6 +33,9 @@ MARK = "KCHAOS_LEASE"
 GONE_WITHIN_S = 10.0
 TRIES = 50
 """Attempts to create a lease when a sweep locks the new file first. That is rare, so 50 in a row have another cause."""
+WATCHDOG = "kchaos.etcd.cluster.watchdog"
+_AFTER_EOF = ("/bin/sh", "-c", 'trap "" HUP INT TERM; read -r line; exec "$@"', "sh")
+"""Runs a command when stdin is closed. A shell waits, so that a run that ends well starts no other Python."""
 Hook = Callable[[str], None]
 """Removes everything with a Docker label ``key=value``. Raises :class:`CleanupDeferred` if Docker is unavailable."""
 
@@ -96,6 +101,13 @@ class Lease:
             if locked:
                 self._write({"owner": os.getpid()})
                 pending.rename(self.path)
+                self._watchdog = subprocess.Popen(
+                    [*_AFTER_EOF, sys.executable, "-m", WATCHDOG, self.path, str(self._file.fileno())],
+                    stdin=subprocess.PIPE,  # the kernel closes our end however we die
+                    stdout=subprocess.DEVNULL,
+                    pass_fds=[self._file.fileno()],
+                    start_new_session=True,
+                )
             else:  # a sweep holds or has removed the file, which is not in use yet
                 self._file.close()
                 pending.unlink(missing_ok=True)
@@ -139,16 +151,17 @@ class Lease:
         """Delete the lease; its resources must be gone (see :meth:`clean`). Safe to call twice."""
         if not self._file.closed:
             self.path.unlink(missing_ok=True)
-            self._file.close()
+            self.leave()
 
     def leave(self) -> None:
         """Unlock the lease but keep its file, so that the next run retries the cleanup."""
-        self._file.close()
+        with self._file, self._watchdog:  # waits for it, and closes both
+            self._watchdog.kill()
 
     def clean(self, hook: Hook | None = None) -> None:
         """Remove the lease's resources as a sweep would, then release it. Works even if the file was deleted."""
         self._file.seek(0)
-        _clear(self.id, list(entries(self._file.read())), hook)
+        clear(self.id, list(entries(self._file.read())), hook)
         self.release()
 
 
@@ -196,7 +209,7 @@ def sweep(folder: Path | None = None, hook: Hook | None = None) -> list[str]:
                 continue
             found = list(entries(file.read()))  # an owner that finds its new file locked removes it
             try:
-                _clear(path.stem, found, hook)
+                clear(path.stem, found, hook)
             except CleanupDeferred:
                 continue
             except OwnedByOtherUser as error:
@@ -235,7 +248,7 @@ def _same(file: IO[bytes], path: Path) -> bool:
         return False
 
 
-def _clear(lease: str, found: Sequence[Mapping[str, Any]], hook: Hook | None) -> None:
+def clear(lease: str, found: Sequence[Mapping[str, Any]], hook: Hook | None) -> None:
     """Remove what a lease lists: processes first, then folders, then what has its Docker label."""
     _end(lease, {line["pid"]: line["created"] for line in found if "pid" in line})
     for line in found:

@@ -261,9 +261,11 @@ class ContainerCluster(Base):
                     lease.clean(daemon.remove)
             elif lease is not None:  # nothing was created yet
                 lease.release()
-        finally:
+        except HarnessError:  # not on Ctrl-C, after which the watchdog has to finish
             if lease is not None:
                 lease.leave()
+            raise
+        finally:
             if daemon is not None:
                 daemon.close()
             ports.close()

@@ -11,9 +11,12 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
+from kchaos.etcd.cluster import resource_leases as leases
 from kchaos.etcd.containers.daemon import OWNER, RUN, Daemon, owner
+from tests.etcd.cluster.gateway import until
 
 real = pytest.mark.needs("docker", "images")
 PLACE = "KCHAOS_TEST_PLACE"
@@ -70,6 +73,15 @@ def owned() -> list[str]:
 
 def runs(home: Path) -> list[str]:
     return [path.stem for path in home.glob("*.lease")]
+
+
+def kill_with_watchdog(program: subprocess.Popen[Any]) -> None:
+    """Kill a program so that only a later run can clean up."""
+    (watchdog,) = [one for one in psutil.Process(program.pid).children() if leases.WATCHDOG in one.cmdline()]
+    watchdog.kill()
+    until(lambda: leases._ended(watchdog), "the watchdog has ended")
+    program.kill()
+    program.wait()
 
 
 @contextmanager

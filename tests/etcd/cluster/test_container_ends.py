@@ -14,7 +14,7 @@ from kchaos.etcd.cluster.backends import cluster_of
 from kchaos.etcd.containers.cluster import ContainerCluster
 from kchaos.etcd.containers.daemon import OWNER, RUN
 from tests.conftest import tool
-from tests.etcd.cluster.dockers import docker, left, real, refusing, runs, started_program
+from tests.etcd.cluster.dockers import docker, kill_with_watchdog, left, real, refusing, runs, started_program
 from tests.etcd.cluster.gateway import until
 from tests.marks import soak
 
@@ -33,6 +33,20 @@ def test_ctrl_c_at_any_moment_of_the_start_leaves_nothing(home: Path, after_s: f
         assert (left(run), runs(home)) == ([], [])
 
 
+@real
+@pytest.mark.soak
+def test_a_second_ctrl_c_during_the_clean_up_leaves_nothing(home: Path) -> None:
+    with started_program(home) as program:
+        assert program.stdout is not None
+        assert [program.stdout.readline(), program.stdout.readline()] == ["starting\n", "started\n"]
+        (run,) = runs(home)
+        program.send_signal(signal.SIGINT)
+        until(lambda: len(left(run)) < 10, "the clean-up has begun")
+        program.send_signal(signal.SIGINT)
+        until(lambda: not runs(home), "the watchdog has finished")
+        assert left(run) == []
+
+
 @pytest.fixture
 def killed(home: Path) -> Iterator[str]:
     """Kill a program that has started its containers; yield its run."""
@@ -40,8 +54,7 @@ def killed(home: Path) -> Iterator[str]:
         assert program.stdout is not None
         assert [program.stdout.readline(), program.stdout.readline()] == ["starting\n", "started\n"]
         (run,) = runs(home)
-        program.kill()
-        program.wait()
+        kill_with_watchdog(program)
         yield run
 
 
@@ -61,8 +74,7 @@ def test_a_run_killed_while_it_starts_is_removed_by_the_next(home: Path) -> None
         assert program.stdout.readline() == "starting\n"
         until(lambda: bool(runs(home)) and bool(left(runs(home)[0])), "something was made")
         (run,) = runs(home)
-        program.kill()
-        program.wait()
+        kill_with_watchdog(program)
         before = None
         while before != (before := left(run)):  # a sweep finds only what exists, so let the daemon finish its requests
             time.sleep(4)
@@ -99,8 +111,7 @@ def test_leftovers_are_removed_even_if_their_lease_is_elsewhere_or_gone(
             assert [one.stdout.readline(), one.stdout.readline()] == ["starting\n", "started\n"]
         (run,) = {run for run in runs(home) if owner_of(run) == program.pid}
         (other,) = {*runs(home)} - {run}
-        program.kill()
-        program.wait()
+        kill_with_watchdog(program)
         if lies == "gone":
             shutil.rmtree(home)
         monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "another"))

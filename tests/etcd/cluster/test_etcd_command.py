@@ -221,13 +221,11 @@ def test_a_crash_before_an_interrupt_is_still_reported(place: Path, capfd: pytes
 
 
 @REAL
-def test_after_kill_9_the_next_run_cleans_up(place: Path) -> None:
+def test_kill_9_leaves_nothing(place: Path) -> None:
     with start("--budget", "60s") as process:
         in_chaos(process)
         process.kill()
-        process.communicate(timeout=60)
-    assert left(place) != []
-    assert run_cli(["etcd", "--members", "1", "--faults", "none", "--budget", "1s", "-q"]) == 0
+        process.communicate(timeout=60)  # the watchdog has the same stderr
     assert left(place) == []
 
 

@@ -114,7 +114,7 @@ def test_a_run_whose_lease_someone_else_has_removed_still_cleans_up(tmp_path: Pa
 def test_children_do_not_keep_the_lock_of_their_parent(tmp_path: Path, spawn: Spawn) -> None:
     script = (
         "import sys, subprocess; from pathlib import Path; from kchaos.etcd.cluster.resource_leases import Lease; "
-        "lease = Lease(Path(sys.argv[1]));"
+        "lease = Lease(Path(sys.argv[1])); lease._watchdog.kill(); lease._watchdog.wait();"
     )
     script += (
         "p = subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(600)'], stdout=-3, "
@@ -127,6 +127,18 @@ def test_children_do_not_keep_the_lock_of_their_parent(tmp_path: Path, spawn: Sp
     child = psutil.Process(int(parent.stdout))
     assert len(sweep(tmp_path)) == 1
     assert not child.is_running() or child.status() == psutil.STATUS_ZOMBIE
+
+
+@pytest.mark.soak
+def test_a_watchdog_without_docker_removes_the_rest_and_keeps_the_lease(tmp_path: Path) -> None:
+    script = (
+        "import sys; from pathlib import Path; from kchaos.etcd.cluster.resource_leases import Lease; "
+        "lease = Lease(Path(sys.argv[1])); lease.own_folder(Path(sys.argv[1], 'data')); lease.own_label('a=b')"
+    )
+    environ = {**os.environ, "DOCKER_HOST": f"unix://{tmp_path}/none"}
+    ran = subprocess.run([sys.executable, "-c", script, tmp_path], env=environ, capture_output=True, check=True)
+    assert b"to its next run: the Docker daemon" in ran.stderr
+    assert [one.suffix for one in tmp_path.iterdir()] == [".lease"]
 
 
 def test_a_line_cut_in_half_is_left_out(tmp_path: Path) -> None:

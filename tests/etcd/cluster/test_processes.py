@@ -25,6 +25,7 @@ from kchaos.etcd.cluster.processes import ProcessCluster
 from kchaos.etcd.cluster.resource_leases import home, sweep
 from tests.conftest import ROOT, tool
 from tests.etcd.cluster.disks import fill, small_disk
+from tests.etcd.cluster.dockers import kill_with_watchdog
 from tests.etcd.cluster.gateway import applied, caught_up, get, leader, put, until, writes
 
 needs = pytest.mark.needs("etcd", "toxiproxy")
@@ -398,7 +399,7 @@ def output_after(process: subprocess.Popen, number: signal.Signals) -> list[str]
 @pytest.mark.parametrize(("number", "name"), [(signal.SIGINT, "KeyboardInterrupt"), (signal.SIGTERM, "Terminated")])
 def test_ctrl_c_and_sigterm_leave_nothing(tmp_path: Path, number: signal.Signals, name: str) -> None:
     process = child("after")
-    assert len(ours(tmp_path / "temp")) == 6
+    assert len(ours(tmp_path / "temp")) == 7
     assert output_after(process, number) == [name]
     nothing_left(tmp_path / "temp")
 
@@ -431,10 +432,10 @@ def test_after_kill_9_the_next_run_cleans_up(tmp_path: Path, delay_ms: int | Non
 @needs
 def test_the_next_start_sweeps_and_leaves_a_cluster_that_lives_alone(tmp_path: Path, cluster: ProcessCluster) -> None:
     process = child("after")
-    process.kill()
+    kill_with_watchdog(process)
     process.communicate(timeout=30)
     with new_cluster(1) as other:
-        assert len(ours(tmp_path / "temp")) == 5 + 3
+        assert len(ours(tmp_path / "temp")) == 6 + 4
         put(other, "m1", "k")
         put(cluster, "m1", "k")
     assert json.dumps([path.suffix for path in home().iterdir()]) == '[".lease"]'
