@@ -49,6 +49,7 @@ nav:
       - applications/ci.md
       - applications/pytest.md
       - applications/state-machines.md
+      - applications/queries.md
   - A cluster for tests:
       - cluster/README.md
       - cluster/api.md
