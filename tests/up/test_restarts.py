@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import signal
 import subprocess
 import sys
 import tempfile
@@ -14,6 +13,7 @@ import pytest
 from kchaos.etcd.cluster import resource_leases as leases
 from kchaos.up.clients import kubeconfig
 from kchaos.up.leftovers import remove_leftovers
+from tests.etcd.cluster.dockers import kill_with_watchdog
 from tests.models.served.harness import pod
 from tests.up.client import CONFIGMAPS, PODS, Api, eventually
 from tests.up.running import running
@@ -49,7 +49,7 @@ def test_any_later_start_removes_the_etcd_of_a_killed_one(tmp_path: Path, monkey
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     with running("--store", "etcd") as killed:
         children = psutil.Process(killed.process.pid).children()
-        killed.stop(signal.SIGKILL)
+        kill_with_watchdog(killed.process)
         try:
             assert len(children) >= 3 and list(killed.folder.glob("kchaos-etcd-*"))
             with running("--api-only"):

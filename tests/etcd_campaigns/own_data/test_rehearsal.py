@@ -109,15 +109,13 @@ def test_a_follower_that_was_killed_gives_a_copy_with_its_last_writes(place, cap
 @pytest.mark.soak
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 @pytest.mark.parametrize("words", ["backup {}/backup.db", "--from-backup {}/backup.db", "--data-dir {}/data"])
-def test_the_copy_is_removed_after_ctrl_c_and_by_the_next_run_after_a_kill(words, number, saved, place):
+def test_the_copy_is_removed_after_ctrl_c_or_a_kill(words, number, saved, place):
     with start(*words.format(saved).split()) as process:
         while not any(map(_serves, etcds(process))):
             assert process.poll() is None
             time.sleep(0.01)
         process.send_signal(number)
         process.communicate(timeout=60)
-    if number == signal.SIGKILL:
-        assert left(place) and run_cli(["etcd", *SHORT]) == 0
     assert left(place) == []
 
 
