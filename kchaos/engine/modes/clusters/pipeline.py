@@ -17,6 +17,7 @@ from kchaos.engine.findings.early import EarlyFindings
 from kchaos.engine.findings.grouping import FindingWithExample, findings_from_notes
 from kchaos.engine.findings.refused_budgets import naming_refused_budgets
 from kchaos.engine.findings.replays import MAX_CORPUS_ENTRIES, MAX_STORIES, SUFFIX, Stories, is_new, name_of, named
+from kchaos.engine.findings.resources import of_resources
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
 from kchaos.engine.modes.clusters.campaign.run import all_kinds
 from kchaos.engine.modes.clusters.campaign.search import Search
@@ -209,7 +210,10 @@ class _Run:
     def _finished(self, findings: Sequence[Finding]) -> tuple[Finding, ...]:
         named_budgets = naming_refused_budgets(findings, self._prepared.loaded, self._prepared.booted)
         fitted = self._search.shares.for_template
-        return tuple(fitted(one) if one.clusters and one.id not in BY_ID else one for one in named_budgets)
+        found = (fitted(one) if one.clusters and one.id not in BY_ID else one for one in named_budgets)
+        return of_resources(
+            found, {one.id: one for one in self._spread.loaded.manifests}, self._request.settings.accept
+        )
 
     def _places(self, done: CampaignRun) -> dict[str, set[str]]:
         """Return the clusters of each finding, by fingerprint. A note that holds for all is about the files."""

@@ -44,8 +44,8 @@ def test_a_need_whose_target_runs_elsewhere_is_named(cli, caller, needs, verdict
 
 
 def test_recipes_apply_where_each_cluster_runs_a_copy(cli):
-    result = on_two(cli, [postgres()])
-    assert (result["verdict"], [one["ready"] for one in result["workloads"]]) == ("pass", [4])
+    result = on_two(cli, [postgres(instances=1)], "drain")
+    assert [one["object"] for one in findings(result, "KC203")] == ["Cluster/default/db"]
     placed = on_two(cli, [postgres(), web()], placement=DIVIDED)
     assert placed["verdict"] == "unknown"
     assert "the recipe for Cluster db is left out" in str(placed["notes"])
