@@ -11,6 +11,7 @@ from kchaos.check.verdict import AS_A_RESULT, former
 from kchaos.history.record import Mark, Run
 from kchaos.models.api.pods import ended, terminating
 from kchaos.models.faults.needs import AWAY, COLD_START
+from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.needs.addon import EXIT, WAIT
 from kchaos.models.needs.graph import Entrance
 from kchaos.models.needs.plan import DNS, NEEDS, NO_NEEDS, Hop, Plan, chain, title
@@ -56,6 +57,11 @@ class _Hangs(Outages):
 
     def _pods(self, entrance: Entrance) -> int:
         return int(self.context.settings.get("pods_behind", {}).get(entrance.service.partition("/")[2], 0))
+
+    def was_fully_up(self, workload: str) -> bool:
+        """Count a workload that an upgrade changes too: its callers still need it."""
+        upgraded = {one["name"] for one in self.faults} == {UPGRADE}
+        return self.was_up(workload) if upgraded else super().was_fully_up(workload)
 
     def marks(self) -> Handlers:
         fronts = (entrance for entrance, ways in self._plan.entrances.items() if len(ways) > 1)

@@ -20,6 +20,7 @@ from tests.engine.upgrade.support import (
     of_the_way,
     postgres,
     run,
+    save,
     service,
     waits_for,
     wave,
@@ -28,13 +29,27 @@ from tests.engine.upgrade.support import (
 
 __all__ = ["cli"]
 RECREATE = {"strategy": {"type": "Recreate"}}
+ALONE = {"replicas": 1, **RECREATE}
 SERVICES = [service(), service("auth")]
+NEEDS = {"default/web": {"default/auth": "answer"}}
 PLAIN = [web(spec=RECREATE), web("auth", RECREATE), *SERVICES]
 RING = [web(spec=RECREATE | waits_for("auth")), web("auth", RECREATE | waits_for("web")), *SERVICES]
 
 
 def replayed(cli, finding, *options):
     return cli("replay", str(next(Path().rglob(finding["replay"]))), *options)[1]
+
+
+def test_an_upgrade_fails_only_if_it_takes_down_what_is_needed(cli):
+    old, new = ([web(), web("auth", ALONE, image=image), *SERVICES] for image in ("auth:1", "auth:2"))
+    result = run(cli, old, configured(new, needs=NEEDS))
+    (found,) = findings(result, "KC240")
+    assert result["verdict"] == "fail"
+    assert "KC240" in replayed(cli, found, "--with=new")
+    save("new", configured(new, needs={}))
+    assert "KC240" not in replayed(cli, found, "--with=new")
+    harmless = configured([web(image="web:2"), *old[1:]], needs=NEEDS)
+    assert run(cli, old, harmless, "--budget=3", faults="rollout")["verdict"] == "pass"
 
 
 def test_a_new_ring_of_waits_keeps_the_upgrade_from_ending(cli):
