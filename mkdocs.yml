@@ -90,6 +90,7 @@ nav:
       - reference/etcd-run.md
       - reference/operator.md
       - reference/outages.md
+      - reference/combinations.md
       - reference/clients.md
   - "How it works, and how far to trust it":
       - trust/README.md
@@ -136,3 +137,4 @@ nav:
           - adr/0029-copies-of-own-data.md
           - adr/0030-cache.md
           - adr/0031-diagnosis.md
+          - adr/0032-tests-that-drive-a-cluster.md

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import IntEnum
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
 
 
 class ExitCode(IntEnum):
@@ -81,3 +82,12 @@ class HarnessError(KchaosError):
     """kchaos itself, or its environment, failed; the verdict can't be trusted."""
 
     exit_code = ExitCode.HARNESS
+
+
+def require_value(name: str, result: object) -> None:
+    """Raise InvalidScenario for a result that is true whatever the cluster does, because it has not run yet."""
+    if isinstance(result, CoroutineType):
+        result.close()
+    if isinstance(result, CoroutineType | GeneratorType | AsyncGeneratorType):
+        hint = "return True or False, without async and yield; put all() around a generator"
+        raise InvalidScenario(f"{name} returned a {type(result).__name__}, which is always true", hint=hint)

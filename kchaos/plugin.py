@@ -7,7 +7,11 @@ needs more.
 from __future__ import annotations
 
 import sys
+import traceback
+import warnings
 from collections.abc import Generator, Iterator, Sequence
+from contextlib import closing
+from functools import partial
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
 from typing import TYPE_CHECKING, Any
@@ -16,9 +20,10 @@ import pytest
 
 from kchaos.testing.marks import MARK, OPERATOR_MARK
 from kchaos.testing.options import OUT, Options, add_options, is_case, read_options
-from kchaos.testing.session import ATTRIBUTE, Session, no_owner, record_start, stopped
+from kchaos.testing.session import ATTRIBUTE, Session, no_owner, record_start, result_entry, stopped
 
 if TYPE_CHECKING:
+    from kchaos.engine.modes.statemachine.record import Record
     from kchaos.etcd.cluster.cluster import Cluster
     from kchaos.etcd.cluster.toxiproxy import Toxiproxy
     from kchaos.testing.cluster import SimulatedCluster
@@ -34,6 +39,9 @@ _RUN = pytest.StashKey["ChaosRun | OperatorRun"]()
 _ENTRY = pytest.StashKey[dict[str, Any] | None]()
 """The entry that a test's next report carries to the controlling process."""
 _CLUSTER = pytest.StashKey["SimulatedCluster"]()
+_RECORD: pytest.StashKey[Record | None] = pytest.StashKey()
+_ENDING = pytest.StashKey[tuple[str, BaseException | None]]()
+"""The outcome of a test with the fixture ``cluster``, and its error."""
 _KUBE_API = pytest.StashKey["KubeApi"]()
 _IMAGES = pytest.StashKey[dict[Any, Any]]()
 
@@ -169,28 +177,24 @@ def _campaign_result(item: pytest.Item, name: str, mark: pytest.Mark) -> ChaosRu
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Pass the options to a state machine, and reject a ``@chaos`` test that does not take ``run``."""
+    """Pass the options to a state machine, and reject a ``@chaos`` test whose ``run`` is another fixture."""
     machine = _machine(item)
     if machine is not None:
         from kchaos.testing.state_machines import machine_options
 
-        machine.kchaos_wish = machine_options(item.config.stash[_OPTIONS])
-    found = _campaign_mark(item)
-    if found is not None and not _is_operator(found) and "kchaos_run" not in getattr(item, "fixturenames", ()):
-        hidden = "run" in getattr(item, "fixturenames", ())
-        why = (
-            "your own fixture `run` hides the one from kchaos: use `kchaos_run`"
-            if hidden
-            else "write `def test_…(run):`"
-        )
-        pytest.fail(f"a @chaos test must take the fixture `run`: {why}", pytrace=False)
+        record_start(item.config, item.nodeid)
+        keep = partial(item.stash.__setitem__, _RECORD)
+        machine.kchaos_wish = machine_options(item.config.stash[_OPTIONS])._replace(report=keep)
+    found, fixtures = _campaign_mark(item), getattr(item, "fixturenames", ())
+    if found is not None and not _is_operator(found) and "run" in fixtures and "kchaos_run" not in fixtures:
+        pytest.fail("@chaos: your own fixture `run` hides the one from kchaos: use `kchaos_run`", pytrace=False)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     """Fail a test that ignored its failed campaign, and report the findings of an interrupted state machine."""
     mark = _campaign_mark(item)
-    if mark is not None and _RUN not in item.stash:  # a @chaos_operator test need not take `run`
+    if mark is not None and _RUN not in item.stash:  # a test need not take `run`
         _campaign_result(item, *mark)
     try:
         result = yield
@@ -199,7 +203,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
             raise
         from kchaos.testing.state_machines import report_entry
 
-        raise stopped(report_entry(item.nodeid, stop), item.nodeid) from None
+        raise stopped(report_entry(item.nodeid, stop, item.stash.get(_RECORD, None)), item.nodeid) from None
     found = item.stash.get(_RUN, None)
     if found is not None and not found.judged and not found.passed:
         pytest.fail(str(found), pytrace=False)
@@ -216,13 +220,16 @@ def pytest_runtest_makereport(
     """Attach the campaign's entry to the report, and append replay instructions to a failure."""
     report = yield
     entry = item.stash.get(_ENTRY, None)
-    machine = _machine(item)
-    if call.when == "call" and machine is not None:
-        from kchaos.testing.state_machines import report_entry
+    error = call.excinfo.value if call.excinfo is not None else None
+    if call.when == "call" and _machine(item) is not None:
+        from kchaos.testing.state_machines import report_entry, statistics_of
 
-        entry = report_entry(
-            item.nodeid, call.excinfo.value if call.excinfo is not None else None, machine.kchaos_machine._kchaos_idle
-        )
+        record, item.stash[_RECORD] = item.stash.get(_RECORD, None), None
+        entry = report_entry(item.nodeid, error, record)
+        if record is not None and item.config.getoption("--hypothesis-show-statistics", False):
+            vars(item)["hypothesis_statistics"] = statistics_of(item.nodeid, record, error is not None)
+    if _CLUSTER in item.stash and (call.when == "call" or error is not None):
+        item.stash[_ENDING] = report.outcome, error
     if entry is not None:
         setattr(report, ATTRIBUTE, entry)
         item.stash[_ENTRY] = None
@@ -249,8 +256,8 @@ def _add(report: pytest.TestReport, text: str) -> None:
 @pytest.fixture
 def kchaos_cluster(request: pytest.FixtureRequest) -> Iterator[SimulatedCluster]:
     """A simulated cluster of the test's own, started when it is first used."""
+    from kchaos.engine.inputs.lookup import Files
     from kchaos.testing.cluster import SimulatedCluster
-    from kchaos.testing.files import Files
 
     config, item = request.config, request.node
     files = Files(item.path.parent, config.rootpath)
@@ -265,8 +272,27 @@ def kchaos_cluster(request: pytest.FixtureRequest) -> Iterator[SimulatedCluster]
         files, images, seed=options.seed, name=item.nodeid, out=options.out, store=store, real=real
     )
     item.stash[_CLUSTER] = simulated
-    yield simulated
-    simulated.close()
+    record_start(config, item.nodeid)
+    with closing(simulated):
+        yield simulated
+        if _ENDING in item.stash:  # not after Ctrl-C
+            _report_cluster(item, simulated)
+
+
+def _report_cluster(item: pytest.Item, simulated: SimulatedCluster) -> None:
+    """Prepare a test's entry. That waits for the teardown, since a user's fixture may call judge() in its own."""
+    from kchaos.errors import Location
+
+    (outcome, error), (file, line, _) = item.stash[_ENDING], item.location
+    del item.stash[_ENDING]
+    frames = traceback.extract_tb(error.__traceback__) if error is not None else []
+    line = next((frame.lineno for frame in reversed(frames) if frame.filename == str(item.path)), 0) or (line or 0) + 1
+    result, untold = simulated.conclude(error, Location(file, line))
+    if result is not None:
+        name = f"{item.nodeid} (cluster)" if _RUN in item.stash else item.nodeid
+        item.stash[_ENTRY] = {"name": name, "outcome": outcome, **result_entry(item.nodeid, result)}
+    for message in untold:
+        warnings.warn_explicit(message, UserWarning, str(item.path), line)
 
 
 @pytest.fixture

@@ -109,6 +109,11 @@ def object_label(finding: Finding) -> str:
     return f"{kind} {rest.strip('/')}".strip()
 
 
+def rule_label(finding: Finding) -> str:
+    """Return a finding's id and name. A test's own check has one word for both."""
+    return " ".join(dict.fromkeys((finding.id, finding.property)))
+
+
 def with_clusters(finding: Finding, instead: str = "") -> str:
     """Return a finding's summary, after the clusters or the application in which it was found if there are several."""
     where = first_few(finding.clusters, 5) or finding.application
@@ -223,7 +228,8 @@ def overload(result: Result) -> str:
 def tone(result: Result) -> str:
     """Return the key for the colour and icon of a result: its verdict, or ``warning`` for a doubtful pass."""
     long = any(seconds >= LONG_OUTAGE_S for seconds, _ in _outages(result, open_findings(result)))
-    return "warning" if result.verdict == "pass" and (long or _few_faults(result)) else result.verdict
+    doubtful = _few_faults(result) or (result.activity and result.activity.warnings)
+    return "warning" if result.verdict == "pass" and (long or doubtful) else result.verdict
 
 
 def _few_faults(result: Result) -> str:
@@ -254,6 +260,8 @@ def headline(result: Result) -> str:
             f"({plural(etcd.members, 'member')}, {etcd.backend}); "
             f"{plural(result.store.faults_bit, 'fault')} had an effect" + " in all" * bool(_few_faults(result))
         )
+    elif result.activity is not None:
+        found += f"; {plural(count, 'gap')} in the test" if (count := len(result.activity.warnings)) else ""
     elif result.examples.level1 <= 1 and result.examples.run <= 1 and not (result.examples.corpus or result.upgrade):
         found += ", and no fault was tried"
     reason = ""

@@ -13,6 +13,7 @@ from kchaos.harness.replay_command import replay_command
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import alerts, change, darkness, entrances, load, recovery, snapshots, upgrade
 from kchaos.reports import headline as summary
+from kchaos.reports.activity import what_it_did
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
 from kchaos.reports.html_page import MAX_PAGE_BYTES, render_page
 from kchaos.reports.load_picture import picture
@@ -106,12 +107,13 @@ def _page(result: Result, share: float) -> str:
 
         helpers |= {"lanes_picture": lanes.picture, "cluster_words": words}
         return render_page("report.html.j2", helpers, values, words.__package__)
+    template = "report.html.j2" if result.activity is None else "activity.html.j2"
     if result.raft:
         from kchaos.reports.raft.section import PACKAGES, section  # a store in memory need not load it
 
         views = dict(list(result.raft.items())[: max(limits.diagrams, 1)])
-        return render_page("report.html.j2", helpers | {"raft_section": section}, values | {"raft": views}, PACKAGES)
-    return render_page("report.html.j2", helpers, values)
+        return render_page(template, helpers | {"raft_section": section}, values | {"raft": views}, PACKAGES)
+    return render_page(template, helpers, values)
 
 
 def sentence(text: str, moment: Moment) -> str:
@@ -145,6 +147,7 @@ _HELPERS: dict[str, Any] = {
     "recoveries": recovery.rows,
     "states": states,
     "topology_width": TOPOLOGY,
+    "what_it_did": what_it_did,
     "replay_command": replay_command,
 }
 """Functions and constants available to the templates."""

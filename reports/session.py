@@ -12,10 +12,13 @@ import msgspec
 from jinja2 import Environment, StrictUndefined
 
 from kchaos.engine.results.result import Result
+from kchaos.reports.activity import what_it_did
 from kchaos.reports.headline import headline, tone
 from kchaos.reports.html import html
 
 ORDER = ("fail", "unknown", "pass")
+PAGES_OF_PASSES = 50
+"""A suite may have thousands of tests with the fixture ``cluster``. Further ones that pass get only their row."""
 
 
 class Row(NamedTuple):
@@ -29,6 +32,8 @@ class Row(NamedTuple):
     text: str = ""
     tone: str = ""
     """The colour of the row, if it may differ from the verdict."""
+    activity: str = ""
+    """What a state machine or a test with the fixture did."""
 
 
 def render(document: Mapping[str, Any], suffix: str) -> bytes:
@@ -52,7 +57,7 @@ def render(document: Mapping[str, Any], suffix: str) -> bytes:
 
 
 def _rows(document: Mapping[str, Any]) -> list[Row]:
-    out = []
+    out, passes = [], 0
     for entry in document["campaigns"]:
         if "operator" in entry:
             out.append(_operator_row(entry))
@@ -64,9 +69,11 @@ def _rows(document: Mapping[str, Any]) -> list[Row]:
             )
             continue
         result = msgspec.convert(entry["result"], Result)
-        out.append(
-            Row(entry["name"], result.verdict, headline(result), entry["tests"], html(result), tone=tone(result))
-        )
+        routine = result.activity is not None and not result.activity.machine and tone(result) == "pass"
+        passes += routine
+        page = "" if routine and passes > PAGES_OF_PASSES else html(result)
+        row = Row(entry["name"], result.verdict, headline(result), entry["tests"], page, entry.get("text", ""))
+        out.append(row._replace(tone=tone(result), activity=what_it_did(result)))
     for nodeid in document["lost"]:
         out.append(
             Row(

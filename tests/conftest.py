@@ -48,7 +48,7 @@ SLOW_PATHS = (
     *("commands/test_signals_and_pipes.py", "commands/test_snapshot.py", "engine/test_snapshots.py"),
     *("docs/test_site.py", "docs/test_trust.py", "models/faults/test_node_upgrade.py", "security/machine/"),
 )
-"""Most tests of these start servers, other programs or whole campaigns, so all of them count as slow too."""
+"""Most tests of these start servers, other programs or whole campaigns, so they are slow unless marked ``core``."""
 PREFIX = "not run: needs "
 SHOWN = "shown"
 """What a test records by this name is printed at the end, also if it passes."""
@@ -186,7 +186,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if getattr(getattr(item, "obj", None), "is_hypothesis_test", False):
             item.add_marker("drawn")
-        if item.nodeid.removeprefix("tests/").startswith(SLOW_PATHS):
+        if item.nodeid.removeprefix("tests/").startswith(SLOW_PATHS) and not item.get_closest_marker("core"):
             item.add_marker("slow")
         for mark in list(item.iter_markers("needs")):
             if any(name.startswith(SLOW_TOOLS) for name in mark.args):

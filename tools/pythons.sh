@@ -10,6 +10,7 @@ TESTS=(
   tests/engine/campaign/test_random_scenarios.py::test_every_random_scenario_is_valid
   tests/engine/modes/statemachine/test_machine.py::test_nothing_is_found_where_nothing_is_wrong
   tests/engine/modes/statemachine/test_machine.py::test_ci_profile_is_ignored
+  tests/engine/modes/statemachine/test_own_code.py::test_arguments_of_all_kinds_are_replayed
   tests/up/test_command.py::test_it_is_ready_when_it_says_so_and_leaves_nothing
   tests/up/http/test_bodies.py::test_bad_json_has_the_words_of_go
   tests/harness/test_cache.py

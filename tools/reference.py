@@ -38,6 +38,7 @@ from kchaos.sim.noise import Deviations, Seeded
 
 FOLDER = Path(__file__).parent.parent / "docs" / "reference"
 OUTAGES = Path(__file__).parent.parent / "fixtures" / "outages" / "outages.yaml"
+COMBINATIONS = Path(__file__).parent.parent / "tests" / "plugin" / "combinations.yaml"
 COMMANDS = Path(__file__).parent.parent / "tests" / "clients" / "commands.yaml"
 
 
@@ -57,6 +58,7 @@ def pages() -> dict[str, str]:
             list(_outages()),
             "real outages by their symptom, each with a sample and the finding that shows it",
         ),
+        "combinations": (list(_combinations()), "which inputs work in the command, in pytest and in state machines"),
         "clients": (list(_clients()), "the kubectl and helm commands that are known to work with `kchaos up`"),
     }
     index = [
@@ -246,6 +248,26 @@ def _versions() -> Iterator[str]:
     yield from ("## What else is simulated", *rows(changes().followed))
     yield from ("## Gates that are left out", "These came on after 1.34.")
     yield from (f"- {why}: {', '.join(names)}" for why, names in changes().left_out.items())
+
+
+def _combinations() -> Iterator[str]:
+    table = yaml.safe_load(COMBINATIONS.read_text(encoding="utf-8"))
+    inputs = table["inputs"].values()
+    yield "# What combines"
+    yield "The command and the tests load an application in the same way. A test runs each cell of this table."
+    rows = [["", *(one["title"] for one in inputs)], ["---"] * (len(inputs) + 1)]
+    rows += [
+        [title, *(one.get("except", {}).get(way, "yes") for one in inputs)] for way, title in table["ways"].items()
+    ]
+    yield from (f"| {' | '.join(row)} |" for row in rows)
+    yield "The last two rows are about workloads that a machine or the fixture `cluster` adds to a running cluster."
+    yield "- *unknown*: the result names what was left out. In pytest, that is a warning too."
+    yield "- *remark*: the objects run, but some checks are not made, and the report lists those as not modelled."
+    yield "- *refused*: an error says what to write instead."
+    yield (
+        "Needs and recipes have limits [across clusters](../applications/clusters.md#needs-and-recipes), and load has "
+        "them [in an upgrade](../applications/upgrades.md). No upgrade runs on a real etcd, or with `--clusters`."
+    )
 
 
 def _clients() -> Iterator[str]:

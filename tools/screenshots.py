@@ -8,6 +8,7 @@ looks different.
 
 from __future__ import annotations
 
+import html
 import re
 import shutil
 import subprocess
@@ -46,9 +47,11 @@ POOLS_OPTIONS = (
     *("--crds", f"fixtures/{POOLS}/crd.yaml", "--sample", f"fixtures/{POOLS}/sample.yaml"),
     *("--faults", "stale-view", "--budget", "2", "--repeats", "2", "--", ".tools/bin/sample-operators", "pools"),
 )
+SUITE = "docs/applications/example"
 SHOTS = (
     Shot("report-pass", "guestbook", 960, 500),
     Shot("report-fail", "wordpress", 960, 500),
+    Shot("machine", SUITE, 1040, 540),
     Shot("diagram", "guestbook", 1000, 470, "article .scroll"),
     Shot("moments", "guestbook", 1000, 676, "article details:nth-of-type(3)"),
     Shot("matrix", "guestbook", 1300, 230, "table.wide"),
@@ -72,6 +75,8 @@ def browser() -> str:
 def report(application: str, options: tuple[str, ...], folder: Path) -> Path:
     """Run an application, or an operator; return its report."""
     out = Path(tempfile.mkdtemp(dir=folder))
+    if application == SUITE:
+        return _machine_report(out)
     path = f"fixtures/{application}" if "/" in application else f"fixtures/applications/{application}"
     command = ["run", path, "--corpus", "none", "--quiet", "--out", str(out)]
     if application == POOLS:
@@ -85,6 +90,18 @@ def report(application: str, options: tuple[str, ...], folder: Path) -> Path:
         text.replace(f" --corpus none --quiet --out {out}", "").replace(f"{out}/", f".kchaos/{application}/"),
         encoding="utf-8",
     )
+    return page
+
+
+def _machine_report(out: Path) -> Path:
+    """Run the README's machine; return its own page, which the session's report has in a frame."""
+    shutil.copytree(ROOT / SUITE, out, dirs_exist_ok=True)
+    subprocess.run(
+        [sys.executable, "-m", "pytest", "-qk", "TestDatabase", "--kchaos-report=report.html"], cwd=out, check=True
+    )
+    page = out / "report.html"
+    (inner,) = re.findall('srcdoc="([^"]*)"', page.read_text(encoding="utf-8"))
+    page.write_text(html.unescape(inner), encoding="utf-8")
     return page
 
 

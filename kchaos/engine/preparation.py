@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import Any
 
@@ -36,7 +36,7 @@ from kchaos.engine.rules import declared_notes
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.parts import is_large
 from kchaos.engine.simulation.system import build, inputs_of
-from kchaos.errors import InvalidScenario
+from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import version_remark
@@ -107,6 +107,13 @@ def _objects(loaded: Loaded, context: Loaded) -> tuple[list[Obj], ...]:
     """Return the application's objects, those around it, and the custom resources of both."""
     parts = (loaded.manifests, context.manifests, (*loaded.custom, *context.custom))
     return tuple([one.obj for one in part] for part in parts)
+
+
+def refuse_errors(notes: Iterable[Note]) -> None:
+    """Raise InvalidScenario for the first error in reading the files."""
+    for note in notes:
+        if note.level == "error":
+            raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
 
 
 class InputNotes:

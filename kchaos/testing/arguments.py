@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import wraps
 from typing import Any, ParamSpec, TypeGuard, TypeVar
 
-from kchaos.errors import HarnessError, InvalidScenario
+from kchaos.errors import HarnessError, InvalidScenario, require_value
 
 RESOLUTION_S = 0.001
 """The shortest time that can pass: session times are rounded to it."""
@@ -85,6 +85,7 @@ def why_false(claim: Callable[[], Any]) -> str:
         found = claim()
     except AssertionError as error:
         return str(error) or "the condition is false"
+    require_value("the condition", found)
     if found is None:
         return "the condition returned None (if it always does, make it return True or False)"
     return "" if found else f"the condition returned {found!r}"

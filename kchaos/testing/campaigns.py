@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import nullcontext
 from functools import partial
 from glob import glob
@@ -14,34 +14,31 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
-from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import name_of
-from kchaos.engine.inputs.chart_values import hidden_sets
-from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace, read_paths
+from kchaos.engine.inputs.files import read_paths
+from kchaos.engine.inputs.lookup import Files, display_path
 from kchaos.engine.inputs.revisions import GIT, checked_out
+from kchaos.engine.modes.statemachine.source import Reader, Source
 from kchaos.engine.modes.statemachine.stores import store_of
 from kchaos.engine.pipeline import execute
 from kchaos.engine.preparation import NothingToRun, prepare
-from kchaos.engine.request import OldVersion, RunOutput, RunRequest, UpgradeOptions
+from kchaos.engine.request import OldVersion, RunOutput, RunRequest
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.saved_failure import FailureToSave, test_name_of, write
 from kchaos.engine.simulation.judging import built_in
-from kchaos.engine.simulation.scenario_checks import ONLY_SIMULATED, check_deployer, has_upgrade
+from kchaos.engine.simulation.scenario_checks import ONLY_SIMULATED, has_upgrade
 from kchaos.engine.simulation.session import run
 from kchaos.errors import InvalidScenario
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import IN_PROCESS
-from kchaos.harness.replay_command import replay_options
 from kchaos.harness.system.signals import handling_signals
 from kchaos.history.record import Run
-from kchaos.models.api.tree import Obj
 from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
 from kchaos.scenario import Scenario
 from kchaos.scenario import load as load_scenario
-from kchaos.testing.files import Files, Origin, display_path, stem_of
+from kchaos.testing.files import Origin, stem_of
 from kchaos.testing.marks import MAX_SAVED, ChaosArgs
 from kchaos.testing.options import Options
 from kchaos.testing.run import ChaosRun, SavedFailure
@@ -61,10 +58,11 @@ def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
     folder = options.corpus / stem_of(place.name) / store.subfolder
     kept, problems = _saved_scenarios(folder, options)
     files = Files(place.folder, place.root)
-    question, config = _question(args, options, place, files, kept)
-    question = question._replace(members=store.members)
-    manifests = () if args.values or args.sets else _paths(files, args)
-    case = partial(_case, place=place, manifests=manifests, config=config, args=args)
+    source = Source(*(getattr(args, name) for name in Source._fields))
+    reader = Reader(source._replace(config=args.config or str(files.default_config(args.manifests) or "")), files)
+    question = _question(args, options, place, reader, kept)._replace(members=store.members)
+    manifests = () if args.values or args.sets else reader.paths()
+    case = partial(_case, place=place, manifests=manifests, config=reader.config, args=args)
     try:
         if store.real:
             from kchaos.testing.etcd_campaigns import EtcdCampaign
@@ -126,68 +124,31 @@ def _saved_scenarios(folder: Path, options: Options) -> tuple[list[CorpusEntry],
     return [CorpusEntry(display_path(options.replay), named[1] if named else "", load_scenario(options.replay))], []
 
 
-def _question(
-    args: ChaosArgs, options: Options, place: Origin, files: Files, kept: list[CorpusEntry]
-) -> tuple[RunRequest, Path | None]:
-    check_namespace(args.namespace)
-    check_deployer(args.deployer)
-    for_charts = [name for name in ("values", "sets") if getattr(args, name)]
-    check_chart_options(for_charts, (files.find(one) for one in (*args.manifests, *args.context) if "\n" not in one))
-    settings, config = files.settings(args.config, args.manifests)
-    topology = files.find(args.topology) if args.topology else None
-    choose = choose_nodes(
-        NodeOptions(args.nodes, args.zones, topology, args.autoscale, args.node_delay, args.node_size)
-    )
-    version = settings.features(choose([]).version if topology else "").version
-    helm = HelmOptions(
-        values=tuple(str(files.find(one)) for one in args.values),
-        sets=args.sets,
-        namespace=args.namespace,
-        kubernetes=version,
-        exclude=settings.exclude,
-        exclude_in=settings.folder(),
-    )
-    if args.fail_on not in list(Severity):
-        raise InvalidScenario(f"fail_on is {args.fail_on!r}", hint=f"write {', '.join(Severity)}")
+def _question(args: ChaosArgs, options: Options, place: Origin, reader: Reader, kept: list[CorpusEntry]) -> RunRequest:
     budget = BudgetOption.of(options.budget).started() if options.budget is not None else BudgetOption(args.examples)
-    texts, context = files.texts(args.manifests, helm), files.texts(args.context, helm, "context")
-    sets = tuple(hidden_sets(args.sets, [*texts, *context]).values())
+    request = reader.request()
     # The rehearsal repeats a saved upgrade. Its steps would not fit the campaign, which starts from the new version.
     corpus = [one for one in kept if not has_upgrade(one.scenario)]
     only_rehearse = options.replay is not None and not corpus
-    question = RunRequest(
-        texts=texts,
-        context=context,
-        settings=settings,
+    return request._replace(
         faults="none" if only_rehearse else args.faults,
-        cluster_nodes=partial(_nodes, choose),
         budget=budget._replace(level1=True),
         seed=args.seed if options.seed is None else options.seed,
-        fail_on=Severity(args.fail_on),
-        kubernetes=version,
-        namespace=args.namespace,
         command=f"python -m pytest '{place.name}'",
         corpus=corpus,
-        properties=args.properties,
         only_corpus=options.replay is not None and not only_rehearse,
         smaller=False,
-        again=_replay_arguments(args, sets, files, config),
-        upgrade=UpgradeOptions(
-            _old_version(args, files, helm) if args.upgrade_from else None,
-            lambda upgrading: files.texts(args.manifests, helm._replace(upgrading=upgrading)),
-            args.deployer,
-        ),
+        upgrade=request.upgrade._replace(old=_old_version(args, reader) if args.upgrade_from else None),
     )
-    return question, config
 
 
-def _old_version(args: ChaosArgs, files: Files, helm: HelmOptions) -> OldVersion:
+def _old_version(args: ChaosArgs, reader: Reader) -> OldVersion:
     """Read ``upgrade_from``. With a revision, the files of ``values`` are those of that revision too."""
-    old = args.upgrade_from
+    old, files, helm = args.upgrade_from, reader.files, reader.helm
     if len(old) > 1 or not old[0].startswith(GIT):
         label = ", ".join("YAML text" if "\n" in one else one for one in old)
         return OldVersion(label, files.texts(old, helm, "upgrade_from"))
-    if not (paths := _paths(files, args)):
+    if not (paths := reader.paths()):
         raise InvalidScenario("YAML text has no old version in git", hint="give paths, or the old text")
     with checked_out(old[0].removeprefix(GIT), paths[0]) as checkout:
 
@@ -199,43 +160,6 @@ def _old_version(args: ChaosArgs, files: Files, helm: HelmOptions) -> OldVersion
         copy, top = f"{checkout.copy}/", f"{display_path(checkout.top)}/".removeprefix("./")
         label = f"{old[0]} ({checkout.commit[:8]})"
         return OldVersion(label, read_paths(there(paths), helm), lambda text: text.replace(copy, top))
-
-
-def _nodes(choose: Callable[[Sequence[Obj]], ClusterNodes], objects: Sequence[Obj]) -> ClusterNodes:
-    """Return the nodes of the topology file or of the given counts, without the hint about command-line flags."""
-    found = choose(objects)
-    return found._replace(words=found.words.replace(" (--nodes, --zones or --topology change it)", ""))
-
-
-def _replay_arguments(args: ChaosArgs, sets: tuple[str, ...], files: Files, config: Path | None) -> str:
-    """Return the arguments that `kchaos replay` needs to use the same files."""
-
-    def found(names: Sequence[str]) -> tuple[str, ...]:
-        return tuple(one if "\n" in one else display_path(files.find(one)) for one in names)
-
-    return replay_options(
-        found(args.manifests),
-        {
-            "nodes": args.nodes,
-            "zones": args.zones,
-            "autoscale": args.autoscale,
-            "node_delay": args.node_delay,
-            "node_size": args.node_size,
-            "topology": "".join(found([args.topology] if args.topology else [])),
-            "beside": found(args.context),
-            "config": display_path(config) if config is not None else None,
-            "namespace": args.namespace,
-            "values": found(args.values),
-            "sets": sets,
-        },
-    )
-
-
-def _paths(files: Files, args: ChaosArgs) -> tuple[str, ...]:
-    """Return the manifests as paths that a pytest file can name; none if one of them is YAML text."""
-    if any("\n" in one for one in args.manifests):
-        return ()
-    return tuple(str(files.find(one)) for one in args.manifests)
 
 
 def _case(

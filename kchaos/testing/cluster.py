@@ -6,33 +6,29 @@ once per session. Every action is recorded in a scenario, so that a failure can 
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
 from os import PathLike, fspath
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any
 
-import msgspec
-
-from kchaos.check.property import Property, Severity, Violation
-from kchaos.engine.inputs.files import HelmOptions
+from kchaos.check.property import Property, Violation
+from kchaos.engine.inputs.decorators import Declaration
+from kchaos.engine.inputs.lookup import Files
+from kchaos.engine.modes.statemachine.application import Application, objects_to_apply
 from kchaos.engine.modes.statemachine.memory_store import Store
+from kchaos.engine.modes.statemachine.source import Reader, Source, severity_named
 from kchaos.engine.modes.statemachine.stores import Choice, store_of
-from kchaos.engine.simulation.boot import System
+from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.cluster_view import ClusterView
+from kchaos.engine.simulation.queries.rbac import grant_steps, revoke_steps
 from kchaos.engine.simulation.scenario_checks import scope_of, some_target
-from kchaos.engine.simulation.session import Session
-from kchaos.engine.story.sentences import story
-from kchaos.engine.upgrade.steps import next_step, request_for, wait_for
-from kchaos.errors import InvalidScenario
-from kchaos.harness.replay_command import replay_command
-from kchaos.harness.system.output import terminal_safe, write_atomically
+from kchaos.engine.upgrade.steps import next_step, wait_for
+from kchaos.errors import InvalidScenario, Location
 from kchaos.history.record import Mark, Run
-from kchaos.models.api.tree import Obj
 from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.nemesis.fault import Evidence, had_effect
-from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
 from kchaos.testing.arguments import (
     Refused as Refused,  # docs/applications/pytest.md names this module
@@ -45,14 +41,12 @@ from kchaos.testing.arguments import (
     hide_frames,
     is_number,
     json_tree,
-    why_false,
 )
-from kchaos.testing.cluster_setup import NODES, Images, Setup, boot_image, load_objects
-from kchaos.testing.files import Files, ObjectSource, display_path, stem_of, texts_of
-from kchaos.testing.marks import FIXED_ON_ETCD, wrong_numbers, wrong_types
-
-if TYPE_CHECKING:
-    from kchaos.engine.modes.statemachine.etcd_store import Trial
+from kchaos.testing.cluster_queries import ClusterQueries
+from kchaos.testing.cluster_run import ClusterRun, warn
+from kchaos.testing.cluster_setup import NODES, Images, boot_image
+from kchaos.testing.files import ObjectSource, manifests_of
+from kchaos.testing.marks import FIXED_ON_ETCD, Strings, strings_of, wrong_numbers, wrong_types
 
 POLL_S = 0.1
 TIMEOUT_S = 180.0
@@ -77,6 +71,7 @@ class Fault:
     @property
     def evidence(self) -> Evidence:
         """Return counters of the fault's actual effects."""
+        self._cluster._running.unread.pop(self._index, None)
         return self._cluster._running.session.evidence(self._index)
 
     @property
@@ -94,17 +89,7 @@ class Fault:
         return f"<{self._what}>"
 
 
-class _Running(NamedTuple):
-    system: System
-    session: Session
-    store: Store
-
-    @property
-    def on_etcd(self) -> Trial | None:
-        return cast("Trial", self.session) if self.store.real else None
-
-
-class SimulatedCluster:
+class SimulatedCluster(ClusterQueries):
     """A cluster under virtual time, by default with three nodes in three zones (see :meth:`configure`)."""
 
     def __init__(
@@ -126,10 +111,14 @@ class SimulatedCluster:
         self._seed = seed
         self._name = name
         self._out = out
-        self._setup = Setup(seed=seed or 0)
-        self._deployed: Sequence[Obj] = ()
+        self._empty = self._reader = Reader(Source(nodes=NODES, seed=seed or 0), files)
+        """The readers of the cluster as it is configured, and with what is deployed."""
+        self._masters = 1
+        self._expects_config = True
+        self._warnings: list[str] = []
+        self._deployed: Application | None = None
         self._stand_ins = StandIns()
-        self._started: _Running | None = None
+        self._started: ClusterRun | None = None
 
     @hide_frames
     def configure(
@@ -142,7 +131,8 @@ class SimulatedCluster:
         node_size: str | None = None,
         masters: int | None = None,
         topology: str | PathLike[str] = "",
-        config: str | PathLike[str] = "",
+        config: str | PathLike[str] | None = "",
+        properties: Sequence[Declaration] = (),
         seed: int = 0,
         store: str = "memory",
         etcd_backend: str | None = None,
@@ -164,9 +154,13 @@ class SimulatedCluster:
             )
         if isinstance(masters, bool) or masters not in (None, 1, 3):
             raise InvalidScenario(f"masters is {masters!r}", hint="write 1 or 3")
-        paths = {"topology": topology, "config": config}
+        paths = {"topology": topology, "config": "" if config is None else config}
         if wrong := wrong_types(paths=paths) or wrong_numbers(nodes=nodes, zones=zones, seed=seed, topology=topology):
             raise InvalidScenario(f"cluster.configure(): {wrong}")
+        if not isinstance(properties, list | tuple) or not all(isinstance(one, Declaration) for one in properties):
+            raise InvalidScenario(
+                f"properties is {properties!r}", hint='write a list of functions under @always(id="SHOP-1")'
+            )
         if store == "etcd" and autoscale is not None:
             raise InvalidScenario(f"cluster.configure(): {FIXED_ON_ETCD}")
         self._store = store_of(
@@ -182,18 +176,24 @@ class SimulatedCluster:
         )
         if self._store.real and masters == 1:
             raise InvalidScenario("a cluster on etcd has 3 masters", hint="leave out masters")
-        seed = seed if self._seed is None else self._seed
-        nodes = nodes or (None if topology or autoscale else NODES)
-        growth = (autoscale, node_delay, node_size)
-        setup = Setup(nodes, zones, fspath(topology), fspath(config), masters or 1, seed, *growth)
-        if growth != (None, None, None):
-            setup.cluster_nodes(self._files)  # so that a wrong value is reported at this call
-        self._setup = setup
+        source = Source(
+            config=fspath(config or ""),
+            properties=tuple(one.declared for one in properties),
+            nodes=nodes or (None if topology or autoscale else NODES),
+            zones=zones,
+            topology=fspath(topology),
+            autoscale=autoscale,
+            node_delay=node_delay,
+            node_size=node_size,
+            seed=seed if self._seed is None else self._seed,
+        )
+        self._empty = self._reader = Reader(source, self._files)
+        self._masters, self._expects_config = masters or 1, config is not None
 
     def reset(self) -> None:
         """Start again with an empty cluster and the same configuration."""
         self.close()
-        self._deployed, self._stand_ins = (), StandIns()
+        self._reader, self._deployed, self._stand_ins = self._empty, None, StandIns()
 
     def close(self) -> None:
         """Stop the cluster, and remove its etcd if it has one."""
@@ -204,7 +204,14 @@ class SimulatedCluster:
     # -- what users do -------------------------------------------------------------------------------------------------
 
     @hide_frames
-    def deploy(self, *what: ObjectSource, namespace: str = "default") -> None:
+    def deploy(
+        self,
+        *what: ObjectSource,
+        namespace: str = "default",
+        values: Strings = (),
+        sets: Strings = (),
+        context: Strings = (),
+    ) -> None:
         """Install objects as helm does, and wait until the cluster settles. The history starts at that point.
 
         Requests are sent to the Services, and :meth:`judge` checks the workloads' availability. Call it before first
@@ -220,12 +227,13 @@ class SimulatedCluster:
                 "cluster.deploy() was called twice: the history has already started",
                 hint="deploy all at once, as in cluster.deploy(a, b), or add the rest with cluster.apply()",
             )
-        self._deployed = load_objects(self._setup, self._files, what, namespace, self._stand_ins)
-        _, booted = boot_image(self._setup, self._files, self._deployed, self._images)
-        if booted.refused:
-            first = booted.refused[0]
-            self._deployed = []
-            raise Refused(f"deploy {as_target(first.obj)}: {first.message}")
+        lists = _lists(values=values, sets=sets, context=context)
+        reader = self._empty.of(manifests_of(what, namespace), "cluster.deploy()", namespace=namespace, **lists)
+        if not reader.source.manifests:
+            raise InvalidScenario("no Kubernetes object to deploy", hint="give a path, YAML text, or a dict")
+        self._deployed = boot_image(reader, self._masters, self._chosen_store.members, self._images)
+        self._reader, self._stand_ins = reader, copy.deepcopy(self._deployed.prepared.loaded.stand_ins)
+        self._warn_of_config(reader)
 
     @hide_frames
     def apply(self, *what: ObjectSource, namespace: str = "default") -> list[str]:
@@ -235,7 +243,9 @@ class SimulatedCluster:
         created. Raises Refused with the API server's message.
         """
         out = []
-        for obj in load_objects(self._setup, self._files, what, namespace, self._stand_ins):
+        reader = self._empty.of(manifests_of(what, namespace), "cluster.apply()", namespace=namespace)
+        self._warn_of_config(reader)
+        for obj in objects_to_apply(reader.request(), self._stand_ins):
             space = obj["metadata"].get("namespace")
             if space and self.get(f"Namespace/{space}") is None:
                 self._request(
@@ -248,16 +258,22 @@ class SimulatedCluster:
         return out
 
     @hide_frames
-    def upgrade(self, *new: ObjectSource, deployer: str = "", namespace: str = "default") -> None:
+    def upgrade(
+        self,
+        *new: ObjectSource,
+        deployer: str = "",
+        namespace: str = "default",
+        values: Strings = (),
+        sets: Strings = (),
+    ) -> None:
         """Upgrade from the version that runs now, and wait until the deployer and the rollouts have ended.
 
         ``new`` is as for :meth:`apply`, and ``deployer`` as for `kchaos run`. :meth:`judge` fails for what went wrong.
         """
-        request = request_for(
-            partial(texts_of, self._files, new, namespace, "cluster.upgrade()"), HelmOptions(), deployer
-        )
+        changes = {"deployer": deployer, "namespace": namespace, **_lists(values=values, sets=sets)}
+        request = self._reader.next_version(manifests_of(new, namespace), "cluster.upgrade()", **changes)
         session = self._running.session
-        wait_for(session, self._do(next_step(session.scenario, request._replace(namespace=namespace), self._stand_ins)))
+        wait_for(session, self._do(next_step(session.scenario, request, self._stand_ins)))
 
     @hide_frames
     def patch(self, target: str, body: Mapping[str, Any]) -> None:
@@ -279,6 +295,18 @@ class SimulatedCluster:
         self._request("delete", target)
 
     @hide_frames
+    def grant(self, subject: str, verb: str, resource: str, *, namespace: str | None = None, name: str = "") -> None:
+        """Change roles and bindings so that :meth:`can` is true for these arguments. Raises Refused."""
+        for step in grant_steps(self._view, subject, verb, resource, namespace, name):
+            self._request(step.do, **step.args)
+
+    @hide_frames
+    def revoke(self, subject: str, verb: str, resource: str, *, namespace: str | None = None, name: str = "") -> None:
+        """Take one right away, and keep all others. Raises Refused."""
+        for step in revoke_steps(self._view, subject, verb, resource, namespace, name):
+            self._request(step.do, **step.args)
+
+    @hide_frames
     def inject(self, fault: str, target: str = "", **args: Any) -> Fault:
         """Inject a fault listed by `kchaos faults`, or start an operation such as drain or rollout.
 
@@ -294,7 +322,9 @@ class SimulatedCluster:
                 hint = f'write cluster.inject("{fault}", "{some_target(kind, scope)}")'
                 raise InvalidScenario(f"{fault} needs a target", hint=hint)
             target = places[0]
-        return Fault(self, self._do(Step(do=kind.name, args={"target": target, **args})), f"{kind.name} of {target}")
+        index = self._do(Step(do=kind.name, args={"target": target, **args}))
+        running.unread[index] = f"{kind.name} of {target}"
+        return Fault(self, index, running.unread[index])
 
     @hide_frames
     def heal(self) -> None:
@@ -331,12 +361,12 @@ class SimulatedCluster:
         """
         check_condition("cluster.eventually", claim)
         check_durations(within_s=within_s, every_s=every_s)
-        end, why = round(self.now + within_s, 3), why_false(claim)
+        end, why = round(self.now + within_s, 3), self._running.why_false("eventually", claim)
         while why and self.now < end:
             self.advance(min(every_s, end - self.now))
-            why = why_false(claim)
+            why = self._running.why_false("eventually", claim)
         if why:
-            raise AssertionError(f"not true within {within_s:g} s: {why}")
+            raise self._running.failure("eventually", claim, f"not true within {within_s:g} s: {why}")
 
     @hide_frames
     def always(self, claim: Callable[[], Any], for_s: float = 60.0, every_s: float = 1.0) -> None:
@@ -345,36 +375,13 @@ class SimulatedCluster:
         check_durations(for_s=for_s, every_s=every_s)
         begun, end = self.now, round(self.now + for_s, 3)
         while True:
-            if why := why_false(claim):
-                raise AssertionError(f"no longer true after {self.now - begun:g} s: {why}")
+            if why := self._running.why_false("always", claim):
+                raise self._running.failure("always", claim, f"no longer true after {self.now - begun:g} s: {why}")
             if self.now >= end:
                 return
             self.advance(min(every_s, end - self.now))
 
-    # -- reading state -------------------------------------------------------------------------------------------------
-
-    @hide_frames
-    def ready(self, workload: str) -> int:
-        """Return how many pods of ``Kind/namespace/name`` are Ready and not being deleted."""
-        check_name("a workload", workload)
-        return self._view.ready(workload)
-
-    @hide_frames
-    def pods(self, workload: str) -> list[Obj]:
-        """Return all pods of ``Kind/namespace/name``, by name."""
-        check_name("a workload", workload)
-        return self._view.pods(workload)
-
-    @hide_frames
-    def nodes(self) -> list[str]:
-        """Return the nodes' names."""
-        return self._view.nodes()
-
-    @hide_frames
-    def get(self, target: str) -> Obj | None:
-        """Return the object ``Kind/namespace/name`` (``Kind/name`` if it has no namespace), None if there is none."""
-        check_name("an object", target)
-        return self._view.get(target)
+    # -- judging -------------------------------------------------------------------------------------------------------
 
     @property
     def violations(self) -> list[tuple[Property, Violation]]:
@@ -392,21 +399,7 @@ class SimulatedCluster:
         after :meth:`deploy` and to one fault at a time: an action within three minutes of a fault counts as a second
         fault.
         """
-        if fail_on not in list(Severity):
-            raise InvalidScenario(f"fail_on is {fail_on!r}", hint=f"write {', '.join(Severity)}")
-        trial = self._running.on_etcd
-        outcome = self._running.session.finish() if trial is None else trial.end_or_raise()
-        bad = [
-            (prop, found)
-            for prop, found in outcome.violations
-            if found.severity.rank <= Severity(fail_on).rank or undecided(found)
-        ]
-        if bad:
-            raise AssertionError(
-                "\n".join(f"{prop.id} {prop.name}: {found.object}: {found.summary}" for prop, found in bad)
-            )
-        if trial is not None and trial.unknown:
-            raise AssertionError(f"the run on etcd could not be judged: {trial.unknown}")
+        self._running.judge(severity_named(fail_on))
 
     @property
     def history(self) -> Run:
@@ -416,24 +409,21 @@ class SimulatedCluster:
     @property
     def scenario(self) -> Scenario:
         """Return the actions so far as a scenario for `kchaos replay`."""
-        return msgspec.structs.replace(self._running.session.scenario, name=f"{self._name}: what the test did")
+        return self._running.scenario
 
     def failure_text(self) -> str:
         """Save the scenario, and describe what happened for a failed test's output; empty if the cluster was unused."""
         if self._started is None or not (self._started.session.scenario.steps or self._started.store.real):
             return ""
-        lines = ["what happened in the cluster:", *(f"  {sentence}" for sentence in story(self.history))]
-        if (trial := self._started.on_etcd) is not None:
-            trial.abort("the test failed")
-            lines += trial.histories.keep(Path(display_path(self._out))) if trial.ended else []
-        place = self._out / f"{stem_of(self._name)}.scenario.json"
-        try:
-            place.parent.mkdir(parents=True, exist_ok=True)
-            write_atomically(place, self.scenario.save)
-            lines += ["to replay these steps:", f"  {replay_command(display_path(place))}"]
-        except OSError as error:
-            lines.append(f"warning: can't write {display_path(place)}: {error.strerror or error}")
-        return terminal_safe("\n".join(lines))
+        return self._started.failure_text(self._out)
+
+    def conclude(self, error: BaseException | None, where: Location) -> tuple[Result | None, list[str]]:
+        """Return the result of the last run when the test has ended, and the warnings that it has not had yet."""
+        if self._started is None:
+            return None, []
+        idle = self._started.idle_faults() if error is None else []
+        self._started.record.warnings += [*self._warnings, *idle]
+        return self._started.result(error, where), idle
 
     def __repr__(self) -> str:
         return f"<cluster at {self.now:g} s>" if self._started is not None else "<cluster, not started>"
@@ -441,22 +431,29 @@ class SimulatedCluster:
     # -- internals -----------------------------------------------------------------------------------------------------
 
     @property
-    def _running(self) -> _Running:
+    def _chosen_store(self) -> Store:
+        store = self._store or store_of({}, self._store_options)
+        if self._real is not None and (store.real or store.members):
+            raise InvalidScenario("--kchaos-verify is for tests on the store memory", hint="deselect this test")
+        return self._real or store
+
+    @property
+    def _running(self) -> ClusterRun:
         if self._started is None:
-            store = self._store or store_of({}, self._store_options)
-            if self._real is not None and (store.real or store.members):
-                raise InvalidScenario("--kchaos-verify is for tests on the store memory", hint="deselect this test")
-            store, setup = self._real or store, self._setup._replace(members=store.members)
-            system, booted = boot_image(setup, self._files, self._deployed, self._images)
-            scenario = Scenario(
-                seed=self._setup.seed, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
-            )
-            self._started = _Running(system, store.start(system, booted, scenario), store)
+            store = self._chosen_store
+            application = self._deployed or boot_image(self._empty, self._masters, store.members, self._images)
+            self._started = ClusterRun(self._name, application, store, self._stand_ins, simulated=self._real is None)
         return self._started
+
+    def _warn_of_config(self, reader: Reader) -> None:
+        if self._expects_config and not self._warnings:
+            self._warnings = reader.unused_config("cluster.configure(config={})")
+            for message in self._warnings:
+                warn(message)
 
     @property
     def _view(self) -> ClusterView:
-        return self._running.store.view(self._running.session, self._stand_ins)
+        return self._running.view()
 
     def _do(self, step: Step) -> int:
         running, step = self._running, self._stand_ins.step(step)
@@ -478,10 +475,11 @@ class SimulatedCluster:
         if not answered:
             raise Refused(f"{what} {target}: no API server responded within {TIMEOUT_S:g} s; it may still take effect")
 
-    @hide_frames
-    def list(self, kind: str, namespace: str = "") -> list[Obj]:
-        """Return all objects of a kind, in one namespace or in all, by name."""
-        return self._view.list(kind, namespace)
+
+def _lists(**given: Strings) -> dict[str, tuple[str, ...]]:
+    if wrong := wrong_types(paths={}, lists=given):
+        raise InvalidScenario(wrong)
+    return {name: strings_of(value) for name, value in given.items()}
 
 
 def _refuses(mark: Mapping[str, Any], what: str, target: str) -> bool:

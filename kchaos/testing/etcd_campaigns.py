@@ -11,10 +11,11 @@ import msgspec
 
 from kchaos.check.property import Property, Violation
 from kchaos.check.verdict import Finding
+from kchaos.engine.inputs.lookup import display_path
 from kchaos.engine.modes.on_etcd.checks import check_steps
 from kchaos.engine.modes.on_etcd.pipeline import execute
 from kchaos.engine.modes.on_etcd.result import result_of
-from kchaos.engine.modes.statemachine.definition import accepted_by
+from kchaos.engine.modes.statemachine.application import accepted_by
 from kchaos.engine.modes.statemachine.etcd_reruns import SHRINKS, Reruns, for_etcd, on_system, program_warnings, up_to
 from kchaos.engine.modes.statemachine.etcd_store import EtcdStore, Histories
 from kchaos.engine.modes.statemachine.memory_store import Store
@@ -31,7 +32,6 @@ from kchaos.history.record import Run
 from kchaos.properties import store as of_store
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
-from kchaos.testing.files import display_path
 from kchaos.testing.marks import ChaosArgs
 from kchaos.testing.options import Options
 from kchaos.testing.run import ChaosRun, SavedFailure

@@ -44,7 +44,8 @@ from kchaos.up.cluster.background import Address, BackgroundCluster
 from kchaos.up.webhooks.hosts import AllowedHosts, read_reach
 
 if TYPE_CHECKING:
-    from kchaos.testing.files import Files, ObjectSource
+    from kchaos.engine.inputs.lookup import Files
+    from kchaos.testing.files import ObjectSource
     from kchaos.testing.kube_api_runs import RunningController
 
 T = TypeVar("T")
@@ -352,7 +353,7 @@ class KubeApi:
 
     @cached_property
     def _files(self) -> Files:
-        from kchaos.testing.files import Files  # reading manifests takes long to import
+        from kchaos.engine.inputs.lookup import Files  # reading manifests takes long to import
 
         return Files(*self._folders)
 

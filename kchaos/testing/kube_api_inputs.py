@@ -8,19 +8,20 @@ from functools import lru_cache
 
 import msgspec
 
+from kchaos.engine.inputs.lookup import Files
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.hooks import install_order
 from kchaos.models.manifests.load import Text, load
 from kchaos.models.node.topology import Topology
-from kchaos.testing.files import Files, ObjectSource, texts_of
+from kchaos.testing.files import ObjectSource, manifests_of
 from kchaos.up.cluster.application import Application
 
 
 def objects_of(files: Files, what: Sequence[ObjectSource], namespace: str, method: str) -> list[Obj]:
     """Return objects in helm's order, with the real values of Secrets. Raises InvalidScenario."""
-    found = [obj for text in texts_of(files, what, namespace, method) for obj in _read(text, namespace)]
+    found = [obj for text in files.texts(manifests_of(what, namespace), name=method) for obj in _read(text, namespace)]
     if not found:
         raise InvalidScenario(f"{method} has got no Kubernetes object", hint="give a path, YAML text, or a dict")
     return install_order(found)
@@ -41,6 +42,6 @@ def _read(text: Text, namespace: str) -> tuple[Obj, ...]:
 
 def configured(files: Files, topology: Topology, config: str) -> Application:
     """Return a cluster whose containers behave as a kchaos.yaml says. Raises InvalidScenario."""
-    settings = files.settings(config, ())[0]
+    settings = files.settings(config)
     inputs = inputs_of((), [], settings, settings.features().version)
     return Application.of(build(msgspec.to_builtins(topology), inputs))

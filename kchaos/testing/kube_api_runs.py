@@ -10,10 +10,10 @@ from os import PathLike, fspath
 from pathlib import Path
 from typing import Any
 
+from kchaos.engine.inputs.lookup import Files
 from kchaos.errors import InvalidScenario
 from kchaos.operators.trial.in_process import Function, Threaded, function_of, is_kopf, name_of
 from kchaos.operators.trial.process import Command, Running, Start
-from kchaos.testing.files import Files
 from kchaos.up.clients.settings import ClientSettings
 
 GRACE_S = 0.25

@@ -10,6 +10,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from kchaos.check.property import Severity
+from kchaos.engine.inputs.lookup import Files, display_path
 from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.system.signals import handling_signals
 from kchaos.operators.campaign import run as campaign
@@ -23,7 +24,7 @@ from kchaos.operators.setup import Case, Setup
 from kchaos.operators.trial.in_process import InProcess
 from kchaos.operators.trial.process import Launcher
 from kchaos.reports.operator.terminal import describe_replay
-from kchaos.testing.files import Files, Origin, display_path, stem_of
+from kchaos.testing.files import Origin, stem_of
 from kchaos.testing.kube_api_runs import function_in
 from kchaos.testing.marks import MAX_SAVED, OPERATOR_MARK
 from kchaos.testing.operator_inputs import setup_of

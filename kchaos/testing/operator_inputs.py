@@ -9,12 +9,12 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from kchaos.engine.inputs.lookup import Files, display_path
 from kchaos.engine.inputs.settings.read import FILE
 from kchaos.errors import InvalidScenario, Location
 from kchaos.operators.inputs.read import read_setup
 from kchaos.operators.setup import Setup
 from kchaos.operators.trial.in_process import name_of
-from kchaos.testing.files import Files, display_path
 from kchaos.testing.kube_api_runs import command_of
 from kchaos.testing.operator_marks import OperatorArgs
 

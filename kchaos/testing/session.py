@@ -10,16 +10,20 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import shlex
 import shutil
 import tempfile
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from kchaos.testing.options import Options
+
+if TYPE_CHECKING:
+    from kchaos.engine.results.result import Result
 
 ATTRIBUTE = "_kchaos"
 """The attribute of a pytest report that carries a campaign's entry, a dict of JSON values."""
@@ -44,6 +48,14 @@ def stopped(reported: dict[str, Any], nodeid: str) -> KeyboardInterrupt:
     stop = KeyboardInterrupt(reported.get("text") or f"{nodeid}: what was found so far is kept")
     setattr(stop, ATTRIBUTE, {**reported, "test": nodeid})
     return stop
+
+
+def result_entry(nodeid: str, result: Result) -> dict[str, Any]:
+    """Return the part of an entry that holds the result of a state machine or of the fixture ``cluster``."""
+    from msgspec.structs import replace
+
+    result = replace(result, command=f"python -m pytest {shlex.quote(nodeid)}")
+    return {"result": result.to_json().decode("utf-8"), "problems": []}
 
 
 def _marker_name(nodeid: str) -> str:
@@ -84,7 +96,7 @@ class Session:
 
     def _store(self, reported: Mapping[str, Any], nodeid: str) -> None:
         entry = self._entries.setdefault(reported["name"], {"name": reported["name"], "tests": {}, "result": None})
-        entry["tests"].setdefault(nodeid, "not finished")
+        entry["tests"].setdefault(nodeid, reported.get("outcome", "not finished"))
         entry |= {name: reported[name] for name in ("verdict", "words", "text") if name in reported}
         self._mended |= dict.fromkeys(reported.get("mended", ()))
         for kind in ("result", "operator"):

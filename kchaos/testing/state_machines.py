@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from hypothesis.statistics import describe_statistics
+
+from kchaos.engine.inputs.lookup import display_path
+from kchaos.engine.modes.statemachine.record import Record, ended_with
 from kchaos.engine.modes.statemachine.searching import Failed, Overrides, Stopped
 from kchaos.harness.budget import BudgetOption
-from kchaos.testing.files import display_path
+from kchaos.harness.words import counted
 from kchaos.testing.options import Options
+from kchaos.testing.session import result_entry
 
 
 def machine_options(options: Options) -> Overrides:
@@ -28,20 +34,35 @@ def machine_options(options: Options) -> Overrides:
     )
 
 
-def report_entry(nodeid: str, error: BaseException | None, idle: str = "") -> dict[str, Any]:
-    """Return a state machine's entry for the session report: verdict, one sentence, and the full failure text.
+def report_entry(nodeid: str, error: BaseException | None, record: Record | None) -> dict[str, Any]:
+    """Return a state machine's entry for the session report. Without a record, it has only a verdict and text."""
+    verdict = "pass" if error is None else "fail" if isinstance(error, Failed | Stopped) else "unknown"
+    words = "nothing was found" if error is None else str(error).strip().partition("\n")[0] or type(error).__name__
+    entry: dict[str, Any] = {"name": nodeid, "verdict": verdict, "text": str(error or "")}
+    if record is not None:
+        record.reasons += [ended_with(error)] if error is not None and verdict == "unknown" else []
+        result = record.result()
+        words = result.reasons[0] if error is None and result.reasons else words
+        entry |= result_entry(nodeid, result)
+    return {**entry, "words": f"state machine: {words}"}
 
-    ``idle`` says why nothing was tested, if that is the case.
-    """
-    if error is None and idle:
-        return {"name": nodeid, "verdict": "unknown", "words": f"state machine: {idle}", "text": ""}
-    if error is None:
-        return {"name": nodeid, "verdict": "pass", "words": "state machine: nothing was found", "text": ""}
-    first_line = str(error).strip().partition("\n")[0]
-    verdict = "fail" if isinstance(error, Failed | Stopped) else "unknown"
-    return {
-        "name": nodeid,
-        "verdict": verdict,
-        "words": f"state machine: {first_line or type(error).__name__}",
-        "text": str(error),
+
+def statistics_of(nodeid: str, record: Record, failed: bool) -> str:
+    """Return what --hypothesis-show-statistics prints. To Hypothesis, each example is a search of its own."""
+
+    def phase(cases: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+        return {
+            "test-cases": cases,
+            "duration-seconds": sum(case["runtime"] for case in cases),
+            "distinct-failures": int(failed),
+            "shrinks-successful": sum(case["status"] == "interesting" for case in cases),
+        }
+
+    drawn = [run.statistics for run in record.runs if run.statistics]
+    statistics: Any = {
+        "nodeid": nodeid,
+        "generate-phase": phase([*drawn, *record.discarded]),
+        "shrink-phase": phase(record.shrinks),
+        "stopped-because": "the test failed" if failed else f"{counted(len(drawn), 'example')} had run",
     }
+    return describe_statistics(statistics)

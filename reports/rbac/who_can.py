@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from kchaos.engine.simulation.queries.resources import Question
 from kchaos.harness.words import counted, listed
 from kchaos.reports.rbac.common import about, at, rule_place, source_json, subject_json
 from kchaos.security.rbac.policy import Policy, Subject, title
-from kchaos.security.rbac.resources import Question
 from kchaos.security.rbac.who_can import Allowed, Permit
 from kchaos.security.rbac.words import rule_text
 

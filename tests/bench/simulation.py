@@ -17,6 +17,7 @@ from kchaos.engine.campaign.rounds import campaign
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.campaign.write_sweep import sweep_writes
 from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.inputs.lookup import Files
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build, inputs_of
@@ -28,7 +29,6 @@ from kchaos.properties.user.declared import Declared
 from kchaos.scenario import At, Budget, Nth, Scenario, Step
 from kchaos.sim.world import World
 from kchaos.testing.cluster import SimulatedCluster
-from kchaos.testing.files import Files
 from tests.bench.figure import Figure
 from tests.bench.memory import peak_mb
 from tests.reports.events import many, report

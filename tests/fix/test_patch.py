@@ -63,6 +63,7 @@ def test_paths_begin_where_kchaos_was_called() -> None:
     assert diff_paths({"/etc/x.yaml": "/etc/x.yaml"}, "/home/u") == ("/etc", {"/etc/x.yaml": "x.yaml"})
 
 
+@pytest.mark.core
 def test_a_patch_is_applied_in_a_folder_of_a_repository(repository: Path) -> None:
     """git reads the paths of a plain diff relative to the current folder, not the repository's root."""
     folder = repository / "deep"

@@ -92,7 +92,7 @@ def test_where_no_edit_helps_an_operator_does(name: str) -> None:
     assert command.finding in {one.fingerprint for one in answer.result.findings}
 
 
-@pytest.mark.slow
+@pytest.mark.core
 def test_the_command_line_writes_a_patch_and_no_file_of_the_user(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -128,7 +128,7 @@ properties:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.core
 def test_a_property_of_the_user_is_fixed_too(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:

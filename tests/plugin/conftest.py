@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
+import cel_expr_python.cel  # noqa: F401  (pytester forgets what a run has imported, and this can't be loaded twice)
 import pytest
 
 from tests.support import SITUATIONS
@@ -37,6 +39,10 @@ class Project:
         return self.pytester.runpytest_inprocess(
             "-p", "no:cacheprovider", "-p", "no:xdist", "-p", "no:randomly", "-p", "no:asyncio", *args
         )
+
+    def results(self) -> list[dict]:
+        """Return the results of a run with ``--kchaos-report=out.json``, in the order of their names."""
+        return [entry["result"] for entry in json.loads((self.path / "out.json").read_bytes())["campaigns"]]
 
     def run_apart(self, *args: str) -> pytest.RunResult:
         """Run pytest there, in a process of its own."""

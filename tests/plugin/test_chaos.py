@@ -180,12 +180,13 @@ def test_a_mistake_is_its_own_tests_error(project: Project) -> None:
     project.run().assert_outcomes(errors=1, passed=1)
 
 
+@pytest.mark.core
 def test_run_and_chaos_belong_together(project: Project) -> None:
-    """One without the other is an error, also if the user's own fixture hides ``run``."""
-    project.test('def test_run(run):\n    pass\n\n@chaos("deploy/healthy.yaml")\ndef test_chaos():\n    pass\n')
+    """``run`` needs the mark, the mark works alone, and a user's own fixture must not hide ``run``."""
+    project.test("def test_run(run):\n    pass\n\n" + DRAIN.format("blocked") + "def test_chaos():\n    pass\n")
     result = project.run()
-    result.assert_outcomes(errors=2)
-    result.stdout.fnmatch_lines(["*decorate the test with @chaos*", "*must take the fixture `run`: write `def test_*"])
+    result.assert_outcomes(errors=1, failed=1)
+    result.stdout.fnmatch_lines(["*decorate the test with @chaos*", "*KC203*"])
     project.test(
         "@pytest.fixture\ndef run():\n    return 1\n\ndef test_own(run):\n    assert run == 1\n\n"
         + DRAIN.format("healthy")

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
+from kchaos.engine.inputs.lookup import Files
 from kchaos.errors import InvalidScenario
 from kchaos.scenario import load
 from kchaos.testing.cluster import Refused, SimulatedCluster
-from kchaos.testing.files import Files
 from tests.plugin.conftest import Project
 from tests.support import ROOT, SITUATIONS
 

@@ -223,11 +223,3 @@ def test_an_unknown_verdict_of_etcd_does_not_pass(project: Project) -> None:
     result.assert_outcomes(failed=2)
     result.stdout.fnmatch_lines(["*no example on etcd could be judged*", "*the run on etcd could not be judged*"])
     assert json.loads((project.path / "report.json").read_text())["campaigns"][0]["verdict"] == "unknown"
-
-
-@pytest.mark.needs("docker", "images")
-@pytest.mark.soak
-def test_a_machine_passes_in_containers(project: Project) -> None:
-    project.test(machine("etcd_backend = 'containers'"))
-    result = project.run_apart()
-    result.stdout.fnmatch_lines(["kchaos: 1 campaign: 1 pass"])

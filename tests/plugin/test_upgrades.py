@@ -13,12 +13,12 @@ import pytest
 from kchaos import replay
 from kchaos.cli import run_cli
 from kchaos.engine.findings.shrink_system import object_ids
+from kchaos.engine.inputs.lookup import Files
 from kchaos.engine.simulation.scenario_checks import check_steps, validated_system
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.scenario import Step, load
 from kchaos.testing.cluster import SimulatedCluster
-from kchaos.testing.files import Files
 from tests.plugin.conftest import Project
 
 pytest_plugins = ["pytester"]

@@ -8,12 +8,12 @@ import sys
 from contextlib import closing
 from pathlib import Path
 
+from kchaos.engine.inputs.lookup import Files
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Mark, Write
 from kchaos.testing.cluster import Refused, SimulatedCluster
-from kchaos.testing.files import Files
 from tests.real_cluster.files import NODES
 from tests.real_cluster.situations import NODE, Round, Situation, Verdicts, verdicts
 from tests.support import one, step, system_of

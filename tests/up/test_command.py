@@ -44,6 +44,7 @@ def test_it_is_ready_when_it_says_so_and_leaves_nothing(number: int, code: int) 
         assert list(up.folder.iterdir()) == []
 
 
+@pytest.mark.core
 def test_an_api_server_alone() -> None:
     with api_only({"t": Identity("root", ("system:masters",))}) as url:
         request = urllib.request.Request(f"{url}/api/v1/nodes", headers={"Authorization": "Bearer t"})
@@ -51,6 +52,7 @@ def test_an_api_server_alone() -> None:
             assert json.load(response)["items"] == []
 
 
+@pytest.mark.core
 def test_files_are_applied_and_refusals_name_their_place(tmp_path: Path) -> None:
     objects = [
         {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w", "namespace": "new"}},
@@ -97,6 +99,7 @@ def test_a_killed_cluster_has_its_last_save(tmp_path: Path) -> None:
         assert int(api(CONFIGMAPS)["metadata"]["resourceVersion"]) > int(lost["metadata"]["resourceVersion"])
 
 
+@pytest.mark.core
 def test_faults_are_injected_while_the_api_server_is_down(capsys: pytest.CaptureFixture[str]) -> None:
     with running() as up:
 

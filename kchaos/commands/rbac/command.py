@@ -9,6 +9,7 @@ from kchaos.commands.rbac.inputs import chosen, inputs_of, show, warn
 from kchaos.commands.shared.option_values import RbacOptions
 from kchaos.commands.shared.reporting import Reporting
 from kchaos.engine.inputs.files import SUFFIXES
+from kchaos.engine.simulation.queries.resources import ask
 from kchaos.errors import ExitCode, InvalidScenario
 from kchaos.harness.words import listed
 from kchaos.reports.rbac import escalations as ways
@@ -17,7 +18,6 @@ from kchaos.reports.rbac.common import fitted
 from kchaos.security.rbac import escalations as search
 from kchaos.security.rbac import who_can as asking
 from kchaos.security.rbac.policy import title
-from kchaos.security.rbac.resources import ask
 
 
 def who_can(verb: str, resource: str, words: Sequence[str], options: RbacOptions) -> int:

@@ -42,7 +42,7 @@ from kchaos.engine.inputs.settings.read import Accept
 from kchaos.engine.modes.on_etcd.causes import Clocks
 from kchaos.engine.modes.on_etcd.options import SYSTEM
 from kchaos.engine.modes.on_etcd.story import events_before
-from kchaos.engine.modes.statemachine.definition import accepted_by
+from kchaos.engine.modes.statemachine.application import accepted_by
 from kchaos.engine.preparation import prepare
 from kchaos.engine.request import Prepared
 from kchaos.engine.results.corpus import CorpusEntry, cases

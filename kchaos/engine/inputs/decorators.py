@@ -26,7 +26,7 @@ from kchaos.properties.user.declared import Declared, Form
 from kchaos.properties.user.expression import compiled
 from kchaos.properties.user.functions import FUNCTION_HINT, Cluster, Function, module
 
-F = TypeVar("F", bound=Callable[..., None])
+F = TypeVar("F", bound=Callable[..., object])
 Predicate = Callable[[Cluster], bool]
 MARK = "_kchaos_claim"
 """The attribute that is set on a decorated ClusterMachine method."""
@@ -51,7 +51,7 @@ class Declaration:
 
 
 def invariant() -> Callable[[F], F]:
-    """Declare a method as an invariant: its assertions about ``self.cluster`` must always hold.
+    """Declare a method as an invariant: it must never fail an assertion, or return False.
 
     It is called after every step, in every virtual second in which anything changed, and at the end.
     """
@@ -138,7 +138,7 @@ def eventually(*, id: str | None = None, **fields: Any) -> Any:
     return _marked("eventually") if id is None and not fields else _declaration("eventually", id or "", **fields)
 
 
-def _location(function: Callable[..., Any]) -> Location:
+def location_of(function: Callable[..., Any]) -> Location:
     """Return a function's file and first line. A file below the current folder gets a relative path."""
     file = Path(inspect.getsourcefile(function) or function.__code__.co_filename).resolve()
     here = Path.cwd()
@@ -160,7 +160,7 @@ def _declaration(
     """Return a decorator that turns a function into a property, or raises InvalidScenario with file and line."""
 
     def make(function: Predicate) -> Declaration:
-        where = _location(function)
+        where = location_of(function)
 
         def at(field: str) -> Location:
             return where

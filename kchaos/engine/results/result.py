@@ -14,6 +14,7 @@ import msgspec
 from kchaos import __version__
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.sensitivity import Flips
+from kchaos.engine.results.activity import Activity
 from kchaos.engine.results.alerts import AlertsResult
 from kchaos.engine.results.clusters import ClustersResult
 from kchaos.engine.results.entrances import NeedsResult
@@ -418,6 +419,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """With ``--store raft``: the size of the simulated etcd."""
     raft: dict[str, RaftView] = {}
     """Its members in the runs of findings that they have a part in, by fingerprint; if none, in one other run."""
+    activity: Activity | None = None
+    """In pytest's report, for a state machine or the fixture ``cluster``: what the test did."""
     alerts: AlertsResult | None = None
     """With ``--rules``: which alerts fire in which failure."""
     clusters: ClustersResult | None = None

@@ -36,7 +36,14 @@ class FailureToSave(NamedTuple):
     fail_on: Severity = Severity.ERROR
     namespace: str = "default"
     judge: tuple[Path, str] | None = None
-    """File and class that define the property, if it is user-defined."""
+    """File and class that are needed to replay it."""
+    rules: str = ""
+    """The text of a state machine's saved rules, if it needs them."""
+
+
+def rules_file(scenario_file: str) -> str:
+    """Return the name of the file that holds the rules behind a scenario."""
+    return f"{scenario_file.removesuffix('.scenario.json')}.rules.json"
 
 
 def short_fingerprint(ident: str, root: str) -> str:
@@ -52,16 +59,15 @@ def test_name_of(who: str, problem: str) -> str:
 
 def write(case: FailureToSave, folder: Path) -> tuple[list[Path], list[str]]:
     """Write a failure's files, to a temporary folder if necessary. Return their paths and any error messages."""
-    names = [case.scenario_file, case.test_file] if case.test_file else [case.scenario_file]
-    where, problems = write_all(
-        folder,
-        lambda place: {
-            name: case.scenario.save if name == case.scenario_file else _text_writer(pytest_file(case, place))
-            for name in names
-        },
-        keep=True,
-    )
-    return ([where / name for name in names] if where is not None else []), problems
+
+    def files(place: Path) -> dict[str, Callable[[Path], object]]:
+        texts = {case.test_file: pytest_file(case, place), rules_file(case.scenario_file): case.rules}
+        return {case.scenario_file: case.scenario.save} | {
+            name: _text_writer(text) for name, text in texts.items() if name and text
+        }
+
+    where, problems = write_all(folder, files, keep=True)
+    return ([where / name for name in files(where)] if where is not None else []), problems
 
 
 def _text_writer(text: str) -> Callable[[Path], object]:

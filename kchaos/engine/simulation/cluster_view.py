@@ -114,7 +114,7 @@ class ClusterView:
     def _ever_existed(self, target: str) -> bool:
         """Return whether an object existed at any time in the run."""
         resource, space, name = parse_object_target(target)
-        return self.get(target) is not None or f"{space}/{name}" in self._past.objects(resource.plural)
+        return self.get(target) is not None or f"{space}/{name}" in self._past.table(resource.plural)
 
     def _hint(self, target: str) -> str:
         kind = target.partition("/")[0]

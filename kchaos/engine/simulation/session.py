@@ -312,6 +312,15 @@ class Session:
             self._nemesis.lasted(index, round(self.t - when.s, 6))
         self._now(partial(self._nemesis.undo, index))
 
+    def check(self, at_end: bool) -> None:
+        """Call ``look`` and record violations of properties that have none yet."""
+        reported = {prop.id for prop, _ in self._monitors.violations}
+        if self._look is not None and self.cluster.upkeep is not None:
+            self.cluster.upkeep.catch_up()
+        for prop, violation in self._look(self.cluster, at_end) if self._look is not None else ():
+            if prop.id not in reported:
+                self._monitors.violations.append((prop, violation))
+
     def evidence(self, index: int) -> Evidence:
         """Return what a step has really done so far."""
         return self._nemesis.evidence(index)
@@ -372,7 +381,7 @@ class Session:
         self._facts["resized"] = self._resized()
         self._facts["at_rest"] = cluster.quiet(QUIET_S)
         cluster.recorder.mark("phase", name="final")
-        self._check(True)
+        self.check(True)
         violations = self._monitors.finish(self._loop.time())
         cluster.recorder.describe(
             {**msgspec.to_builtins(scenario), "topology": {}, "inputs": {"digest": self._system.digest}}
@@ -437,16 +446,7 @@ class Session:
     def _check_if_changed(self) -> None:
         if self._look is not None and len(self.cluster.recorder.entries) != self._checked_entries:
             self._checked_entries = len(self.cluster.recorder.entries)
-            self._check(False)
-
-    def _check(self, at_end: bool) -> None:
-        """Call ``look`` and record violations of properties that have none yet."""
-        reported = {prop.id for prop, _ in self._monitors.violations}
-        if self._look is not None and self.cluster.upkeep is not None:
-            self.cluster.upkeep.catch_up()
-        for prop, violation in self._look(self.cluster, at_end) if self._look is not None else ():
-            if prop.id not in reported:
-                self._monitors.violations.append((prop, violation))
+            self.check(False)
 
     def _listen(self) -> None:
         """Pass requests and commits to the triggers."""

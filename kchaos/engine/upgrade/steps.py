@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from functools import partial
+from collections.abc import Iterable, Sequence
 
 import msgspec
 from msgspec.structs import replace
 
 from kchaos.engine.environment.assumed_objects import objects_to_assume
-from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.inputs.files import HelmOptions
 from kchaos.engine.inputs.needs import read_needs
-from kchaos.engine.preparation import nodes_for, scenario_inputs
+from kchaos.engine.preparation import nodes_for, refuse_errors, scenario_inputs
 from kchaos.engine.request import RunRequest, UpgradeOptions
-from kchaos.engine.simulation.addons import OPERATORS
-from kchaos.engine.simulation.scenario_checks import check_deployer
 from kchaos.engine.simulation.session import Session
 from kchaos.engine.simulation.system import members_of
 from kchaos.engine.upgrade.rehearsal import NEXT_VERSION
@@ -31,25 +26,16 @@ from kchaos.engine.upgrade.sides import (
 )
 from kchaos.engine.upgrade.trials import CHAOS_S, upgrade_step
 from kchaos.engine.upgrade.versions import version_of_files
-from kchaos.errors import InvalidScenario, Location
+from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, as_mapping
 from kchaos.models.deploy.release import Version, is_served, version_of
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
-from kchaos.models.manifests.notes import Note
-from kchaos.models.manifests.operated import runs_of
 from kchaos.models.manifests.redact import redact
 from kchaos.models.manifests.stand_ins import StandIns, is_secret
 from kchaos.models.needs.plan import COMING, NEEDS, Stored, stored
 from kchaos.scenario import Scenario, Step
-
-
-def request_for(read: Callable[[HelmOptions], list[Text]], helm: HelmOptions, deployer: str = "") -> RunRequest:
-    """Return the request for a new version that a test names. Raises InvalidScenario."""
-    check_deployer(deployer)
-    upgrade = UpgradeOptions(render=lambda upgrading: read(helm._replace(upgrading=upgrading)), deployer=deployer)
-    return RunRequest(read(helm), partial(nodes_from_counts, None, None), namespace=helm.namespace, upgrade=upgrade)
 
 
 def next_step(so_far: Scenario, request: RunRequest, stand_ins: StandIns) -> Step:
@@ -64,13 +50,6 @@ def next_step(so_far: Scenario, request: RunRequest, stand_ins: StandIns) -> Ste
             objects[object_id(step.args["object"])] = step.args["object"]
     old = _texts((objects if before is None else before.objects).values(), stand_ins)
     after = _new_version(request, stand_ins, old, [object_id(obj) for obj in so_far.inputs["context"]])
-    assumed, operates = so_far.inputs["assumptions"]["workloads"], OPERATORS in so_far.inputs
-    for key, runs in runs_of(after.objects.values()).items():
-        if (runs.operator and not operates) or (runs.assumes and key not in assumed):
-            message = f"a recipe makes {key} only in the new version, and a running cluster can't take up its operator"
-            raise InvalidScenario(
-                message, hint="deploy its resource from the start, or use `kchaos run NEW --from OLD`"
-            )
     if before is None:
         options = request.upgrade._replace(deployer=_options(after, guesses=True).deployer)
         before = version_of_files(_as_made(request, old, stand_ins), options)
@@ -155,11 +134,6 @@ def _as_made(request: RunRequest, texts: Sequence[Text], stand_ins: StandIns) ->
     return load(texts, request.namespace, request.features, stand_ins=stand_ins, all_hooks=True)
 
 
-def _refuse_errors(notes: Iterable[Note]) -> None:
-    for note in (note for note in notes if note.level == "error"):
-        raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
-
-
 def _side(step: Step, name: str) -> Version:
     return version_of(name, step.args.get(name, {}))
 
@@ -172,7 +146,7 @@ def _texts(objects: Iterable[Obj], stand_ins: StandIns) -> list[Text]:
 def _read(request: RunRequest, stand_ins: StandIns) -> Loaded:
     """Load the new version. What is missing by mistake would be pruned, so no mistake passes."""
     loaded = loaded_with(request, request.texts, stand_ins)
-    _refuse_errors(loaded.notes)
+    refuse_errors(loaded.notes)
     if not (loaded.manifests or loaded.custom):
         raise InvalidScenario("the new version has no Kubernetes object", hint="give its paths, or YAML text")
     return loaded
@@ -186,7 +160,7 @@ def _new_version(
     gone = {text.name for text in old if text.name.startswith("Service/")} - {one.id for one in loaded.manifests}
     if loaded.written:
         running = _as_made(request, old, stand_ins)
-        _refuse_errors(unsupported_changes(running, loaded))
+        refuse_errors(unsupported_changes(running, loaded))
         loaded = as_its_operator_would(running, loaded)
     version = version_of_files(loaded, request.upgrade, provided, sorted(gone))
     return replace(version, needs=needs_of(request, loaded, _context(request)))

@@ -52,7 +52,7 @@ _WHY = {
 }
 _NO_PROGRAM = "executable file not found"
 _ryuk_lock = threading.Lock()
-OTHERWISE = "--backend process needs no Docker"
+OTHERWISE = "the backend `process` needs no Docker"
 
 
 class NoProgram(HarnessError):

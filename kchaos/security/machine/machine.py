@@ -79,7 +79,6 @@ class SecurityMachine(RuleBasedStateMachine):
     etcd_image: ClassVar[str | None] = None
 
     TestCase = _TestCase()  # type: ignore[assignment]  # in place of Hypothesis's own
-    _kchaos_idle = ""
 
     def __init__(self, stage: SharedCluster | None = None) -> None:
         super().__init__()

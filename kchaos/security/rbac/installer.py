@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from kchaos.engine.simulation.queries.resources import Known, defined
 from kchaos.harness.words import listed
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj, get
@@ -16,7 +17,6 @@ from kchaos.models.manifests.load import Manifest, Text
 from kchaos.models.security.attributes import Attributes
 from kchaos.models.security.rbac import GROUP
 from kchaos.security.rbac.policy import Policy, Subject
-from kchaos.security.rbac.resources import Known, defined
 from kchaos.security.rbac.smallest import Call, Usage
 
 

@@ -9,6 +9,7 @@ from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.preparation import prepare
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import WORKLOAD_KINDS, deploy
+from kchaos.engine.simulation.queries.resources import defined
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj, get
@@ -17,7 +18,6 @@ from kchaos.models.node.assumptions import assume
 from kchaos.models.security.attributes import Attributes
 from kchaos.security.rbac.least_privilege import Trial
 from kchaos.security.rbac.policy import GROUPS, Policy, Subject, subject_of
-from kchaos.security.rbac.resources import defined
 from kchaos.security.rbac.smallest import Call, Line, Usage, objects_of
 
 

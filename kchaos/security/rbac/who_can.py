@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from kchaos.engine.simulation.queries.resources import Question
 from kchaos.models.api.ids import given_namespace
 from kchaos.models.api.request import Identity
 from kchaos.models.security.attributes import Attributes
@@ -13,7 +14,6 @@ from kchaos.models.security.authentication import AUTHENTICATED
 from kchaos.models.security.escalation import MASTERS
 from kchaos.models.security.node import NODES, PREFIX, NodeAuthorizer
 from kchaos.security.rbac.policy import GROUPS, Policy, Source, Subject, is_master
-from kchaos.security.rbac.resources import Question
 
 
 class Permit(NamedTuple):

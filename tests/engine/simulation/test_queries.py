@@ -111,7 +111,7 @@ def test_bad_questions(view):
         (lambda: view.can(WEB, "get", "secrest"), "mean secret"),
         (lambda: view.can(WEB, "get", "pods/logs"), "mean pods/log"),
         (lambda: view.can(WEB, "get", "deployments.app"), "mean deployments.apps"),
-        (lambda: view.can(WEB, "get", "widget.example.com"), "mean widgets.example.com"),
+        (lambda: view.can(WEB, "get", "widgtes.example.com"), "mean widgets.example.com"),
         (lambda: view.can(WEB, "get", "pods", namespace="defualt"), "mean default"),
         (lambda: revoke_steps(view, "User/root", "get", "pods"), "wildcard.*RoleBinding/default/root"),
         (lambda: revoke_steps(view, WEB, "create", "selfsubjectreviews"), "group.*system:basic-user"),
@@ -122,6 +122,7 @@ def test_bad_questions(view):
         (lambda: view.reaches(WEB, "Service/default/api", port=8081), "no TCP port 8081.*80 or 'front'"),
         (lambda: view.reaches(WEB, API, protocol="http"), "no protocol HTTP"),
         (lambda: view.reaches("Service/default/api", WEB), "no workload"),
+        (lambda: view.can(WEB, "get", "/metrics"), "is a URL"),
         (lambda: view.order(WEB), "no order"),
         (lambda: view.order(None), "no kind"),
         (lambda: view.etcd, 'store="raft"'),
@@ -152,7 +153,7 @@ def test_each_grant_and_revoke_changes_one_right(cluster, view):
         assert play(cluster, change(view, *right)) == steps
         assert [other for other in rights if view.can(*other) != before[other]] == [right]
         assert change(view, *right) == []
-    play(cluster, grant_steps(view, "User/alice2", "get", "secrets", "kube-system", "key"))
+    cluster.grant("User/alice2", "get", "secrets", namespace="kube-system", name="key")
     answers = [view.can("User/alice2", "get", "secrets", namespace="kube-system", name=name) for name in ("key", "")]
     assert answers == [True, False]
 
@@ -234,7 +235,7 @@ def test_simulated_etcd(cluster):
 )
 def test_real_etcd(cluster, backend):
     view = start(cluster, store="etcd", etcd_backend=backend)
-    play(cluster, revoke_steps(view, API, "get", "secrets"))
+    cluster.revoke(API, "get", "secrets")
     assert not view.can(API, "get", "secrets") and view.reaches(API, DB)
     check_the_manuals_invariants(view)
     restart_the_leader(cluster, view)
@@ -278,7 +279,7 @@ def test_a_wal_that_is_never_synced_is_found(cluster, monkeypatch):
     never_fsync_the_log(monkeypatch)
     cluster.scale(WEB, 2)
     cluster.inject("etcd-power-cut", "leader()", loss="everything").undo()
-    with pytest.raises(AssertionError, match="acknowledged_index"):
+    with pytest.raises(AssertionError, match="it had acknowledged"):
         check_the_manuals_invariants(view)
 
 

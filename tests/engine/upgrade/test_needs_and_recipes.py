@@ -1,17 +1,18 @@
 """Needs, load and recipes act during an upgrade, each version with its own."""
 
+from __future__ import annotations
+
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 import yaml
 
-from kchaos.engine.inputs.files import HelmOptions
+from kchaos.engine.inputs.lookup import Files
+from kchaos.engine.modes.statemachine.source import Reader, Source
 from kchaos.engine.preparation import prepare
 from kchaos.engine.simulation.session import Session
-from kchaos.engine.upgrade.steps import next_step, request_for, wait_for
-from kchaos.errors import InvalidScenario
-from kchaos.models.manifests.load import Text
+from kchaos.engine.upgrade.steps import next_step, wait_for
 from kchaos.scenario import Scenario
 from tests.commands.test_cli import cli
 from tests.engine.upgrade.support import (
@@ -82,7 +83,7 @@ def upgraded(old, new):
     """Return the run of a test's cluster that helm upgrades."""
 
     def request(objects):
-        return request_for(lambda _: [Text("app.yaml", yaml.safe_dump_all(objects).encode())], HelmOptions(), "helm3")
+        return Reader(Source((yaml.safe_dump_all(objects),), deployer="helm3"), Files(Path(), Path())).request()
 
     loaded, _, _, system, booted, _ = prepare(request(old))
     with closing(Session(system, booted, Scenario(inputs=dict(system.inputs)))) as session:
@@ -100,5 +101,3 @@ def test_a_running_cluster_keeps_what_recipes_made():
     done = {(one.data["state"], one.data.get("object")) for one in marks}
     assert ("changed", "StatefulSet/default/db") in done
     assert not [one for one in done if one[0] in ("pruned", "refused") or one[1] == "Deployment/default/web"]
-    with pytest.raises(InvalidScenario, match="makes default/db only in the new version"):
-        upgraded([web()], [web(), postgres()])

@@ -96,7 +96,7 @@ def test_no_daemon_is_one_sentence(home: Path, tmp_path: Path, monkeypatch: pyte
         HarnessError,
         match=(
             r"none\.sock does not answer \(its socket does not exist\): check that DOCKER_HOST is right; "
-            r"--backend process"
+            r"the backend `process`"
         ),
     ):
         ContainerCluster(1).start()

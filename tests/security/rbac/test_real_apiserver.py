@@ -7,13 +7,13 @@ import random
 import pytest
 
 from kchaos.engine.inputs.files import read_paths
+from kchaos.engine.simulation.queries.resources import ask, defined
 from kchaos.fixtures.etcd import etcd_cluster
 from kchaos.harness.clients.kubeconfig import choose
 from kchaos.harness.clients.kubeconfig_client import Client
 from kchaos.models.security.rules import broken_down, rules_of
 from kchaos.security.rbac.policy import ACCOUNT, Subject
 from kchaos.security.rbac.reading import RBAC_KINDS, read_policy
-from kchaos.security.rbac.resources import ask, defined
 from kchaos.security.rbac.who_can import who_can
 from tests.conftest import TOOLS
 from tests.engine.modes.on_etcd.real_apiserver import real_apiserver

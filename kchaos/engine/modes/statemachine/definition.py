@@ -2,43 +2,36 @@
 
 from __future__ import annotations
 
-import inspect
 import os
 import sys
-from collections.abc import Callable, Iterable, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Self
+from typing import Any, ClassVar, NamedTuple, Self
 
-import msgspec
-
-from kchaos.check.property import BaseMonitor, Guarantee, Property, Severity, Violation
-from kchaos.check.verdict import fingerprints_of
-from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
-from kchaos.engine.findings.grouping import accepted
-from kchaos.engine.inputs.decorators import MARK
-from kchaos.engine.inputs.files import HelmOptions, read_paths
-from kchaos.engine.inputs.settings.read import Accept, Settings, load_settings
-from kchaos.engine.modes.statemachine.failure import Broken
+from kchaos.engine.inputs.lookup import Files
+from kchaos.engine.modes.statemachine.application import Application, Judge, Violated
+from kchaos.engine.modes.statemachine.checks import (
+    MethodProperty,
+    NotCheckable,
+    method_properties,
+    violation_of,
+    why_violated,
+)
 from kchaos.engine.modes.statemachine.memory_store import Store
+from kchaos.engine.modes.statemachine.source import Reader, Source
 from kchaos.engine.modes.statemachine.stores import CHOICES, RERUNS, Choice, store_of
-from kchaos.engine.preparation import prepare
-from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.cluster_view import ClusterView
-from kchaos.engine.simulation.session import ClusterCheck, FinishedRun
+from kchaos.engine.simulation.session import ClusterCheck
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import SCALED
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.objects import KLASS
-from kchaos.models.manifests.load import Text
 from kchaos.models.manifests.stand_ins import StandIns
-from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
-
-if TYPE_CHECKING:
-    from kchaos.engine.modes.statemachine.etcd_store import Trial
 
 DEFAULT_STEPS = 20
 DEFAULT_CORPUS = "kchaos-corpus"
@@ -57,8 +50,12 @@ class MachineBase:
     """The faults to use. None means all faults of level 1, including drains, rollouts and scaling."""
     topology: ClassVar[tuple[int, int] | str | None] = None
     """(nodes, zones), or a file as for --topology. None means three zones and enough nodes for the requests."""
-    config: ClassVar[str] = ""
-    """A kchaos.yaml: assumptions, and findings that are accepted."""
+    config: ClassVar[str | None] = ""
+    """A kchaos.yaml. None says that the one beside the manifests is left out on purpose."""
+    chart_values: ClassVar[Sequence[str] | str] = ()
+    chart_sets: ClassVar[Sequence[str] | str] = ()
+    default_namespace: ClassVar[str] = "default"
+    """As --values, --set and --namespace. The short names are left to users, who give them to bundles."""
     fail_on: ClassVar[str] = "error"
     """Lowest severity at which a built-in property fails the test. The class's own properties always do."""
     one_at_a_time: ClassVar[bool | None] = None
@@ -73,7 +70,7 @@ class MachineBase:
     corpus: ClassVar[str] = DEFAULT_CORPUS
     """Folder for saved failures, relative to the current folder."""
     store: ClassVar[str] = "memory"
-    """``memory``, or ``etcd`` for a new real etcd in each example. That has its own default faults and limits."""
+    """``memory``, ``raft`` for a simulated etcd, or ``etcd`` for a real one, which has its own defaults."""
     etcd_backend: ClassVar[str | None] = None
     """``process`` (the default) or ``containers``."""
     etcd_members: ClassVar[int | None] = None
@@ -82,16 +79,13 @@ class MachineBase:
     """Seconds on the cluster's clock per real second; 10 by default."""
     etcd_binary: ClassVar[str | None] = None
     etcd_image: ClassVar[str | None] = None
+    etcd_examples: ClassVar[int | None] = None
+    """Replaces ``examples`` on a real etcd, so that one class can run on all stores."""
     reruns: ClassVar[int] = RERUNS
     """How often a failure on etcd is run again, to count how often it repeats."""
 
     _kchaos_subject: ClassVar[Definition]
-    _kchaos_idle: ClassVar[str] = ""
-    """Why the last search tested nothing; empty if it tested something."""
     _subject: Definition
-    _on_ended: Callable[[Trial, BaseException | None], None]
-    _on_broken: Callable[[Broken], None]
-    _on_finished: Callable[[FinishedRun], None]
 
     @classmethod
     def _with(cls, subject: Definition) -> Self:
@@ -102,46 +96,12 @@ class MachineBase:
         return instance
 
 
-class MethodProperty(NamedTuple):
-    """A user-defined property that is a method of the state machine."""
-
-    function: Callable[[Any], None]
-    property: Property
-    at_end_only: bool
-
-    def judge(self, machine: Any, now_s: float) -> Iterable[Violation]:
-        """Call the method. A failed assertion is a violation; any other exception is a test error and propagates."""
-        try:
-            self.function(machine)
-        except AssertionError as error:
-            yield Violation(t=now_s, object=self.property.id, summary=_assertion_message(error), root=self.property.id)
-
-
-def _assertion_message(error: AssertionError) -> str:
-    """Return an assertion's message, or else the line of code that failed."""
-    text = str(error).strip().partition("\n")[0]
-    if text:
-        return text
-    frames = inspect.getinnerframes(error.__traceback__) if error.__traceback__ else []
-    code = frames[-1].code_context if frames else None
-    return code[0].strip() if code else "does not hold"
-
-
-class NotCheckable(Exception):
-    """A property cannot be checked from a scenario alone: it raised something other than AssertionError."""
-
-    def __init__(self, claim: MethodProperty, error: Exception) -> None:
-        frames = inspect.getinnerframes(error.__traceback__) if error.__traceback__ else []
-        where = f" at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
-        super().__init__(f"{claim.property.source} can't be checked{where}: {type(error).__name__}: {error}")
-
-
 class Definition(NamedTuple):
     """A ClusterMachine class, ready to run."""
 
     name: str
-    folder: Path
-    """The folder of the class's source file, which its paths are relative to."""
+    reader: Reader
+    application: Application
     system: System
     booted: Boot
     scenario: Scenario
@@ -153,63 +113,45 @@ class Definition(NamedTuple):
     """Workloads that have a number of replicas."""
     objects: tuple[Obj, ...]
     claims: tuple[MethodProperty, ...]
-    accepts: tuple[Accept, ...]
-    fail_on: Severity
+    judge: Judge
     store: Store
     stand_ins: StandIns
     """Of the values of Secrets in the manifests, and in the steps of all examples."""
 
     def __reduce__(self) -> tuple[Callable[..., Definition], tuple[dict[str, Any]]]:
-        """Leave the image behind: a worker boots its own."""
-        return _booted_again, ({**self._asdict(), "booted": None},)
+        """Leave the image behind: a worker boots its own, and makes no result."""
+        return _booted_again, ({**self._asdict(), "booted": None, "application": None},)
 
-    def look(self, machine: Any, whole: bool = True) -> ClusterCheck | None:
+    def look(self, machine: Any, checks: Counter[str], replay: bool = False) -> ClusterCheck | None:
         """Return a callback that checks the user's properties on ``machine``, or None if there are none.
 
-        Pass ``whole=False`` for an instance on which no rules ran. An exception in a property then means that it cannot
-        be checked from a scenario alone.
+        It counts in ``checks``. In a ``replay``, a property's exception becomes NotCheckable.
         """
         if not self.claims:
             return None
+        viewed: Cluster | None = None
 
-        def ask(cluster: Cluster, at_end: bool) -> Iterable[tuple[Property, Violation]]:
-            machine.cluster = ClusterView(cluster, self.stand_ins)
-            for claim in self.claims:
-                if at_end or not claim.at_end_only:
-                    try:
-                        yield from [
-                            (claim.property, found) for found in claim.judge(machine, cluster.world.loop.time())
-                        ]
-                    except InvalidScenario:
+        def ask(cluster: Cluster, at_end: bool) -> Iterable[Violated]:
+            nonlocal viewed
+            if cluster is not viewed:
+                viewed, machine.cluster = cluster, ClusterView(cluster, self.stand_ins)
+            for claim in (claim for claim in self.claims if at_end or not claim.property.liveness):
+                checks[claim.property.id] += 1
+                try:
+                    why = why_violated(claim.function, machine)
+                except Exception as error:
+                    if not replay or isinstance(error, InvalidScenario):
                         raise
-                    except Exception as error:
-                        if whole:
-                            raise
-                        raise NotCheckable(claim, error) from None
+                    raise NotCheckable(claim.property.source, error) from None
+                if why:
+                    yield violation_of(claim.property, why, cluster.world.loop.time())
 
         return ask
-
-    def counts(self, prop: Property, violation: Violation) -> bool:
-        """Return whether a violation fails the test: severe enough or undecided, and not accepted in kchaos.yaml."""
-        if violation.severity.rank > self.fail_on.rank and not undecided(violation):
-            return False
-        return not accepted_by(self.accepts, prop.id, violation)
 
 
 def _booted_again(fields: dict[str, Any]) -> Definition:
     found = Definition(**fields)
     return found._replace(booted=boot(found.system, found.scenario.seed))
-
-
-def accepted_by(accepts: Sequence[Accept], ident: str, violation: Violation) -> bool:
-    """Return whether kchaos.yaml accepts a violation."""
-    return bool(accepted(accepts, ident, fingerprints_of(ident, violation), (violation.object,), violation.formerly))
-
-
-def _severity(name: str) -> Severity:
-    if name not in list(Severity):
-        raise InvalidScenario(f"fail_on: no such severity: {name!r}", hint=f"write {', '.join(Severity)}")
-    return Severity(name)
 
 
 def definition_of(
@@ -245,73 +187,70 @@ def _build_definition(machine: type[MachineBase], store: Store, faults: Sequence
     where = Location(f"class {name}")
     if not machine.manifests:
         raise InvalidScenario("no manifests", location=where, hint='write manifests = ("shop/*.yaml",), or YAML text')
-    settings = load_settings(folder / machine.config) if machine.config else Settings()
-    nodes = _node_factory(machine, folder)
-    prepared = prepare(
-        RunRequest(
-            texts=texts_of(machine.manifests, folder, f"{name}.manifests"),
-            context=texts_of(machine.context, folder, f"{name}.context"),
-            cluster_nodes=nodes,
-            settings=settings,
-            seed=machine.seed or 0,
-            kubernetes=settings.features(nodes([]).version).version,
-            members=store.members,
-        )
-    )
-    for note in prepared.loaded.notes:
-        if note.level == "error":
-            raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
-    for refusal in prepared.booted.refused:
+    reader = Reader(_source_of(machine), Files(folder, folder), f"{name}.manifests")
+    claims = tuple(method_properties(machine))
+    application = Application(reader.request()._replace(members=store.members))
+    for refusal in application.booted.refused:
         meta = refusal.obj["metadata"]
         raise InvalidScenario(
             f"the API server refuses {refusal.obj['kind']} {meta.get('name', '')}: {refusal.message}", location=where
         )
-    names = _fault_names(faults, store)
-    system, booted = prepared.system, prepared.booted
+    names = fault_names(faults, store)
+    system, booted = application.system, application.booted
     in_menu = [one for one in names if store.kind(one).klass != KLASS and one not in OWN_RULES]
     kinds = {workload: workload.partition("/")[0] for workload in booted.workloads}
     return Definition(
         name=name,
-        folder=folder,
+        reader=reader,
+        application=application,
         system=system,
         booted=booted,
-        scenario=Scenario(
-            seed=machine.seed or 0, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
-        ),
+        scenario=application.scenario,
         faults=tuple(names),
         menu=store.menu(in_menu, system, booted),
         scaled=tuple(one for one, kind in kinds.items() if kind in SCALED),
         objects=tuple(system.objects),
-        claims=tuple(_method_properties(machine)),
-        accepts=settings.accept,
-        fail_on=_severity(machine.fail_on),
+        claims=claims,
+        judge=application.judge,
         store=store,
-        stand_ins=prepared.loaded.stand_ins,
+        stand_ins=application.prepared.loaded.stand_ins,
     )
 
 
-def texts_of(manifests: Sequence[str] | str, folder: Path, name: str, helm: HelmOptions | None = None) -> list[Text]:
-    """Read paths and globs relative to ``folder``. An item with several lines is taken as inline YAML."""
-    out: list[Text] = []
-    for index, one in enumerate([manifests] if isinstance(manifests, str) else manifests):
-        if "\n" in one:
-            out.append(Text(f"{name}[{index}]", one.encode("utf-8")))
-        else:
-            path = folder / one
-            out += read_paths([os.path.relpath(path) if path.is_relative_to(Path.cwd()) else str(path)], helm)
-    return out
+def _source_of(machine: type[MachineBase]) -> Source:
+    def invalid(name: str, hint: str) -> InvalidScenario:
+        where = Location(f"class {machine.__name__}")
+        return InvalidScenario(f"{name} is {getattr(machine, name)!r}", location=where, hint=hint)
+
+    def strings(name: str) -> tuple[str, ...]:
+        value = getattr(machine, name)
+        items = tuple(value) if isinstance(value, Iterable) and not isinstance(value, str | Mapping) else (value,)
+        if not all(isinstance(item, str | os.PathLike) for item in items):
+            raise invalid(name, "write a string, or a list of strings")
+        return tuple(map(os.fspath, items))
+
+    source = Source(
+        manifests=strings("manifests"),
+        context=strings("context"),
+        config=str(machine.config or ""),
+        namespace=machine.default_namespace,
+        values=strings("chart_values"),
+        sets=strings("chart_sets"),
+        seed=machine.seed or 0,
+        fail_on=machine.fail_on,
+    )
+    topology: object = machine.topology
+    match topology:
+        case None:
+            return source
+        case str() | Path():
+            return source._replace(topology=str(topology))
+        case (int() | None as nodes, int() | None as zones):
+            return source._replace(nodes=nodes, zones=zones)
+    raise invalid("topology", "write (nodes, zones), or the name of a file")
 
 
-def _node_factory(machine: type[MachineBase], folder: Path) -> Callable[[Sequence[Obj]], ClusterNodes]:
-    topology = machine.topology
-    if isinstance(topology, str):
-        found = nodes_from_file(folder / topology)
-        return lambda objects: found
-    nodes, zones = topology if topology is not None else (None, None)
-    return lambda objects: nodes_from_counts(nodes, zones, objects)
-
-
-def _fault_names(faults: Sequence[str] | None, store: Store) -> list[str]:
+def fault_names(faults: Sequence[str] | None, store: Store) -> list[str]:
     """Return a class's faults with groups expanded. None gives the store's default ones."""
     kinds = catalog()
     if faults is None:
@@ -323,20 +262,3 @@ def _fault_names(faults: Sequence[str] | None, store: Store) -> list[str]:
         else:
             out |= dict.fromkeys(store.faults(one))
     return list(out)
-
-
-def _method_properties(machine: type[MachineBase]) -> Iterable[MethodProperty]:
-    for name, function in inspect.getmembers(machine, inspect.isfunction):
-        when = getattr(function, MARK, "")
-        if when:
-            description = (inspect.getdoc(function) or name.replace("_", " ")).partition("\n")[0]
-            prop = Property(
-                id=name,
-                name=name.replace("_", "-"),
-                claim=description,
-                source=f"{machine.__name__}.{name}",
-                guarantee=Guarantee.ALWAYS,
-                liveness=when == "eventually",
-                monitor=BaseMonitor,
-            )
-            yield MethodProperty(function, prop, when == "eventually")

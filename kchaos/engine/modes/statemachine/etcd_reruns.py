@@ -3,20 +3,29 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
-from typing import NamedTuple
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any, Generic, NamedTuple, TypeVar, cast
 
 import msgspec
 
 from kchaos.engine.modes.on_etcd.options import EtcdOptions
 from kchaos.engine.modes.on_etcd.rounds import CLIENTS
-from kchaos.engine.modes.statemachine.definition import NotCheckable
+from kchaos.engine.modes.statemachine.calls import Call, Outdated
+from kchaos.engine.modes.statemachine.checks import NotCheckable
+from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
 from kchaos.engine.modes.statemachine.etcd_store import Counts, Trial
+from kchaos.engine.modes.statemachine.playback import follow, leave_out, play
+from kchaos.engine.modes.statemachine.record import Observed
 from kchaos.engine.results.saved_failure import FailureToSave
 from kchaos.engine.simulation.boot import System
+from kchaos.engine.simulation.session import Session
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.history.record import Run
 from kchaos.scenario import At, Scenario
+
+Plan = TypeVar("Plan")
+T = TypeVar("T")
 
 SHRINKS = 4
 MARGIN_S = 10.0
@@ -39,12 +48,12 @@ class Tally(NamedTuple):
         return f"these steps failed {self.failed} of {self.runs} reruns on etcd{unknown}"
 
 
-class Reruns:
-    """Reruns scenarios. An error or interrupt is kept in ``stopped`` and not raised, so no finding is lost."""
+class Reruns(Generic[Plan]):
+    """Reruns scenarios or calls. An error or interrupt is kept in ``stopped``, so that no finding is lost."""
 
     def __init__(
         self,
-        start: Callable[[Scenario], Trial],
+        start: Callable[[Plan], Trial],
         counts: Counts,
         ident: str = "",
         is_over: Callable[[], bool] = lambda: False,
@@ -55,63 +64,75 @@ class Reruns:
         self._counts: Counts = lambda prop, one: ident in ("", prop.id) and counts(prop, one)
         self.stopped: BaseException | None = None
 
-    def _run(self, scenario: Scenario) -> Trial | None:
+    def _run(self, plan: Plan) -> Trial | None:
         if self.stopped is not None:
             return None
         try:
-            trial = self._start(scenario)
+            trial = self._start(plan)
             trial.end(follow=True)
-        except (KeyboardInterrupt, HarnessError, InvalidScenario, NotCheckable) as error:
+        except (KeyboardInterrupt, HarnessError, InvalidScenario, NotCheckable, Outdated) as error:
             self.stopped = error
             return None
         self.stopped = trial.stopped
         return trial if trial.stopped is None or trial.failures(self._counts) else None
 
-    def count(self, scenario: Scenario, times: int, at_least: int = 0) -> Tally:
-        """Run a scenario several times, while there is time."""
+    def count(self, plan: Plan, times: int, at_least: int = 0) -> Tally:
+        """Run a plan several times, while there is time."""
         failed, runs, unknown, worst = Tally()
-        while runs < times and (runs < at_least or not self._is_over()) and (trial := self._run(scenario)) is not None:
+        while runs < times and (runs < at_least or not self._is_over()) and (trial := self._run(plan)) is not None:
             fails = bool(trial.failures(self._counts))
             if worst is None or (not failed and (fails or not trial.unknown)):
                 worst = trial
             failed, runs, unknown = failed + fails, runs + 1, unknown + (not fails and bool(trial.unknown))
         return Tally(failed, runs, unknown, worst)
 
-    def judge(self, scenario: Scenario, times: int) -> tuple[Tally, Trial]:
+    def judge(self, plan: Plan, times: int) -> tuple[Tally, Trial]:
         """Count, and also return the worst run. Raises what stopped the runs, unless one had failed by then."""
-        tally = self.count(scenario, times, at_least=1)
+        tally = self.count(plan, times, at_least=1)
         if self.stopped is not None and not tally.failed:
             raise self.stopped
         assert tally.worst is not None
         return tally, tally.worst
 
-    def shrink(self, scenario: Scenario, tries: int) -> Scenario:
-        """Leave out steps while the rest still fails: first all, then halves, and so on. The clients stay."""
-        size, first = len(scenario.steps), 0
-        tried: list[Scenario] = []
-        while len(tried) < tries and self.stopped is None and not self._is_over():
-            places = [index for index, step in enumerate(scenario.steps) if step.do != CLIENTS]
-            if first >= len(places):
-                if min(size, len(places)) <= 1:
-                    break
-                size, first = math.ceil(min(size, len(places)) / 2), 0
-            dropped = places[first : first + size]
-            steps = tuple(step for index, step in enumerate(scenario.steps) if index not in dropped)
-            smaller, trial = msgspec.structs.replace(scenario, steps=steps), None
-            if smaller not in tried:
-                tried.append(smaller)
-                trial = self._run(smaller)
-            if isinstance(self.stopped, InvalidScenario):  # a later step needs an object that a dropped one applied
+    def shrink(self: Reruns[Scenario], scenario: Scenario, tries: int) -> Scenario:
+        """Leave out steps while the rest still fails. The clients stay."""
+        with_steps = partial(msgspec.structs.replace, scenario)
+        return self.fewer(scenario.steps, lambda step: step.do == CLIENTS, lambda steps: with_steps(steps=steps), tries)
+
+    def fewer(
+        self, items: tuple[T, ...], stays: Callable[[T], bool], plan_of: Callable[[tuple[T, ...]], Plan], tries: int
+    ) -> Plan:
+        """Return the plan of the fewest items that were seen to fail."""
+
+        def fails(some: tuple[T, ...]) -> bool:
+            trial = self._run(plan_of(some))
+            if isinstance(self.stopped, InvalidScenario | NotCheckable | Outdated):  # it needs what was left out
                 self.stopped = None
-            if trial is not None and trial.failures(self._counts):
-                scenario = smaller
-            else:
-                first += size
-        return scenario
+            return trial is not None and bool(trial.failures(self._counts))
+
+        return plan_of(leave_out(items, stays, fails, tries, lambda: self.stopped is not None or self._is_over()))
 
     def warnings(self) -> list[str]:
         """Return a line about what stopped the runs, if anything did."""
         return [] if self.stopped is None else [f"warning: reruns were stopped: {str(self.stopped) or 'interrupted'}"]
+
+
+def machine_reruns(
+    machine: type[MachineBase],
+    subject: Definition,
+    warn: Callable[[str], object],
+    observed: dict[Session, Observed],
+    ident: str = "",
+    is_over: Callable[[], bool] = lambda: False,
+) -> Reruns[Any]:
+    """Return the reruns of a class's scenarios and calls. Each run is added to ``observed``."""
+
+    def start(plan: Scenario | Sequence[Call]) -> Trial:
+        played = follow(machine, subject, plan, warn) if isinstance(plan, Scenario) else play(machine, subject, plan)
+        observed[played.session] = played.observed
+        return cast("Trial", played.session)
+
+    return Reruns(start, subject.judge.counts, ident, is_over)
 
 
 def up_to(scenario: Scenario, run: Run, t: float) -> Scenario:

@@ -6,22 +6,32 @@ failure's histories at once, and treats whatever Hypothesis concludes only as th
 
 from __future__ import annotations
 
-import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
 import hypothesis
-import msgspec
-from hypothesis.errors import Flaky, HypothesisException, StopTest
+from hypothesis.errors import Flaky
 
 from kchaos.engine.modes.on_etcd.causes import Found
-from kchaos.engine.modes.on_etcd.rounds import CLIENTS
 from kchaos.engine.modes.statemachine import report
-from kchaos.engine.modes.statemachine.definition import Definition, MachineBase, NotCheckable
-from kchaos.engine.modes.statemachine.etcd_reruns import SHRINKS, Reruns, for_etcd, on_system, program_warnings, up_to
+from kchaos.engine.modes.statemachine.calls import Call, Outdated, calls_beside, why_unsaveable
+from kchaos.engine.modes.statemachine.checks import NotCheckable
+from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
+from kchaos.engine.modes.statemachine.etcd_reruns import (
+    SHRINKS,
+    Tally,
+    for_etcd,
+    machine_reruns,
+    program_warnings,
+    up_to,
+)
 from kchaos.engine.modes.statemachine.etcd_store import EtcdStore, Trial
 from kchaos.engine.modes.statemachine.failure import Broken, Undecided
+from kchaos.engine.modes.statemachine.machine_run import MachineRun, is_discarded, run_of
+from kchaos.engine.modes.statemachine.playback import is_initializer, on_saved_etcd, replaying
+from kchaos.engine.modes.statemachine.record import Counterexample, Observed, Record
+from kchaos.engine.modes.statemachine.rules import needs_calls
 from kchaos.engine.modes.statemachine.searching import (
     BudgetSpent,
     Failed,
@@ -33,9 +43,10 @@ from kchaos.engine.modes.statemachine.searching import (
 )
 from kchaos.engine.modes.statemachine.stores import check_reruns
 from kchaos.engine.results.saved_failure import write
-from kchaos.errors import InvalidScenario, Location
+from kchaos.engine.simulation.session import Session
+from kchaos.errors import InvalidScenario
 from kchaos.harness.budget import BudgetOption
-from kchaos.scenario import load
+from kchaos.scenario import Scenario, load
 
 DEFAULTS = {"examples": 4, "steps": 12, "shrinks": SHRINKS}
 """They replace those of ClusterMachine, because an example takes real seconds."""
@@ -50,30 +61,38 @@ class EtcdSearch:
     """One search of a class on etcd. ``folder`` is the class's corpus folder."""
 
     def __init__(
-        self, machine: type[MachineBase], subject: Definition, wish: Overrides, folder: Path, budget: BudgetOption
+        self,
+        machine: type[MachineBase],
+        subject: Definition,
+        wish: Overrides,
+        folder: Path,
+        budget: BudgetOption,
+        record: Record,
     ) -> None:
         assert isinstance(subject.store, EtcdStore)
         check_reruns(machine.reruns)
         self._machine, self._subject, self._store, self._wish = machine, subject, subject.store, wish
-        self._folder = folder
+        self._folder, self._record = folder, record
         self._is_over = budget.timer()
         self._examples = self._judged = 0
         self._tries = _limit(machine, "shrinks")
         self._first: tuple[Trial, Found] | None = None
         self._smallest = subject.scenario
+        self._calls: tuple[Call, ...] = ()
         self._kept: list[str] = []
         self._error: BaseException | None = None
         """What ended the search, other than a violation."""
         self._unknown: list[str] = []
-        self._had_effect = False
 
-    def run(self, settings: hypothesis.settings | None) -> None:
+    def run(self, settings: hypothesis.settings | None, saved: Sequence[Path]) -> None:
         """Replay saved failures, then search. Raises as ``explore`` does."""
         __tracebackhide__ = True
         only = self._wish.replay
         with self._store.guarded():
-            for path in [only] if only is not None else sorted(self._folder.glob(f"*{report.SUFFIX}")):
-                self._replay(path)
+            for path in saved:
+                scenario, calls = load(path), calls_beside(path)
+                with replaying(path, self._record.warnings.append) as warn:
+                    self._replay(path, scenario, calls, warn)
             if only is None:
                 self._search(settings)
             if self._first is not None:
@@ -88,28 +107,21 @@ class EtcdSearch:
         stopped = self._store.interrupts or isinstance(self._error, KeyboardInterrupt)
         return (Stopped if stopped else Failed)("\n".join(lines))
 
-    def _reruns(self, ident: str = "") -> Reruns:
-        subject = self._subject
-        needed = subject._replace(claims=tuple(claim for claim in subject.claims if ident in ("", claim.property.id)))
-        look = needed.look(self._machine.__new__(self._machine), whole=False)
-        start = partial(self._store.start, subject.system, subject.booted, look=look)
-        return Reruns(start, subject.counts, ident, self._is_over)
-
-    def _replay(self, path: Path) -> None:
+    def _replay(self, path: Path, saved: Scenario, calls: Sequence[Call] | None, warn: Callable[[str], object]) -> None:
         __tracebackhide__ = True
-        subject, reruns = self._subject, self._reruns()
-        scenario = on_system(load(path), subject.system)
-        try:
-            tally, trial = reruns.judge(scenario, self._machine.reruns)
-        except InvalidScenario as error:
-            raise InvalidScenario(error.message, location=Location(str(path)), hint=error.hint) from None
-        except NotCheckable as error:
-            hint = "make the property read only self.cluster, or delete the file"
-            raise InvalidScenario(str(error), location=Location(str(path)), hint=hint) from None
+        machine, subject, record = self._machine, on_saved_etcd(self._subject, saved), self._record
+        observed: dict[Session, Observed] = {}
+        reruns = machine_reruns(machine, subject, warn, observed, is_over=self._is_over)
+        tally, trial = reruns.judge(saved if calls is None else calls, machine.reruns)
+        record.runs += [observed[trial]] if tally.failed or self._wish.replay else []
         if tally.failed:
-            found = trial.failures(subject.counts)[0]
-            lines = [f"{subject.name} is still broken: {report.title(*found)}", *report.step_lines(scenario, 0)]
-            lines += [str(tally), *_story(trial, found), *reruns.warnings(), *trial.histories.keep(self._wish.out)]
+            found, rules = trial.failures(subject.judge.counts)[0], report.shown_calls(machine, calls or ())
+            command = report.command_for(machine, subject, found[0], path)
+            record.counterexample = Counterexample(trial.outcome, found, command, rules, story=trial.story(*found))
+            record.seed = ""
+            lines = [f"{subject.name} is still broken: {report.title(*found)}", *report.call_lines(rules)]
+            lines += [*report.step_lines(trial.outcome.scenario, 0), str(tally), *_story(trial, found)]
+            lines += [*reruns.warnings(), *trial.histories.keep(self._wish.out)]
             raise self._failure([*lines, f"found before and saved: {path}"]) from None
         if trial.unknown:
             raise Undecided(f"{subject.name}: no rerun of {path} could be judged: {trial.unknown}")
@@ -118,12 +130,14 @@ class EtcdSearch:
 
     def _search(self, base: hypothesis.settings | None) -> None:
         machine = self._machine
-        examples = self._wish.examples or (base.max_examples if base else _limit(machine, "examples"))
+        examples = (
+            self._wish.examples or machine.etcd_examples or (base.max_examples if base else _limit(machine, "examples"))
+        )
         steps = base.stateful_step_count if base else _limit(machine, "steps")
         settings = hypothesis.settings(profile(machine, base), max_examples=examples, stateful_step_count=steps)
         if base is None:  # its advice on how to reproduce a failure does not hold here
             settings = hypothesis.settings(settings, verbosity=hypothesis.Verbosity.quiet)
-        seed = machine.seed if self._wish.seed is None else self._wish.seed
+        seed = self._record.seed
 
         def goes_on() -> bool:
             # Hypothesis drops some examples halfway. They do not count, up to a limit.
@@ -137,8 +151,7 @@ class EtcdSearch:
             return self._instance()
 
         while self._first is None and goes_on():
-            if seed is not None:
-                hypothesis.seed(seed + self._examples)(make)
+            hypothesis.seed(int(seed) + self._examples if seed.isdecimal() else f"{seed}/{self._examples}")(make)
             try:
                 search_with(make, settings)
                 return
@@ -159,54 +172,74 @@ class EtcdSearch:
             if self._store.last is not None:  # the user's __init__ may have failed after ours
                 self._store.last.close()
             raise
-        instance._on_ended = self._ended
+        run_of(instance).on_ended = self._ended
         return instance
 
-    def _ended(self, trial: Trial, error: BaseException | None) -> None:
+    def _ended(self, example: MachineRun, error: BaseException | None) -> None:
         """Take note of an example, however it has ended."""
+        trial = example.trial
+        assert trial is not None
         error = trial.stopped or error
-        if error is not None and not isinstance(error, Broken | HypothesisException | StopTest):
+        if error is not None and not isinstance(error, Broken) and not is_discarded(error):
             self._error = error
         if not trial.ended:
             return
-        failures = trial.failures(self._subject.counts)
+        failures = trial.failures(self._subject.judge.counts)
         scenario, run = trial.outcome.scenario, trial.outcome.run
+        if self._first is None and (failures or not is_discarded(error)):
+            self._record.runs.append(example.observed(error))
+        elif self._first is None:
+            self._record.discarded.append(example.statistics(error))
         if self._first is not None:
+            self._record.shrinks.append(example.statistics(error))
             same = [up_to(scenario, run, one.t) for prop, one in failures if prop.id == self._first[1][0].id]
             self._smallest = min([self._smallest, *same[:1]], key=size_of)
+            self._calls = min(self._calls, tuple(example.calls), key=len) if same else self._calls
         elif failures:
             self._first, self._smallest = (trial, failures[0]), up_to(scenario, run, failures[0][1].t)
-            self._kept = trial.histories.keep(self._wish.out)
+            self._calls, self._kept = tuple(example.calls), trial.histories.keep(self._wish.out)
         elif self._error is not None and not isinstance(self._error, InvalidScenario | KeyboardInterrupt):
             self._error.add_note("\n".join([*report.step_lines(scenario, 0), *trial.histories.keep(self._wish.out)]))
         elif error is None:
             self._judged += 1
             self._unknown += [trial.unknown] if trial.unknown else []
-            self._had_effect |= any(step["status"] == "bit" and step["name"] != CLIENTS for step in trial.outcome.steps)
 
     # -- the answer ----------------------------------------------------------------------------------------------------
 
     def _report(self, trial: Trial, found: Found) -> list[str]:
         """Shrink, rerun and save the failure, and return its report."""
         machine, subject, title = self._machine, self._subject, report.title(*found)
-        reruns = self._reruns(found[0].id)
+        reruns = machine_reruns(machine, subject, self._record.warnings.append, {}, found[0].id, self._is_over)
         if isinstance(self._error, KeyboardInterrupt):
             reruns.stopped = self._error
-        smallest = reruns.shrink(self._smallest, _limit(machine, "shrinks"))
-        tally = reruns.count(smallest, machine.reruns)
+        smallest, calls, tally = self._smallest, self._calls if needs_calls(machine) else None, Tally()
+        why_not, tries = why_unsaveable(calls or ()), _limit(machine, "shrinks")
+        if calls is None:
+            smallest = reruns.shrink(smallest, tries)
+            tally = reruns.count(smallest, machine.reruns)
+        elif not why_not:
+            calls = reruns.fewer(calls, partial(is_initializer, machine), tuple, tries)
+            tally = reruns.count(calls, machine.reruns)
+            smallest = tally.worst.outcome.scenario if tally.failed and tally.worst else smallest
+        rules, command = report.shown_calls(machine, calls or ()), ""
         lines = [f"{subject.name} found after {self._examples} example{'s' * (self._examples > 1)}: {title}"]
+        lines += [*report.advice_lines(*found), *report.call_lines(rules)]
         lines += [*report.step_lines(smallest, len(trial.outcome.scenario.steps)), str(tally), *_story(trial, found)]
         lines += [*reruns.warnings(), *self._kept]
         if self._error is not None and self._error is not reruns.stopped:
             lines.append(f"warning: the search ended with {type(self._error).__name__}: {self._error}")
-        if isinstance(reruns.stopped, NotCheckable):
-            return [*lines, "not saved: only a property that reads nothing but self.cluster can be replayed"]
-        named = msgspec.structs.replace(smallest, name=f"{report.current_test(subject.name)}: {title}"[:300])
-        own = any(claim.property.id == found[0].id for claim in subject.claims)
-        case, problems = report.to_save(machine, subject, named, *found, own)
-        places, more = write(for_etcd(case), self._folder)
-        lines += [*(f"warning: {one}" for one in (*problems, *more)), *program_warnings(self._store.options)]
-        return [*lines, *(f"saved: {place}" for place in places), *(f"python -m pytest {one}" for one in places[1:])]
+        if why_not or isinstance(reruns.stopped, NotCheckable | Outdated):
+            lines.append(f"not saved: {why_not or 'it cannot be replayed'}")
+        else:
+            case, problems = report.to_save(machine, subject, smallest, *found, calls)
+            places, more = write(for_etcd(case), self._folder)
+            command = report.command_for(machine, subject, found[0], places[0]) if places else ""
+            lines += [*(f"warning: {one}" for one in (*problems, *more)), *program_warnings(self._store.options)]
+            lines += [*(f"saved: {place}" for place in places), command]
+        self._record.counterexample = Counterexample(
+            trial.outcome, found, command, rules, smallest, trial.story(*found)
+        )
+        return lines
 
     def _tell_doubts(self) -> None:
         __tracebackhide__ = True
@@ -214,11 +247,7 @@ class EtcdSearch:
         if len(self._unknown) == self._judged:
             raise Undecided(f"{name}: no example on etcd could be judged: {why or 'none ran to its end'}")
         if self._unknown:
-            self._machine._kchaos_idle = f"{len(self._unknown)} of {self._judged} examples could not be judged: {why}"
-        elif self._subject.faults and not self._had_effect:
-            self._machine._kchaos_idle = "no fault had an effect: raise examples or steps"
-        if self._machine._kchaos_idle:
-            warnings.warn(f"{name}: {self._machine._kchaos_idle}", stacklevel=2)
+            self._record.reasons.append(f"{len(self._unknown)} of {self._judged} examples could not be judged: {why}")
 
 
 def _from_rule(error: BaseException) -> BaseException:

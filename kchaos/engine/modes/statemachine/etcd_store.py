@@ -12,7 +12,7 @@ from typing import NamedTuple
 import msgspec
 
 from kchaos.check.property import Property, Violation
-from kchaos.check.verdict import Finding, Verdict
+from kchaos.check.verdict import Verdict
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.modes.on_etcd import checks
 from kchaos.engine.modes.on_etcd.causes import Clocks, Found
@@ -25,6 +25,7 @@ from kchaos.engine.modes.on_etcd.rounds import CLIENTS, LASTS_S, POLL_S, choose_
 from kchaos.engine.modes.on_etcd.saved_run import NOT_COMPARED
 from kchaos.engine.modes.on_etcd.session import EtcdSession
 from kchaos.engine.modes.on_etcd.story import story_of
+from kchaos.engine.modes.statemachine.application import finding_of
 from kchaos.engine.modes.statemachine.memory_store import Store
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import ClusterCheck, FinishedRun, Session
@@ -35,8 +36,9 @@ from kchaos.history.record import Run
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd import PREFIX, etcd_catalog
-from kchaos.nemesis.fault import Kind
-from kchaos.properties.store import KEPT
+from kchaos.nemesis.fault import Catalog, Kind
+from kchaos.properties.etcd import ETCD
+from kchaos.properties.store import KEPT, PROPERTIES
 from kchaos.scenario import Scenario, Step
 
 Counts = Callable[[Property, Violation], bool]
@@ -150,35 +152,30 @@ class Trial(EtcdSession):
 
     def story(self, prop: Property, one: Violation) -> tuple[str, ...]:
         """Return what members, API servers and objects did before a violation."""
-        finding = Finding(
-            id=prop.id,
-            property=prop.name,
-            severity=one.severity,
-            summary=one.summary,
-            object=one.object,
-            fingerprint="",
-            t=one.t,
-            figures=dict(one.figures),
-        )
-        return story_of(finding, self.outcome.run, self.etcd_run, Clocks(self.etcd_run)).story
+        return story_of(finding_of(prop, one), self.outcome.run, self.etcd_run, Clocks(self.etcd_run)).story
 
 
 class EtcdStore(Store):
     """The store that runs each test on a real etcd."""
 
     real = True
-    subfolder = "etcd"
+    name = subfolder = "etcd"
+    properties = (*PROPERTIES, *ETCD.values())
 
     def __init__(self, options: EtcdOptions) -> None:
         # A library that is missing shows now, and not in the middle of a search.
         importlib.import_module(
             "kchaos.etcd.cluster.processes" if options.backend == "process" else "kchaos.etcd.containers.cluster"
         )
-        self.options = options
+        self.options, self.backend, self.size = options, options.backend, options.members
         self._least_s, self.longest_wait_s = (one * options.speed for one in LASTS_S)
         self.interrupts: list[KeyboardInterrupt] = []
         self.last: Trial | None = None
         """The latest run."""
+
+    def catalog(self) -> Catalog[Cluster]:
+        """Return all faults of this store."""
+        return etcd_catalog()
 
     def kind(self, name: str) -> Kind[Cluster]:
         """Return a fault. Raises InvalidScenario if it does not work on this etcd."""
@@ -236,6 +233,12 @@ class EtcdStore(Store):
             etcd.close()
             raise
         return self.last
+
+    def follow(self, session: Session) -> FinishedRun:
+        """Run the steps of a new trial's scenario, and end it. See :meth:`Trial.end`."""
+        assert isinstance(session, Trial)
+        session.end(follow=True)
+        return session.outcome
 
     @contextmanager
     def guarded(self) -> Iterator[None]:

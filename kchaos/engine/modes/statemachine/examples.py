@@ -11,8 +11,9 @@ from hypothesis.control import current_build_context
 from hypothesis.internal.conjecture.providers import AVAILABLE_PROVIDERS, HypothesisProvider
 
 from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
+from kchaos.engine.modes.statemachine.machine_run import MachineRun, run_of
+from kchaos.engine.modes.statemachine.record import Observed
 from kchaos.engine.modes.statemachine.searching import profile, search_with
-from kchaos.engine.simulation.session import FinishedRun
 from kchaos.harness.pools.dask.seat import first_line
 
 BACKEND = "kchaos-machine"
@@ -33,7 +34,7 @@ def warn_unless_portable() -> None:
         warnings.warn(f"{text}: update kchaos, or install the version in its constraints.txt", stacklevel=3)
 
 
-def run_example(make: Callable[[], MachineBase], settings: hypothesis.settings, seed: int, number: int) -> None:
+def run_example(make: Callable[[], MachineBase], settings: hypothesis.settings, seed: str, number: int) -> None:
     """Run one example. If it fails, Hypothesis shrinks it as the settings say, and raises its error."""
 
     def make_new() -> MachineBase:
@@ -52,23 +53,27 @@ class Examples(NamedTuple):
     machine: type[MachineBase]
     subject: Definition
     steps: int
-    seed: int
+    seed: str
 
 
 class Tried(NamedTuple):
     """The result of an example on a worker. If it has an error, the caller reruns and shrinks it."""
 
-    injected: bool
+    observed: tuple[Observed, ...]
     error: str = ""
 
 
 def try_example(examples: Examples, number: int) -> Tried:
     """Run an example without shrinking it (a job of a pool)."""
-    outcomes: list[FinishedRun] = []
+    observed: list[Observed] = []
+
+    def keep(run: MachineRun, error: BaseException | None) -> None:
+        if error is None:
+            observed.append(run.observed(None))
 
     def make() -> MachineBase:
         instance = examples.machine._with(examples.subject)
-        instance._on_finished = outcomes.append
+        run_of(instance).on_ended = keep
         return instance
 
     settings = hypothesis.settings(
@@ -82,5 +87,5 @@ def try_example(examples: Examples, number: int) -> Tried:
     except KeyboardInterrupt:
         raise
     except BaseException as error:  # also what pytest.fail raises in a rule
-        return Tried(True, first_line(error))
-    return Tried(any(outcome.scenario.steps for outcome in outcomes))
+        return Tried((), first_line(error))
+    return Tried(tuple(observed))

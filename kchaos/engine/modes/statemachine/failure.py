@@ -5,16 +5,19 @@ from __future__ import annotations
 from functools import lru_cache
 
 from kchaos.check.property import Property, Violation
-from kchaos.scenario import Scenario
+from kchaos.engine.modes.statemachine.calls import Call
+from kchaos.engine.simulation.session import FinishedRun
 
 
 class Broken(AssertionError):
-    """A violated property, with the violation and the scenario up to that point."""
+    """A violated property, with the run that shows it and the rules that led to it."""
 
-    def __init__(self, prop: Property, violation: Violation, scenario: Scenario) -> None:
+    def __init__(self, prop: Property, violation: Violation, outcome: FinishedRun, calls: tuple[Call, ...]) -> None:
         self.property = prop
         self.violation = violation
-        self.scenario = scenario
+        self.outcome = outcome
+        self.scenario = outcome.scenario
+        self.calls = calls
         super().__init__(f"{prop.id} {violation.object}: {violation.summary}")
 
 

@@ -7,13 +7,11 @@ cluster, so that Hypothesis can repeat and shrink its examples. Bundles hold nam
 from __future__ import annotations
 
 import math
-import sys
 import unittest
 from collections.abc import Sequence
-from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Any, cast
+from functools import lru_cache
+from typing import Any
 
-from hypothesis import reject
 from hypothesis import strategies as st
 from hypothesis.stateful import (
     Bundle,
@@ -27,26 +25,22 @@ from hypothesis.stateful import (
 )
 from hypothesis.stateful import invariant as after_each_rule
 
-from kchaos.check.property import Property, Violation
 from kchaos.engine.inputs.decorators import eventually, invariant
-from kchaos.engine.inputs.files import HelmOptions
-from kchaos.engine.modes.statemachine.definition import MachineBase, definition_of, texts_of
-from kchaos.engine.modes.statemachine.failure import Broken, Undecided, type_for
+from kchaos.engine.modes.statemachine.application import objects_to_apply
+from kchaos.engine.modes.statemachine.definition import MachineBase, definition_of
+from kchaos.engine.modes.statemachine.failure import Broken
+from kchaos.engine.modes.statemachine.machine_run import MachineRun
+from kchaos.engine.modes.statemachine.rules import rules_of
 from kchaos.engine.modes.statemachine.search import explore
-from kchaos.engine.simulation.cluster_view import ClusterView
-from kchaos.engine.upgrade.steps import next_step, request_for, wait_for
+from kchaos.engine.simulation.queries.rbac import grant_steps, revoke_steps
+from kchaos.engine.upgrade.steps import next_step, wait_for
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.faults.objects import as_target
-from kchaos.models.manifests.load import Text, load
-from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.disruption import AFTER_EFFECT_S
 from kchaos.scenario import Step
-
-if TYPE_CHECKING:
-    from kchaos.engine.modes.statemachine.etcd_store import Trial
 
 __all__ = ["Broken", "ClusterMachine", "eventually", "invariant"]
 
@@ -55,6 +49,8 @@ PACE_S = 1.0
 WAITS_S = (1.0, 10.0, 60.0, 240.0)
 """How long to wait: a moment, a probe or two, a grace period, until a lost node's pods are evicted."""
 REST_S = 600.0
+PATIENCE_S = 30.0
+"""How long a change of rights waits for an API server before it undoes faults."""
 REPLICAS = (1, 2, 3, 4, 5)
 DONE_AT_ONCE = faults_with(Trait.AT_ONCE, without=Trait.RESIZES_UNTIL_HEALED)
 """Faults that leave nothing to undo."""
@@ -111,22 +107,22 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
         self._subject = vars(self).get("_subject") or definition_of(type(self))
-        self._on_ended = _require_verdict
-        self._on_broken = _ignore
-        self._on_finished = _ignore
         self._sequential = False
         self._may_wait = not self._subject.faults
         """Whether a step has run yet. Hypothesis disables rules at random, so some examples would only wait."""
         self._lasting: dict[int, None] = {}
         self._effects_end_s = 0.0
-        self._outer_exception = sys.exc_info()[1]
-        self._judged = 0
-        subject = self._subject
-        self._session = subject.store.start(subject.system, subject.booted, subject.scenario, look=subject.look(self))
-        self.cluster = ClusterView(self._session.cluster, subject.stand_ins)
-        self._trial = cast("Trial", self._session) if subject.store.real else None
-        if self._trial is not None:
-            self._trial.start_clients()
+        self._kchaos_run = MachineRun(self, self._subject)
+        self._session, self._trial, self.cluster = (
+            self._kchaos_run.session,
+            self._kchaos_run.trial,
+            self._kchaos_run.view,
+        )
+
+    @classmethod
+    def setup_state(cls) -> Any:
+        """Give Hypothesis the rules in a form that records each call."""
+        return rules_of(cls)
 
     # -- building blocks for rules -------------------------------------------------------------------------------------
 
@@ -156,12 +152,33 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
         self.sleep(PACE_S)
         return index
 
-    def upgrade(self, *new: str, deployer: str = "") -> None:
+    def upgrade(self, *new: str, deployer: str = "", values: Sequence[str] = (), sets: Sequence[str] = ()) -> None:
         """Upgrade to a version, given as ``manifests`` are, and wait until the deployer and the rollouts have ended."""
-        request = request_for(partial(texts_of, new, self._subject.folder, "upgrade()"), HelmOptions(), deployer)
+        chart = {
+            name: (given,) if isinstance(given, str) else tuple(given)
+            for name, given in (("values", values), ("sets", sets))
+        }
+        request = self._subject.reader.next_version(new, "upgrade()", deployer=deployer, **chart)
         step = next_step(self._session.scenario, request, self._subject.stand_ins)
         wait_for(self._session, self.do(step.do, **step.args))
         self._effects_end_s = math.ceil(self.t + AFTER_EFFECT_S)
+
+    def grant(self, subject: str, verb: str, resource: str, *, namespace: str | None = None, name: str = "") -> None:
+        """Change roles and bindings so that ``self.cluster.can`` is true for these arguments."""
+        self._change_rights(grant_steps(self.cluster, subject, verb, resource, namespace, name))
+
+    def revoke(self, subject: str, verb: str, resource: str, *, namespace: str | None = None, name: str = "") -> None:
+        """Take one right away, and keep all others."""
+        self._change_rights(revoke_steps(self.cluster, subject, verb, resource, namespace, name))
+
+    def _change_rights(self, steps: Sequence[Step]) -> None:
+        """Run each step to its end. A rule relies on its result, so faults that keep the API server away are undone."""
+        for step in steps:
+            index, began_s = self.do(step.do, **step.args), self.t
+            while not self._session.answered(index) and self.t < began_s + REST_S:
+                if self._lasting and self.t >= began_s + PATIENCE_S:
+                    self.undo(next(reversed(self._lasting)))
+                self.sleep(PACE_S)
 
     def undo(self, index: int) -> None:
         """Undo a step and let a moment pass. Do nothing if it is already undone."""
@@ -285,8 +302,12 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
     @precondition(lambda self: "apply" in self._subject.faults)
     @rule(obj=objects)
     def apply(self, obj: Obj | str) -> None:
-        """Apply an object or YAML text, like kubectl."""
-        for one in _objects(obj, self._subject.stand_ins):
+        """Apply an object, a path or YAML text, like kubectl."""
+        subject, objects = self._subject, [] if isinstance(obj, str) else [obj]
+        if isinstance(obj, str):
+            request = subject.reader.of([f"{obj}\n" if ":" in obj else obj], "apply()").request()
+            objects = objects_to_apply(request, subject.stand_ins)
+        for one in objects:
             self.do("apply", as_target(one), object=one)
 
     @precondition(lambda self: "delete" in self._subject.faults)
@@ -300,71 +321,10 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
     @after_each_rule()
     def nothing_is_broken(self) -> None:
         """Fail if any property has been violated so far."""
-        trial = self._trial
-        if trial is None:
-            self._judge(self._session.violations)
-        elif trial.forked or any(self._subject.counts(*violation) for violation in trial.violations):
-            self._judge_on_etcd(trial)
-            reject()  # the whole run has excused it, but cannot go on
-
-    def _judge_on_etcd(self, trial: Trial) -> None:
-        """End the run first: only then is etcd's side of a violation known."""
         __tracebackhide__ = True
-        trial.end_or_raise()
-        self._judge(trial.failures(self._subject.counts))
-
-    def _teardown_on_etcd(self, trial: Trial) -> None:
-        error = None if sys.exc_info()[1] is self._outer_exception else sys.exc_info()[1]
-        try:
-            if error is None:
-                self._judge_on_etcd(trial)
-            else:
-                trial.abort(type(error).__name__)
-        except BaseException as raised:
-            error = raised
-            raise
-        finally:
-            self._on_ended(trial, error)
-
-    def _judge(self, violations: Sequence[tuple[Property, Violation]]) -> None:
-        __tracebackhide__ = True
-        while self._judged < len(violations):
-            prop, violation = violations[self._judged]
-            self._judged += 1
-            if self._subject.counts(prop, violation):
-                broken = type_for(prop.id)(prop, violation, self._session.scenario)
-                self._on_broken(broken)
-                raise broken
+        self._kchaos_run.judge()
 
     def teardown(self) -> None:
         """Heal everything, let the cluster settle, and check the whole run. After a failure, only end the run."""
-        try:
-            if self._trial is not None:
-                self._teardown_on_etcd(self._trial)
-            elif sys.exc_info()[1] is self._outer_exception:
-                outcome = self._session.finish()
-                self._on_finished(outcome)
-                self._judge(outcome.violations)
-        finally:
-            self._session.close()
-
-
-def _ignore(_: object) -> None:
-    """Do nothing. This is the default callback."""
-
-
-def _require_verdict(trial: Trial, error: BaseException | None) -> None:
-    """Fail an example that proves nothing. This is the callback of a machine that runs outside a search."""
-    if error is None and trial.unknown:
-        raise Undecided(f"the run on etcd could not be judged: {trial.unknown}")
-
-
-def _objects(obj: Obj | str, stand_ins: StandIns) -> list[Obj]:
-    """Parse YAML text into objects, or wrap a single object in a list."""
-    if not isinstance(obj, str):
-        return [obj]
-    loaded = load([Text("apply", obj.encode("utf-8"))], stand_ins=stand_ins)
-    for note in loaded.notes:
-        if note.level == "error":
-            raise InvalidScenario(note.message, hint=note.hint)
-    return [manifest.obj for manifest in loaded.manifests]
+        __tracebackhide__ = True
+        self._kchaos_run.end()

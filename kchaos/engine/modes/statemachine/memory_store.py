@@ -5,35 +5,47 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
+from kchaos.check.property import Property
 from kchaos.engine.campaign.sweep import parse_faults, sweep
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.scenario_checks import (
     check_now,
+    check_steps,
     members_missing,
     refuse_etcd_fault,
     simulated_kind,
     validated_system,
 )
-from kchaos.engine.simulation.session import ClusterCheck, Session
+from kchaos.engine.simulation.session import ClusterCheck, FinishedRun, Session
 from kchaos.engine.simulation.system import RAFT, raft_members
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.manifests.stand_ins import StandIns
-from kchaos.nemesis.fault import Kind
+from kchaos.nemesis.fault import Catalog, Kind
 from kchaos.scenario import Scenario, Step
 
 
 class Store:
     """The in-memory store, and the base class of the others."""
 
+    name = "memory"
     real = False
+    backend = ""
+    size = 0
+    """The members of its etcd, real or simulated."""
+    properties: Sequence[Property] = ()
+    """What only runs on a real etcd check."""
     members = 0
     """The size of the simulated etcd; 0 on any other store."""
     subfolder = ""
     """Where in a test's corpus folder the failures are. No store sees those of another."""
     longest_wait_s = math.inf
     """The limit for the waits of a state machine's built-in rules."""
+
+    def catalog(self) -> Catalog[Cluster]:
+        """Return all faults of this store."""
+        return catalog(self.members)
 
     def kind(self, name: str) -> Kind[Cluster]:
         """Return a fault. Raises InvalidScenario if this store has none of that name."""
@@ -59,7 +71,13 @@ class Store:
 
     def start(self, system: System, booted: Boot, scenario: Scenario, look: ClusterCheck | None = None) -> Session:
         """Start a run, which the caller must close."""
+        check_steps(scenario.steps, system)
         return Session(system, booted, scenario, look=look)
+
+    def follow(self, session: Session) -> FinishedRun:
+        """Run the steps of a new session's scenario, and finish it."""
+        session.follow()
+        return session.finish()
 
     def check(self, step: Step, system: System, session: Session) -> None:
         """Raise InvalidScenario if a step cannot run now."""
@@ -73,7 +91,7 @@ class Store:
 class RaftStore(Store):
     """The store of simulated members. Raises InvalidScenario for a size that it cannot have."""
 
-    subfolder = RAFT
+    name = subfolder = RAFT
 
     def __init__(self, members: int) -> None:
-        self.members = raft_members(members)
+        self.size = self.members = raft_members(members)

@@ -4,35 +4,48 @@ from __future__ import annotations
 
 import importlib
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 import msgspec
 
-from kchaos.check.property import Property, Severity, Violation
-from kchaos.engine.inputs.files import HelmOptions
-from kchaos.engine.inputs.settings.read import Accept, Settings, load_settings
+from kchaos.check.property import Property, Violation
+from kchaos.engine.environment.nodes import ClusterNodes
+from kchaos.engine.inputs.lookup import Files
+from kchaos.engine.inputs.needs import read_needs
 from kchaos.engine.modes.on_etcd.options import SYSTEM, options_of
-from kchaos.engine.modes.statemachine.definition import Definition, NotCheckable, accepted_by, definition_of, texts_of
+from kchaos.engine.modes.statemachine.application import Judge
+from kchaos.engine.modes.statemachine.calls import calls_beside
+from kchaos.engine.modes.statemachine.definition import MachineBase, definition_of
 from kchaos.engine.modes.statemachine.failure import Undecided
 from kchaos.engine.modes.statemachine.memory_store import Store
+from kchaos.engine.modes.statemachine.playback import follow, on_saved_etcd, play, replaying
+from kchaos.engine.modes.statemachine.report import warn_at
+from kchaos.engine.modes.statemachine.source import Reader, Source, severity_named
 from kchaos.engine.modes.statemachine.stores import RERUNS, Choice, check_reruns, store_of
+from kchaos.engine.preparation import refuse_errors, scenario_inputs
 from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.scenario_checks import has_upgrade
-from kchaos.engine.simulation.session import ClusterCheck, run
-from kchaos.engine.simulation.system import PROPERTIES, inputs_of
+from kchaos.engine.simulation.session import FinishedRun, run
+from kchaos.engine.simulation.system import PROPERTIES
 from kchaos.engine.story.sentences import story
-from kchaos.engine.upgrade.steps import request_for, to_current_files
+from kchaos.engine.upgrade.steps import to_current_files
 from kchaos.errors import InvalidScenario, Location
-from kchaos.models.manifests.load import load
-from kchaos.properties.user.declared import Declared
+from kchaos.models.api.ids import object_id
+from kchaos.models.api.tree import Obj
+from kchaos.models.manifests.load import Text
+from kchaos.models.needs.plan import NEEDS, Stored
 from kchaos.scenario import CLUSTERS, Scenario
 from kchaos.scenario import load as load_scenario
 
 if TYPE_CHECKING:
-    from kchaos.engine.modes.statemachine.etcd_store import Counts, EtcdStore, Trial
+    from kchaos.engine.modes.statemachine.etcd_reruns import Reruns
+    from kchaos.engine.modes.statemachine.etcd_store import EtcdStore
+
+
+_OF_SETTINGS = ("assumptions", "webhooks", "load", "programs")
 
 
 class Replayed(NamedTuple):
@@ -81,37 +94,39 @@ def replay(
         )
     check_reruns(reruns)
     choice = _choice(found, etcd_binary, etcd_image)
-    accepts: Sequence[Accept] = ()
-    least, look = Severity(fail_on), None
     if machine:
-        subject, look = _load_machine(str(machine), choice, found)
-        inputs = {**subject.scenario.inputs, **{name: one for name, one in found.inputs.items() if name == "store"}}
-        found = msgspec.structs.replace(found, topology=subject.scenario.topology, inputs=inputs)
-        store, booted, accepts, least = subject.store, subject.booted, subject.accepts, subject.fail_on
-        system = _system_of(found, store, path)
-    else:
-        store = store_of(choice, replayed=found)
-        if manifests or config:
-            settings = load_settings(Path(config)) if config else Settings()
-            accepts = settings.accept
-            if has_upgrade(found):
-                _system_of(found, store, path)  # its versions are read next
-            found = _with_current_files(found, [str(one) for one in manifests], settings, bool(config), namespace)
-        system = _system_of(found, store, path)
-        booted = boot(system, found.seed)
+        return _with_class(_load_machine(str(machine)), choice, found, path, reruns)
+    store, here = store_of(choice, replayed=found), Path.cwd()
+    reader = Reader(Source(tuple(map(str, manifests)), config=str(config), namespace=namespace), Files(here, here))
+    if manifests or config:
+        found = _with_current_files(found, _system_of(found, store, path), reader)
+    system = _system_of(found, store, path)
+    booted, judge = boot(system, found.seed), Judge(severity_named(fail_on), reader.settings.accept)
+    if not store.real:
+        return _simulated(run(system, booted, found), judge)
+    from kchaos.engine.modes.statemachine.etcd_reruns import Reruns
 
-    def counts(prop: Property, one: Violation) -> bool:
-        return one.severity.rank <= least.rank and not accepted_by(accepts, prop.id, one)
+    etcd = cast("EtcdStore", store)
+    return _on_etcd(etcd, Reruns(partial(etcd.start, system, booted), judge.counts), found, judge, reruns)
 
-    try:
-        if store.real:
-            etcd = cast("EtcdStore", store)
-            return _on_etcd(etcd, partial(etcd.start, system, booted, look=look), found, counts, reruns)
-        outcome = run(system, booted, found, look=look)
-    except NotCheckable as error:
-        hint = "make the property read only self.cluster, or delete the file"
-        raise InvalidScenario(str(error), location=Location(str(path)), hint=hint) from None
-    bad = sorted((one for one in outcome.violations if counts(*one)), key=lambda one: (one[1].severity.rank, one[1].t))
+
+def _with_class(machine: type[MachineBase], choice: Choice, saved: Scenario, path: Path, times: int) -> Replayed:
+    subject, calls = definition_of(machine, choice, saved), calls_beside(path)
+    with replaying(path, partial(warn_at, machine)) as warn:
+        if not subject.store.real:
+            played = follow(machine, subject, saved, warn) if calls is None else play(machine, subject, calls)
+            return _simulated(played.outcome, subject.judge)
+        from kchaos.engine.modes.statemachine.etcd_reruns import machine_reruns
+
+        reruns = machine_reruns(machine, on_saved_etcd(subject, saved), warn, {})
+        return _on_etcd(
+            cast("EtcdStore", subject.store), reruns, saved if calls is None else calls, subject.judge, times
+        )
+    return Replayed((), ("the class can no longer make the saved calls",), "")
+
+
+def _simulated(outcome: FinishedRun, judge: Judge) -> Replayed:
+    bad = judge.failures(outcome.violations)
     return Replayed(_messages(bad), tuple(story(outcome.run, bad[0][1].object if bad else "")), outcome.run.digest)
 
 
@@ -145,52 +160,51 @@ def _system_of(scenario: Scenario, store: Store, path: Path) -> System:
         raise InvalidScenario(error.message, location=Location(str(path)), hint=error.hint) from error
 
 
-def _on_etcd(
-    store: EtcdStore, start: Callable[[Scenario], Trial], scenario: Scenario, counts: Counts, times: int
-) -> Replayed:
-    from kchaos.engine.modes.statemachine.etcd_reruns import Reruns
-
-    reruns = Reruns(start, counts)
+def _on_etcd(store: EtcdStore, reruns: Reruns[Any], plan: object, judge: Judge, times: int) -> Replayed:
     with store.guarded():
-        tally, trial = reruns.judge(scenario, times)
+        tally, trial = reruns.judge(plan, times)
     if store.interrupts:
         raise store.interrupts[0]
-    bad = trial.failures(counts)
+    bad = trial.failures(judge.counts)
     if not bad and trial.unknown:
         raise Undecided(f"no rerun on etcd could be judged: {trial.unknown}")
     told = (*(trial.story(*bad[0]) if bad else ()), *reruns.warnings(), str(tally))
     return Replayed(_messages(bad), told, trial.outcome.run.digest)
 
 
-def _with_current_files(
-    scenario: Scenario, manifests: Sequence[str], settings: Settings, configured: bool, namespace: str
-) -> Scenario:
-    """Return the scenario with its objects and settings replaced by those in the current files."""
-    if manifests and has_upgrade(scenario):
-        helm = HelmOptions(namespace=namespace, kubernetes=scenario.inputs["kubernetes"])
-        request = request_for(partial(texts_of, manifests, Path.cwd(), "manifests"), helm)
-        scenario = to_current_files(scenario, request._replace(settings=settings, kubernetes=helm.kubernetes))
-    inputs = dict(scenario.inputs)
-    if manifests and not has_upgrade(scenario):
-        loaded = load(texts_of(manifests, Path.cwd(), "manifests"), namespace)
-        for note in loaded.notes:
-            if note.level == "error":
-                raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
-        inputs["objects"] = [manifest.obj for manifest in loaded.manifests]
-    if configured:
-        current = inputs_of([], [], settings, "")
-        inputs.pop("webhooks", None)
-        inputs.pop("load", None)
-        inputs.pop("programs", None)
-        inputs |= {name: current[name] for name in ("assumptions", "webhooks", "load", "programs") if name in current}
-        declared = {one.id: one for one in msgspec.convert(inputs.get(PROPERTIES, []), list[Declared])}
-        declared |= {one.id: one for one in settings.declared()}
-        inputs[PROPERTIES] = msgspec.to_builtins(list(declared.values()))
-    return msgspec.structs.replace(scenario, inputs=inputs)
+def _with_current_files(scenario: Scenario, system: System, reader: Reader) -> Scenario:
+    """Return the scenario with the objects and the settings that a reader has. Its nodes and its context stay."""
+    reader.helm = reader.helm._replace(kubernetes=scenario.inputs["kubernetes"])
+    request = reader.request()
+    if request.texts and has_upgrade(scenario):
+        scenario, request = to_current_files(scenario, request), request._replace(texts=())
+    saved = scenario.inputs
+    loaded, context = request._replace(
+        texts=request.texts or _texts(saved["objects"]), context=_texts(saved["context"])
+    ).load()
+    edges = msgspec.convert(saved.get(NEEDS, {}), Stored).edges
+    needs = read_needs(loaded, context, request.settings, request.namespace, saved=() if request.texts else edges)
+    current = scenario_inputs(request, loaded, context, ClusterNodes(system.topology, (), ""), needs)
+    renewed = {*_OF_SETTINGS, NEEDS} if reader.config else set()
+    if request.texts:
+        refuse_errors(loaded.notes)
+        renewed |= current.keys() - {*_OF_SETTINGS, NEEDS}
+        renewed |= set() if any(edge.basis == "stated" for edge in edges) else {NEEDS}
+        first: dict[str, Obj] = {}  # what the current files generate comes before what the old ones did
+        current["context"] = [obj for obj in current["context"] if first.setdefault(object_id(obj), obj) is obj]
+    inputs = {key: saved[key] for key in saved.keys() - renewed} | {
+        key: current[key] for key in current.keys() & renewed
+    }
+    declared = {one["id"]: one for side in (saved, current) for one in side.get(PROPERTIES, ())}
+    return msgspec.structs.replace(scenario, inputs=inputs | {PROPERTIES: list(declared.values())})
 
 
-def _load_machine(place: str, choice: Choice, scenario: Scenario) -> tuple[Definition, ClusterCheck | None]:
-    """Load ``path/test_shop.py::Shop``. Return its definition and the callback that checks its properties."""
+def _texts(objects: Sequence[Obj]) -> list[Text]:
+    return [Text(object_id(obj), msgspec.json.encode(obj)) for obj in objects]
+
+
+def _load_machine(place: str) -> type[MachineBase]:
+    """Load ``path/test_shop.py::Shop``."""
     file, _, name = place.partition("::")
     path = Path(file).resolve()
     hint = "write path/to/test_shop.py::Shop"
@@ -208,7 +222,6 @@ def _load_machine(place: str, choice: Choice, scenario: Scenario) -> tuple[Defin
         finally:
             sys.path.remove(str(root))
     found = getattr(loaded, name, None)
-    if found is None or not hasattr(found, "manifests"):
+    if not (isinstance(found, type) and issubclass(found, MachineBase)):
         raise InvalidScenario(f"no ClusterMachine {name}", location=Location(str(path)), hint=hint)
-    subject = definition_of(found, choice, scenario)
-    return subject, subject.look(found.__new__(found), whole=False)
+    return found

@@ -2,16 +2,26 @@
 
 from __future__ import annotations
 
+import inspect
 import os
 import re
+import shlex
 import sys
+import warnings
+from collections.abc import Sequence
 from pathlib import Path
+
+import msgspec
 
 from kchaos.check.property import Property, Violation
 from kchaos.engine.campaign.examples import describe_step
+from kchaos.engine.modes.statemachine.calls import Call, encode_calls
+from kchaos.engine.modes.statemachine.checks import is_own
 from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
-from kchaos.engine.results.saved_failure import FailureToSave, short_fingerprint, test_name_of
+from kchaos.engine.modes.statemachine.rules import rules_of
+from kchaos.engine.results.saved_failure import FailureToSave, rules_file, short_fingerprint, test_name_of
 from kchaos.engine.simulation.scenario_checks import has_upgrade
+from kchaos.harness.replay_command import replay_command
 from kchaos.scenario import Scenario
 
 SUFFIX = ".scenario.json"
@@ -28,27 +38,32 @@ def to_save(
     scenario: Scenario,
     prop: Property,
     violation: Violation,
-    user_defined: bool,
+    calls: Sequence[Call] | None,
 ) -> tuple[FailureToSave, list[str]]:
     """Return the failure to save, and warnings about files that cannot be generated."""
     file = getattr(sys.modules.get(machine.__module__), "__file__", None)
     importable = file is not None and "." not in machine.__qualname__
     name = file_of(prop, violation)
-    manifests = [machine.manifests] if isinstance(machine.manifests, str) else machine.manifests
-    as_saved = has_upgrade(scenario) or any("\n" in one for one in manifests)  # the class names only the old version
-    written = () if as_saved else tuple(str(subject.folder / one) for one in manifests)
+    source = subject.reader.source
+    # replay() takes no values and no context, but a class that it imports has them.
+    needs_class = is_own(prop) or (importable and bool(calls or source.values or source.sets or source.context))
+    as_saved = has_upgrade(scenario) or source.values or source.sets  # the class names only the old version
     case = FailureToSave(
         who=current_test(subject.name),
-        scenario=scenario,
+        scenario=msgspec.structs.replace(
+            scenario, name=f"{current_test(subject.name)}: {title(prop, violation)}"[:300]
+        ),
         prop=prop.name,
         claim=prop.claim,
         summary=violation.summary,
         scenario_file=name,
-        test_file="" if user_defined and not importable else test_name_of(key_of(machine), name.removesuffix(SUFFIX)),
-        manifests=written,
-        config=subject.folder / machine.config if machine.config else None,
-        fail_on=subject.fail_on,
-        judge=(Path(file), machine.__qualname__) if user_defined and importable and file is not None else None,
+        test_file="" if needs_class and not importable else test_name_of(key_of(machine), name.removesuffix(SUFFIX)),
+        manifests=() if as_saved else subject.reader.paths(),
+        config=subject.reader.config,
+        fail_on=subject.judge.fail_on,
+        namespace=source.namespace,
+        rules="" if calls is None else encode_calls(calls),
+        judge=(Path(file), machine.__qualname__) if needs_class and importable and file is not None else None,
     )
     warning = (
         f"no pytest file: class {machine.__qualname__} is not at the top level of a module, so it can't be imported"
@@ -58,7 +73,8 @@ def to_save(
 
 def file_of(prop: Property, violation: Violation) -> str:
     """Return the name of the scenario file of a problem, the same each time."""
-    return f"{prop.name}-{short_fingerprint(prop.id, violation.root or violation.object)}{SUFFIX}"
+    name = prop.name.replace("_", "-") if is_own(prop) else prop.name
+    return f"{name}-{short_fingerprint(prop.id, violation.root or violation.object)}{SUFFIX}"
 
 
 def current_test(name: str) -> str:
@@ -76,9 +92,50 @@ def title(prop: Property, violation: Violation) -> str:
 def step_lines(scenario: Scenario, before: int) -> list[str]:
     """Return the steps of a scenario that was shrunk from ``before`` steps."""
     count = len(scenario.steps)
+    if not count:
+        return ["", "no step is needed"]
     smaller = f" (of {before})" if before > count else ""
     return [
         "",
         f"after {count} step{'s' if count != 1 else ''}{smaller}:",
         *(f"  {describe_step(step)}" for step in scenario.steps),
     ]
+
+
+def shown_calls(machine: type, calls: Sequence[Call]) -> list[str]:
+    """Return the calls that a user would want to read."""
+    return [call.text for call in calls if call.rule not in rules_of(machine).hidden]
+
+
+def call_lines(calls: Sequence[str]) -> list[str]:
+    """Return the lines that list calls, if there are any."""
+    return ["", "by these rules:", *(f"  {call}" for call in calls)] if calls else []
+
+
+def advice_lines(prop: Property, violation: Violation) -> list[str]:
+    """Return what to change, or where the user's property is."""
+    lines = [f"  at {prop.file}:{prop.line}"] if prop.file else []
+    return [*lines, f"  → {violation.advice}"] if violation.advice else lines
+
+
+def command_for(machine: type, subject: Definition, prop: Property, scenario: Path) -> str:
+    """Return the command that replays a saved failure on the current files. The user's code needs pytest."""
+    if not (is_own(prop) or subject.store.real or scenario.with_name(rules_file(scenario.name)).exists()):
+        return replay_command(str(scenario), subject.application.request.again)
+    stem = test_name_of(key_of(machine), scenario.name.removesuffix(SUFFIX)).removesuffix(".py")
+    test = next(scenario.parent.glob(f"{stem}*.py"), None)
+    return f"python -m pytest {shlex.quote(str(test or f'--kchaos-replay={scenario}'))}"
+
+
+def seed_option(seed: str) -> str:
+    """Return the option of pytest that draws the same examples. Only that of Hypothesis takes any text."""
+    return f"--{'kchaos' if seed.isdecimal() else 'hypothesis'}-seed={shlex.quote(seed)}"
+
+
+def warn_at(machine: type, message: str) -> None:
+    """Give a warning that points at the user's class."""
+    try:
+        file, line = inspect.getfile(machine), inspect.getsourcelines(machine)[1]
+    except (OSError, TypeError):  # it has no source
+        file, line = machine.__module__, 0
+    warnings.warn_explicit(message, UserWarning, file, line, machine.__module__)

@@ -1,15 +1,14 @@
 """Runs a ClusterMachine: replays saved failures, searches for new ones, then shrinks and saves them.
 
 Examples do not depend on each other, so workers may run them; the first one that fails there is run again here.
-Hypothesis shrinks the rules for a limited number of tries. The engine then confirms the smallest failure as a scenario
-and shrinks it further. The result is saved as a scenario and as a pytest file.
+Hypothesis shrinks the rules for a limited number of tries. The engine then confirms the smallest failure and shrinks it
+further: as calls if the class has rules or state of its own, else as a scenario.
 """
 
 from __future__ import annotations
 
-import os
-import re
-import warnings
+import shlex
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from functools import partial
@@ -18,24 +17,43 @@ from random import Random
 
 import hypothesis
 import hypothesis.core
-import msgspec
 from hypothesis.errors import FlakyStrategyDefinition
 
-from kchaos.check.property import Property, Violation
+from kchaos.canonical import encode
+from kchaos.check.property import Violation
 from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.findings.reruns import Reruns
 from kchaos.engine.findings.shrink_system import ShrinkGoal, shrink_scenario
+from kchaos.engine.modes.statemachine.calls import Call, Outdated, calls_beside, why_unsaveable
+from kchaos.engine.modes.statemachine.checks import NotCheckable
 from kchaos.engine.modes.statemachine.definition import (
     DEFAULT_CORPUS,
-    DEFAULT_STEPS,
     Definition,
     MachineBase,
-    NotCheckable,
     definition_of,
 )
 from kchaos.engine.modes.statemachine.examples import Examples, Tried, run_example, try_example, warn_unless_portable
 from kchaos.engine.modes.statemachine.failure import Broken
-from kchaos.engine.modes.statemachine.report import SUFFIX, current_test, file_of, key_of, step_lines, title, to_save
+from kchaos.engine.modes.statemachine.gaps import note_gaps, unused_inputs
+from kchaos.engine.modes.statemachine.machine_run import MachineRun, is_discarded, run_of
+from kchaos.engine.modes.statemachine.playback import follow, is_initializer, leave_out, play, replaying
+from kchaos.engine.modes.statemachine.record import Counterexample, Record, finding_lines
+from kchaos.engine.modes.statemachine.report import (
+    SUFFIX,
+    advice_lines,
+    call_lines,
+    command_for,
+    current_test,
+    file_of,
+    key_of,
+    seed_option,
+    shown_calls,
+    step_lines,
+    title,
+    to_save,
+    warn_at,
+)
+from kchaos.engine.modes.statemachine.rules import needs_calls, rules_of, sets_up
 from kchaos.engine.modes.statemachine.searching import (
     BudgetSpent,
     Failed,
@@ -46,15 +64,13 @@ from kchaos.engine.modes.statemachine.searching import (
     size_of,
 )
 from kchaos.engine.results.saved_failure import write
-from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.story.sentences import story
-from kchaos.errors import HarnessError, InvalidScenario, Location
+from kchaos.errors import InvalidScenario
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import Pool, in_order
-from kchaos.harness.replay_command import replay_command, replay_options
 from kchaos.harness.system.signals import handling_signals
-from kchaos.scenario import load
+from kchaos.scenario import Scenario, load
 
 FOR_REPORT = 0.1
 """The share of a time budget that is kept back to confirm, tell and save a failure."""
@@ -63,7 +79,8 @@ FOR_REPORT = 0.1
 class _Search:
     """The state of a search, with the smallest failure so far of the first violated property."""
 
-    def __init__(self, tries: int, budget: BudgetOption) -> None:
+    def __init__(self, tries: int, budget: BudgetOption, record: Record) -> None:
+        self.record = record
         self._left = tries
         self._budget = budget
         self._over = budget.timer(FOR_REPORT)
@@ -71,8 +88,8 @@ class _Search:
         self.spent = False
         self.examples = 0
         self.steps = 0
-        self.injected = False
-        """Whether any example did something to the application."""
+        self.error: BaseException | None = None
+        """What ended the first example that did not pass."""
         self.stopped = False
         """Whether the search was interrupted. The failure is then saved without further shrinking."""
 
@@ -88,16 +105,22 @@ class _Search:
 
     def begin(self) -> None:
         """Count a try to shrink the failure, or end the search if its budget is spent."""
-        if self.best is None:
+        if self.best is None and not isinstance(self.error, InvalidScenario):
             return
-        if self._left <= 0 or self._over():
+        if self.best is None or self._left <= 0 or self._over():  # a mistake in the class needs no shrinking
             self.spent = True
             raise BudgetSpent
         self._left -= 1
 
-    def finished(self, outcome: FinishedRun) -> None:
-        """Record whether a finished example had any steps."""
-        self.injected = self.injected or bool(outcome.scenario.steps)
+    def ended(self, run: MachineRun, error: BaseException | None) -> None:
+        """Record an example, or a try to shrink one."""
+        if self.error is not None:
+            self.record.shrinks.append(run.statistics(error))
+        elif is_discarded(error):
+            self.record.discarded.append(run.statistics(error))
+        elif not isinstance(error, KeyboardInterrupt):
+            self.error = error
+            self.record.runs.append(run.observed(error))
 
     def take(self, broken: Broken) -> None:
         """Keep a failure if it is smaller."""
@@ -119,30 +142,75 @@ def explore(
     """
     __tracebackhide__ = True
     wish = wish or Overrides()
-    machine._kchaos_idle, budget = "", BudgetOption(seconds=wish.seconds).started()
+    budget = BudgetOption(seconds=wish.seconds).started()
     subject = definition_of(machine, wish.store, load(wish.replay) if wish.replay is not None else None)
     corpus = wish.corpus if wish.corpus is not None and machine.corpus == DEFAULT_CORPUS else Path(machine.corpus)
     folder = corpus / key_of(machine) / subject.store.subfolder
+    record = _new_record(machine, subject, wish)
+    if wish.report is not None:
+        wish.report(record)
+    if wish.replay is None and not sets_up(machine):
+        _judge_start(record)
+    saved = [wish.replay] if wish.replay is not None else sorted(folder.glob(f"*{SUFFIX}"))
     if subject.store.real:
         from kchaos.engine.modes.statemachine.etcd_search import EtcdSearch
 
-        EtcdSearch(machine, subject, wish, folder, budget).run(settings)
-        return
-    _replay_saved(machine, subject, [wish.replay] if wish.replay is not None else sorted(folder.glob(f"*{SUFFIX}")))
-    if wish.replay is not None:
-        return
+        EtcdSearch(machine, subject, wish, folder, budget, record).run(settings, saved)
+    else:
+        for path in saved:
+            _replay_saved(machine, subject, path, record, counted=wish.replay is not None)
+        if wish.replay is None:
+            _search(machine, subject, settings, wish, _Search(machine.shrinks, budget, record), folder)
+    if wish.replay is None:
+        _judge_start(record)
+        note_gaps(machine, subject, record)
+    for doubt in record.doubts():
+        warn_at(machine, f"{subject.name}: {doubt}")
+
+
+def _new_record(machine: type[MachineBase], subject: Definition, wish: Overrides) -> Record:
+    decorated = getattr(machine, "_hypothesis_internal_use_seed", None)
+    seeds = (wish.seed, machine.seed, decorated, hypothesis.core.global_force_seed, Random().randrange(2**32))
+    rules = rules_of(machine)
+    return Record(
+        subject.name,
+        subject.application,
+        subject.store,
+        subject.judge.fail_on,
+        machine=True,
+        faults=subject.faults,
+        rules=rules.own,
+        checks={prop.id: prop for prop in (*(claim.property for claim in subject.claims), *rules.checks)},
+        seed=str(next(seed for seed in seeds if seed is not None)),
+        from_start=False,
+        warnings=list(unused_inputs(machine, subject.reader)),
+    )
+
+
+def _judge_start(record: Record) -> None:
+    __tracebackhide__ = True
+    if not record.from_start and (failures := record.failures_at_start()):
+        raise Failed(f"{record.name} fails without any step: " + "\n".join(finding_lines(failures)))
+
+
+def _search(
+    machine: type[MachineBase],
+    subject: Definition,
+    settings: hypothesis.settings | None,
+    wish: Overrides,
+    search: _Search,
+    folder: Path,
+) -> None:
+    __tracebackhide__ = True
     warn_unless_portable()
-    search = _Search(machine.shrinks, budget)
 
     def make() -> MachineBase:
         search.begin()
         instance = machine._with(subject)
-        instance._on_broken = search.take
-        instance._on_finished = search.finished
+        run_of(instance).on_broken, run_of(instance).on_ended = search.take, search.ended
         return instance
 
-    seeds = (wish.seed, machine.seed, hypothesis.core.global_force_seed, Random().randrange(2**64))
-    seed = next(one for one in seeds if one is not None)
+    seed = search.record.seed
     ours = profile(machine, settings)
     count = wish.examples or ours.max_examples
     run_here: Callable[[int], None] = partial(run_example, make, ours, seed)
@@ -171,14 +239,9 @@ def explore(
     if search.best is not None:
         with handling_signals():
             text = _report_failure(machine, subject, search, search.best, folder)
-        raise (Stopped if search.stopped else Failed)(text) from None
-    if subject.faults and not search.injected:
-        machine._kchaos_idle = (
-            f"nothing was done to the application in {search.examples} example{'s' if search.examples != 1 else ''}: "
-            "this tested nothing"
-        )
-        hint = f"the first steps of an example only set it up: write steps = {DEFAULT_STEPS}"
-        warnings.warn(f"{subject.name}: {machine._kchaos_idle} ({hint})", stacklevel=2)
+        raise (Stopped if search.stopped else Failed)(text) from search.best.__cause__
+    if search.error is not None:
+        raise search.error
 
 
 def _on_workers(pool: Pool, examples: Examples, search: _Search, count: int) -> Tried | None:
@@ -187,129 +250,105 @@ def _on_workers(pool: Pool, examples: Examples, search: _Search, count: int) -> 
         for _, tried in zip(search.numbers(count), answers, strict=False):
             if tried.error:
                 return tried
-            search.injected = search.injected or tried.injected
+            search.record.runs += tried.observed
     return None
 
 
-def _replay_saved(machine: type[MachineBase], subject: Definition, paths: Sequence[Path]) -> None:
-    """Replay saved failures on the current application and nodes."""
+def _replay_saved(machine: type[MachineBase], subject: Definition, path: Path, record: Record, counted: bool) -> None:
+    """Replay a saved failure on the current application and nodes. Unless it fails, it need not be ``counted``."""
     __tracebackhide__ = True
-    for path in paths:
-        saved = load(path)
-        scenario = msgspec.structs.replace(saved, topology=subject.scenario.topology, inputs=subject.scenario.inputs)
-        try:
-            check_steps(scenario.steps, subject.system)
-            outcome = run(
-                subject.system, subject.booted, scenario, look=subject.look(machine.__new__(machine), whole=False)
-            )
-        except InvalidScenario as error:
-            hint = "delete the file if the application no longer has this target"
-            raise InvalidScenario(error.message, location=Location(str(path)), hint=hint) from error
-        except NotCheckable as error:
-            raise Failed(
-                f"{error}\n\nwhile replaying the saved failure {path}; delete it, "
-                "or make the property read only self.cluster"
-            ) from None
-        found = _worst(subject, outcome)
-        if found is not None:
-            same = path.name == file_of(*found)
-            text = [f"{subject.name} {'is still broken' if same else 'fails differently than before'}: {title(*found)}"]
-            if saved.topology != subject.scenario.topology:
-                text.append("on different nodes than it was found on")
-            text += _story_lines(outcome, found[1])
-            raise Failed(
-                "\n".join([*text, "", f"found before and saved: {path}", _command(machine, subject, found[0], path)])
-            ) from None
-
-
-def _worst(subject: Definition, outcome: FinishedRun) -> tuple[Property, Violation] | None:
-    bad = [found for found in outcome.violations if subject.counts(*found)]
-    return min(bad, key=lambda one: (one[1].severity.rank, one[1].t), default=None)
+    saved, calls = load(path), calls_beside(path)
+    with replaying(path, record.warnings.append) as warn:
+        played = follow(machine, subject, saved, warn) if calls is None else play(machine, subject, calls)
+        failures = subject.judge.failures(played.outcome.violations)
+        record.runs += [played.observed] if failures or counted else []
+        if not failures:
+            return
+        found = next((one for one in failures if file_of(*one) == path.name), failures[0])
+        how = "is still broken" if path.name == file_of(*found) else "fails differently than before"
+        command, rules = command_for(machine, subject, found[0], path), shown_calls(machine, calls or ())
+        record.counterexample, record.seed = Counterexample(played.outcome, found, command, rules), ""
+        lines = [f"{subject.name} {how}: {title(*found)}", *advice_lines(*found)]
+        if encode(saved.topology) != encode(subject.scenario.topology):
+            lines.append("on different nodes than it was found on")
+        lines += [*call_lines(rules), *_story_lines(played.outcome, found[1]), "", f"found before and saved: {path}"]
+        raise Failed("\n".join([*lines, command])) from (played.broken and played.broken.__cause__)
 
 
 def _report_failure(
     machine: type[MachineBase], subject: Definition, search: _Search, best: Broken, folder: Path
 ) -> str:
     """Confirm, shrink and save a failure, and return its report."""
-    head = f"{subject.name} found after {search.examples} example{'s' if search.examples > 1 else ''}: "
-    wanted = ShrinkGoal.of(best.property, best.violation)
-    user_defined = any(claim.property.id == best.property.id for claim in subject.claims)
-    scenario = msgspec.structs.replace(
-        best.scenario, name=f"{current_test(subject.name)}: {title(best.property, best.violation)}"[:300]
-    )
-    look = subject.look(machine.__new__(machine))
-    confirm = partial(run, subject.system, subject.booted, look=look)
-    try:
-        shown = wanted.best(confirm(scenario).violations) is not None
-    except Exception as error:
-        if not user_defined:
-            raise
-        return _unsaved_report(head, best, f"it depends on state kept by the rules ({type(error).__name__}: {error})")
-    if not shown and user_defined:
-        return _unsaved_report(
-            head, best, "the same steps alone do not break it: it depends on state kept by the rules"
-        )
-    if not shown:
-        raise HarnessError(
-            f"{title(best.property, best.violation)}, but the scenario of that run does not show it: please report this"
-        )
-    reruns = Reruns(Variants(subject.system, subject.booted, scenario.seed), look=look)
+    record, by_calls = search.record, needs_calls(machine)
     tries = 0 if search.stopped or search.is_late() else machine.shrinks
-    found = shrink_scenario(scenario, wanted, reruns, tries=tries, whole=False, stop=search.is_late)
-    smallest, search.stopped = found.scenario, search.stopped or found.stopped is not None
-    outcome = confirm(smallest)
-    prop, violation = next((p, v) for p, v in outcome.violations if wanted.best([(p, v)]) is not None)
-    case, problems = to_save(machine, subject, smallest, prop, violation, user_defined)
-    places, more = write(case, folder)
-    problems += more
-    lines = [head + title(prop, violation), *step_lines(smallest, search.steps), *_story_lines(outcome, violation), ""]
-    lines += [f"warning: {problem}" for problem in problems]
-    lines += [f"saved: {place}" for place in places]
-    return "\n".join([*lines, _command(machine, subject, prop, *places)])
+    why_not = why_unsaveable(best.calls) if by_calls else ""
+    smallest = (
+        None if why_not else (_shrink_calls if by_calls else _shrink_steps)(machine, subject, search, best, tries)
+    )
+    best = search.best = smallest or best
+    found, rules = (best.property, best.violation), shown_calls(machine, best.calls if by_calls else ())
+    lines = [f"{subject.name} found after {search.examples} example{'s' * (search.examples > 1)}: {title(*found)}"]
+    lines += [*advice_lines(*found), *call_lines(rules), *step_lines(best.scenario, search.steps)]
+    lines += [*_story_lines(best.outcome, best.violation), "", f"to draw the same examples: {seed_option(record.seed)}"]
+    command = f"python -m pytest {shlex.quote(current_test(subject.name))} {seed_option(record.seed)}"
+    if smallest is None:
+        why_not = why_not or "the same steps did not fail again, so the class depends on chance or on earlier examples"
+        lines.append(f"not saved: {why_not}")
+    else:
+        case, problems = to_save(machine, subject, best.scenario, *found, best.calls if by_calls else None)
+        places, more = write(case, folder)
+        lines += [*(f"warning: {problem}" for problem in (*problems, *more)), *(f"saved: {place}" for place in places)]
+        command = command_for(machine, subject, best.property, places[0]) if places else command
+    record.counterexample = Counterexample(best.outcome, found, command, rules)
+    return "\n".join([*lines, command])
 
 
-def _unsaved_report(head: str, best: Broken, why: str) -> str:
-    """Return the report of a failure that no scenario can reproduce."""
-    first = head + title(best.property, best.violation)
-    note = f"not saved: {why}. A property that reads only self.cluster can be saved and replayed."
-    return "\n".join([first, *step_lines(best.scenario, len(best.scenario.steps)), "", note])
+def _shrink_calls(
+    machine: type[MachineBase], subject: Definition, search: _Search, best: Broken, tries: int
+) -> Broken | None:
+    """Return the failure with as few calls as the tries find; None if it does not repeat."""
+    smallest: Broken | None = None
+
+    def fails(calls: Sequence[Call]) -> bool:
+        nonlocal smallest
+        try:
+            broken = play(machine, subject, calls).broken
+        except (InvalidScenario, NotCheckable, Outdated):
+            return False  # a later call needs one that was left out
+        if broken is None or broken.property.id != best.property.id:
+            return False
+        smallest = broken
+        return True
+
+    try:
+        if fails(best.calls):
+            leave_out(best.calls, partial(is_initializer, machine), fails, tries, search.is_late)
+    except KeyboardInterrupt:
+        search.stopped = True
+        return smallest or best
+    return smallest
+
+
+def _shrink_steps(
+    machine: type[MachineBase], subject: Definition, search: _Search, best: Broken, tries: int
+) -> Broken | None:
+    """Return the failure with the smallest scenario that the tries find; None if it does not repeat."""
+    wanted = ShrinkGoal.of(best.property, best.violation)
+    look = subject.look(machine.__new__(machine), Counter())
+
+    def shown_by(scenario: Scenario) -> Broken | None:
+        outcome = run(subject.system, subject.booted, scenario, look=look)
+        violation = wanted.best(outcome.violations)
+        return None if violation is None else Broken(best.property, violation, outcome, ())
+
+    if shown_by(best.scenario) is None:
+        return None
+    reruns = Reruns(Variants(subject.system, subject.booted, best.scenario.seed), look=look)
+    found = shrink_scenario(best.scenario, wanted, reruns, tries=tries, whole=False, stop=search.is_late)
+    search.stopped = search.stopped or found.stopped is not None
+    return shown_by(found.scenario)
 
 
 def _story_lines(outcome: FinishedRun, violation: Violation) -> list[str]:
-    return ["", "how it happened:", *(f"  {sentence}" for sentence in story(outcome.run, violation.object))]
-
-
-def _command(machine: type[MachineBase], subject: Definition, prop: Property, *places: Path) -> str:
-    """Return the command that reproduces a failure on the current manifests. A class's own property needs pytest."""
-    user_defined = any(claim.property.id == prop.id for claim in subject.claims)
-    tests = [place for place in places if place.suffix == ".py"]
-    tests += [path for place in places for path in place.parent.glob(f"test_*_{_identifier(place)}.py") if not tests]
-    scenarios = [place for place in places if place.suffix == ".json"]
-    if user_defined and tests:
-        return f"python -m pytest {tests[0]}"
-    return replay_command(str(scenarios[0]), _input_options(machine, subject)) if scenarios else ""
-
-
-def _input_options(machine: type[MachineBase], subject: Definition) -> str:
-    """Return the options that make `kchaos replay` read a class's files."""
-
-    def found(names: Sequence[str] | str) -> tuple[str, ...]:
-        listed = [names] if isinstance(names, str) else names
-        return tuple(one if "\n" in one else os.path.relpath(subject.folder / one) for one in listed)
-
-    topology = machine.topology
-    nodes, zones = topology if isinstance(topology, tuple) else (None, None)
-    return replay_options(
-        found(machine.manifests),
-        {
-            "nodes": nodes,
-            "zones": zones,
-            "topology": found(topology)[0] if isinstance(topology, str) else None,
-            "beside": found(machine.context),
-            "config": found(machine.config)[0] if machine.config else None,
-        },
-    )
-
-
-def _identifier(scenario: Path) -> str:
-    return re.sub(r"\W+", "_", scenario.name.removesuffix(SUFFIX))
+    sentences = story(outcome.run, violation.object)
+    return ["", "how it happened:", *(f"  {sentence}" for sentence in sentences)] if sentences else []

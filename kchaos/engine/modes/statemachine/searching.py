@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import hypothesis
 from hypothesis.stateful import run_state_machine_as_test
 
+from kchaos.engine.modes.statemachine.record import Record
 from kchaos.engine.modes.statemachine.stores import Choice
 from kchaos.errors import HarnessError
 from kchaos.harness.pools.pool import Pool
@@ -36,6 +37,8 @@ class Overrides(NamedTuple):
     """Where the histories of failures on etcd are kept."""
     workers: Callable[[], AbstractContextManager[Pool]] | None = None
     """Connects to the workers that search in memory."""
+    report: Callable[[Record], object] | None = None
+    """Is given the record when the search begins, to read it once the search has ended in any way."""
 
 
 class Failed(AssertionError):

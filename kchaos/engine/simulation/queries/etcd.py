@@ -40,6 +40,12 @@ class Recovery:
     acknowledged_index: int
     """Its log is known to have been durable up to here. 0 once a fault has damaged what it had synced."""
 
+    def __str__(self) -> str:
+        snapshot = f"a snapshot at {self.snapshot_index} and " if self.snapshot_index else ""
+        text = f"{snapshot}entries up to {self.last_index}, committed up to {self.commit_index}, in term {self.term}"
+        text += f"; it had acknowledged {self.acknowledged_index}" if self.acknowledged_index else ""
+        return text + "; it cut off a torn record" * self.repaired
+
 
 @dataclass(frozen=True)
 class EtcdView:

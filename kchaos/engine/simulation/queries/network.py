@@ -68,7 +68,7 @@ def _placed(cluster: Cluster, past: Past, workload: str) -> list[Backend]:
     for key, pod in sorted(cluster.control.store.table("pods").items()):
         space, refs = namespace(pod), [ref := controller_of(pod)]
         if ref and ref["kind"] in ("ReplicaSet", "Job"):
-            refs.append(controller_of(past.objects(plural_of(ref["kind"])).get(f"{space}/{ref['name']}", pod)))
+            refs.append(controller_of(past.table(plural_of(ref["kind"])).get(f"{space}/{ref['name']}", pod)))
         owners = [f"Pod/{key}", *(f"{owner['kind']}/{space}/{owner['name']}" for owner in refs if owner)]
         if workload in owners and pod["spec"].get("nodeName"):
             found.append(Backend(key, pod["spec"]["nodeName"]))
@@ -89,7 +89,7 @@ def _backends(
     cluster: Cluster, past: Past, target: Obj, port: Obj, proto: str, node: str
 ) -> tuple[list[tuple[Backend, int | str]], str]:
     """Return the pods and ports to which a connection from a node may go, and what to say if there are none."""
-    name, key, at = object_id(target), key_of(target), port.get("targetPort", port["port"])
+    name, key, at = object_id(target), key_of(target), port.get("targetPort") or port["port"]
     if target["kind"] != "Service":
         return [(backend, at) for backend in _placed(cluster, past, name)], f"{name} has no running pod"
     if target["spec"].get("clusterIP") == "None":

@@ -41,7 +41,7 @@ class Past:
         self._catch_up()
         return self._writes[plural]
 
-    def objects(self, plural: str) -> Mapping[str, Obj]:
+    def table(self, plural: str) -> Mapping[str, Obj]:
         """Return the last state of each object of a resource by key, also of deleted ones."""
         self._catch_up()
         return self._objects[plural]
@@ -49,7 +49,7 @@ class Past:
     def last(self, target: str) -> Obj:
         """Return the last state of an object. Raises InvalidScenario if it never existed."""
         resource, _, _ = parse_object_target(str(target))
-        known = self.objects(resource.plural)
+        known = self.table(resource.plural)
         if (found := known.get(target.partition("/")[2])) is None:
             names = [f"{resource.kind}/{key}" for key in known]
             hint = did_you_mean(target, names) if names else f"there is no {resource.kind} at all"

@@ -9,6 +9,7 @@ import shlex
 import subprocess
 import sys
 import textwrap
+from collections import Counter
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -20,12 +21,11 @@ from kchaos import ClusterMachine, eventually, invariant, replay
 from kchaos.engine.modes.statemachine.definition import definition_of
 from kchaos.engine.modes.statemachine.failure import Broken
 from kchaos.engine.modes.statemachine.search import explore
-from kchaos.engine.modes.statemachine.searching import Failed, Stopped, profile, search_with
+from kchaos.engine.modes.statemachine.searching import Failed, Overrides, Stopped, profile, search_with
 from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.errors import InvalidScenario
 from kchaos.models.faults.catalog import catalog
 from kchaos.scenario import load
-from kchaos.testing.state_machines import report_entry
 from tests.marks import soak
 from tests.random_scenarios import TEXT
 from tests.support import ROOT, SITUATIONS
@@ -61,9 +61,9 @@ def collected(machine: type[ClusterMachine]) -> list[FinishedRun]:
     out: list[FinishedRun] = []
 
     def make() -> ClusterMachine:
-        made = machine()
-        made._on_finished = out.append
-        made._subject = made._subject._replace(fail_on=Never)
+        subject = definition_of(machine)
+        made = machine._with(subject._replace(judge=subject.judge._replace(fail_on=Never)))
+        made._kchaos_run.on_ended = lambda run, error: error or out.append(run.outcome)
         return made
 
     hypothesis.seed(machine.seed)(make)
@@ -90,7 +90,9 @@ def test_a_machine_run_is_its_scenario_run(outcomes: list[FinishedRun]) -> None:
     assert len(outcomes) >= 50
     done: dict[str, None] = {}
     for one in outcomes:
-        again = run(subject.system, subject.booted, one.scenario, look=subject.look(Everything.__new__(Everything)))
+        again = run(
+            subject.system, subject.booted, one.scenario, look=subject.look(Everything.__new__(Everything), Counter())
+        )
         assert again.run.digest == one.run.digest, one.scenario.steps
         assert again.violations == one.violations
         done |= dict.fromkeys(step.do for step in one.scenario.steps)
@@ -172,8 +174,10 @@ def test_planted_bugs_are_found_and_small(name: str, tmp_path: Path, monkeypatch
     scenario = load(saved)
     assert 1 <= len(scenario.steps) <= 3
     subject = definition_of(machine)
-    outcome = run(subject.system, subject.booted, scenario, look=subject.look(machine.__new__(machine)))
-    assert BUGS[name]["finds"] in [prop.id for prop, violation in outcome.violations if subject.counts(prop, violation)]
+    outcome = run(subject.system, subject.booted, scenario, look=subject.look(machine.__new__(machine), Counter()))
+    assert BUGS[name]["finds"] in [
+        prop.id for prop, violation in outcome.violations if subject.judge.counts(prop, violation)
+    ]
     with pytest.raises(Failed, match="still broken"):
         explore(machine)
 
@@ -282,30 +286,6 @@ def test_a_user_property_is_checked_by_its_class(tmp_path: Path) -> None:
     assert pytest_in(tmp_path / "other", f"../{command}").returncode == 1
     shop(tmp_path, HEALTHY, CLAIM.replace("< 3", "< 9"))
     assert pytest_in(tmp_path, command).returncode == 0
-
-
-def test_a_property_that_needs_rule_state_is_not_saved(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A scenario does not hold the state of rules. The report says so, and no file is written."""
-
-    class Counting(ClusterMachine):
-        manifests = HEALTHY
-        faults = ("drain",)
-        seed = 1
-        count = 0
-
-        @rule()
-        def one_more(self) -> None:
-            self.count += 1
-            self.do("rollout", "Deployment/default/web")
-
-        @invariant()
-        def at_most_twice(self) -> None:
-            assert self.count < 3
-
-    monkeypatch.chdir(tmp_path)
-    with pytest.raises(Failed, match="not saved: the same steps alone do not break it"):
-        explore(Counting)
-    assert list(tmp_path.iterdir()) == []
 
 
 @pytest.mark.slow
@@ -462,12 +442,13 @@ def test_too_few_steps_give_a_warning() -> None:
         examples = 2
         steps = 2
 
+    records = []
     with pytest.warns(
         UserWarning,
         match=r"Short: nothing was done to the application in 2 examples: this tested nothing \(.* write steps = 20",
     ):
-        explore(Short)
-    assert report_entry("test_shop.py::TestShop", None, Short._kchaos_idle)["verdict"] == "unknown"
+        explore(Short, wish=Overrides(report=records.append))
+    assert records[0].result().verdict == "unknown"
 
 
 class Interrupted(ClusterMachine):

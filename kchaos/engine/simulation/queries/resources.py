@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import NamedTuple
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple, Protocol
 
 from kchaos.errors import InvalidScenario
 from kchaos.hints import closest, did_you_mean
-from kchaos.models.api.tree import get
+from kchaos.models.api.tree import Obj, get
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.security.attributes import AUTHENTICATION
 from kchaos.models.security.rules import Rule, rules_of
-from kchaos.security.rbac.policy import Policy
 
 VERBS = (
     *("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"),
@@ -32,6 +31,13 @@ _INSTEAD = {
 }
 _OF_KUBELETS = ("metrics", "stats", "log", "spec", "configz", "healthz", "pods", "checkpoint")
 """Subresources of nodes that only kubelets ask about."""
+
+
+class Tables(Protocol):
+    """The objects that a question is about."""
+
+    def table(self, plural: str) -> Mapping[str, Obj]:
+        """Return the objects of a built-in kind by key."""
 
 
 class Known(NamedTuple):
@@ -75,7 +81,7 @@ class Question(NamedTuple):
         return " ".join(filter(None, (self.verb, str(what), self.name, where)))
 
 
-def defined(policy: Policy) -> Iterator[Known]:
+def defined(policy: Tables) -> Iterator[Known]:
     """Yield the built-in resources, the core group first, and those of CustomResourceDefinitions."""
     for kind in builtin_kinds():
         one = kind.resource
@@ -89,7 +95,7 @@ def defined(policy: Policy) -> Iterator[Known]:
         yield Known(str(names.get("plural")), str(spec.get("group")), namespaced, words, ("status", "scale"), kind_name)
 
 
-def ask(policy: Policy, verb: str, word: str, name: str, namespace: str) -> Question:
+def ask(policy: Tables, verb: str, word: str, name: str, namespace: str) -> Question:
     """Return the question that the words mean. Raises InvalidScenario with a suggestion for an unknown one."""
     roles = [*policy.table("clusterroles").values(), *policy.table("roles").values()]
     rules = list(dict.fromkeys(rule for role in roles for rule in rules_of(role)))
@@ -117,7 +123,7 @@ def ask(policy: Policy, verb: str, word: str, name: str, namespace: str) -> Ques
     return Question(verb, resource, below, name, namespace)
 
 
-def _resource(policy: Policy, rules: list[Rule], word: str) -> Known:
+def _resource(policy: Tables, rules: list[Rule], word: str) -> Known:
     real = list({one[:2]: one for one in (*defined(policy), *_NOT_SERVED)}.values())
     mentioned = {
         (plural, group): Known(plural, group, words=(plural.removesuffix("s"), plural.removesuffix("es")))

@@ -1,0 +1,102 @@
+"""A test's own invariants and assertions, as properties and their violations."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from kchaos.check.property import BaseMonitor, Guarantee, Property, Violation
+from kchaos.engine.inputs.decorators import MARK, location_of
+from kchaos.errors import InvalidScenario, Location, require_value
+
+
+class MethodProperty(NamedTuple):
+    """A user-defined property that is a method of the state machine."""
+
+    function: Callable[[Any], object]
+    property: Property
+
+
+class NotCheckable(Exception):
+    """The user's code raised something other than AssertionError in a replay."""
+
+    def __init__(self, what: str, error: Exception) -> None:
+        frames = inspect.getinnerframes(error.__traceback__) if error.__traceback__ else []
+        where = f" at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
+        super().__init__(f"{what} can't be checked{where}: {type(error).__name__}: {error}")
+
+
+def own_property(name: str, claim: str, where: Location, source: str = "", liveness: bool = False) -> Property:
+    """Return a property that the test checks itself."""
+    return Property(
+        id=name,
+        name=name,
+        claim=claim,
+        source=source,
+        guarantee=Guarantee.ALWAYS,
+        liveness=liveness,
+        monitor=BaseMonitor,
+        file=where.file,
+        line=where.line or 0,
+    )
+
+
+def is_own(prop: Property) -> bool:
+    """Return whether only the test can check a property, so that `kchaos replay` cannot."""
+    return prop.monitor is BaseMonitor and bool(prop.file)
+
+
+def property_of_method(machine: type, function: Callable[..., object], name: str = "") -> Property:
+    """Return the property that an invariant checks, or the assertions in a rule."""
+    name = name or function.__name__
+    claim = (inspect.getdoc(function) or name.replace("_", " ")).partition("\n")[0]
+    liveness = getattr(function, MARK, "") == "eventually"
+    return own_property(name, claim, location_of(inspect.unwrap(function)), f"{machine.__name__}.{name}", liveness)
+
+
+def method_properties(machine: type) -> Iterator[MethodProperty]:
+    """Yield the methods under ``@invariant()`` and ``@eventually()``. Raises InvalidScenario."""
+    for name, function in inspect.getmembers(machine, inspect.isfunction):
+        if getattr(function, MARK, ""):
+            require_plain(function)
+            yield MethodProperty(function, property_of_method(machine, function, name))
+
+
+def require_plain(function: Callable[..., object]) -> None:
+    """Raise InvalidScenario for a function whose body would not run when it is called."""
+    function = inspect.unwrap(function)
+    if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
+        kind = "a coroutine"
+    elif inspect.isgeneratorfunction(function):
+        kind = "a generator"
+    else:
+        return
+    message = f"{function.__name__} is {kind}, so its body would never run"
+    raise InvalidScenario(message, location=location_of(function), hint="write it without async, await and yield")
+
+
+def why_violated(function: Callable[[Any], object], machine: object) -> str:
+    """Call an invariant. Return why it fails: by an assertion, or by a false result other than None."""
+    try:
+        result = function(machine)
+    except AssertionError as error:
+        return assertion_message(error)
+    require_value(function.__name__, result)
+    return "" if result is None or result else f"returned {result!r}"
+
+
+def violation_of(prop: Property, why: str, now_s: float) -> tuple[Property, Violation]:
+    """Return a violation of a test's own property."""
+    return prop, Violation(t=now_s, object=prop.id, summary=why, root=prop.id)
+
+
+def assertion_message(error: BaseException) -> str:
+    """Return an assertion's message, or else the line of code that failed."""
+    text = str(error).strip().partition("\n")[0]
+    if text:
+        return text
+    frames = inspect.getinnerframes(error.__traceback__) if error.__traceback__ else []
+    code = frames[-1].code_context if frames else None
+    return code[0].strip() if code else "does not hold"

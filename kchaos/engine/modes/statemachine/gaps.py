@@ -1,0 +1,74 @@
+"""What a state machine left out or never reached, so that its pass is not taken for more than it is."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from kchaos.engine.modes.statemachine.definition import DEFAULT_STEPS, OWN_RULES, Definition, MachineBase, fault_names
+from kchaos.engine.modes.statemachine.record import Record
+from kchaos.engine.modes.statemachine.source import Reader
+from kchaos.engine.results.user_properties import never_exercised
+from kchaos.harness.words import counted
+
+_MORE = "raise examples or steps"
+
+
+def unused_inputs(machine: type[MachineBase], reader: Reader) -> Iterator[str]:
+    """Yield a warning for each input that ``@chaos`` would read, and a machine does not."""
+    if machine.config is not None:
+        yield from reader.unused_config("config = {}")
+    for name in ("values", "sets") if reader.has_chart(reader.source.manifests) else ():
+        if isinstance(getattr(machine, name, None), str | tuple | list | dict) and not getattr(reader.source, name):
+            yield f"`{name}` is not passed to the chart: write `chart_{name}`"
+
+
+def note_gaps(machine: type[MachineBase], subject: Definition, record: Record) -> None:
+    """Add to the record of a search that found nothing what it did not test."""
+    examples = [run.example for run in record.runs]
+    lines = [line for example in examples for line in example.report if line["name"] != "api-clients"]
+    tried, effective = (
+        Counter(line["name"] for line in lines),
+        {line["name"] for line in lines if line["status"] == "bit"},
+    )
+    span = f"in {counted(len(examples), 'example')}"
+    if not examples:
+        record.reasons.append("no example was judged: teardown() must call super().teardown()")
+        return
+    if subject.faults and not tried:
+        hint = f"the first steps of an example only set it up: write steps = {DEFAULT_STEPS}"
+        record.reasons.append(f"nothing was done to the application {span}: this tested nothing ({hint})")
+    elif subject.faults and not effective:
+        record.reasons.append(f"no fault had an effect {span}: {_MORE}")
+    else:
+        named = [machine.faults] if isinstance(machine.faults, str) else machine.faults or ()
+        groups = {
+            name.strip(): fault_names(name.strip(), subject.store) for names in named for name in names.split(",")
+        }
+        groups |= {name: [name] for name in tried if name not in subject.faults}  # by the user's rules
+        for name, members in groups.items():
+            if members and effective.isdisjoint(members):
+                record.warnings.append(f"{name} never took effect {span}: {_why_idle(members, tried, subject)}")
+    ran = {name for run in record.runs for name in run.rules}
+    record.warnings += [
+        f"the rule {name} never ran {span}: check its precondition and its bundles, or {_MORE}"
+        for name in record.rules
+        if name not in ran
+    ]
+    record.warnings += [
+        f"{name} was never checked {span}: check its precondition" for name in record.checks if not record.checked(name)
+    ]
+    record.warnings += [note.message for note in never_exercised(subject.system.properties, examples)]
+
+
+def _why_idle(names: Sequence[str], tried: Counter[str], subject: Definition) -> str:
+    if count := sum(tried[name] for name in names):
+        return f"it was tried {counted(count, 'time')}, and changed nothing"
+    drawable = {
+        *(step.do for step in subject.menu),
+        *OWN_RULES,
+        "apply",
+        "delete",
+        *(["scale"] if subject.scaled else []),
+    }
+    return "no built-in rule has a target for it" if drawable.isdisjoint(names) else f"it was never drawn; {_MORE}"

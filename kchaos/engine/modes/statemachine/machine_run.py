@@ -1,0 +1,176 @@
+"""One example of a ClusterMachine: records its rules and checks, and judges it."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import closing
+from typing import TYPE_CHECKING, Any, cast
+
+from hypothesis import reject
+from hypothesis.control import current_build_context
+from hypothesis.errors import HypothesisException, StopTest
+from hypothesis.stateful import MultipleResults, Rule, multiple
+
+from kchaos.check.property import Property
+from kchaos.engine.modes.statemachine.application import Violated
+from kchaos.engine.modes.statemachine.calls import Call, record_call
+from kchaos.engine.modes.statemachine.checks import assertion_message, is_own, violation_of, why_violated
+from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
+from kchaos.engine.modes.statemachine.failure import Broken, Undecided, type_for
+from kchaos.engine.modes.statemachine.record import Observed, cut_short, observe
+from kchaos.engine.modes.statemachine.rules import rules_of
+from kchaos.engine.simulation.cluster_view import ClusterView
+from kchaos.engine.simulation.session import FinishedRun
+from kchaos.errors import InvalidScenario
+
+if TYPE_CHECKING:
+    from kchaos.engine.modes.statemachine.etcd_store import Trial
+
+
+class MachineRun:
+    """The session of one machine. A search follows it through ``on_broken`` and ``on_ended``."""
+
+    def __init__(self, machine: MachineBase, subject: Definition) -> None:
+        self._machine, self._subject = machine, subject
+        self._began_s = time.perf_counter()
+        self._outer_exception = sys.exc_info()[1]
+        self._checks = Counter[str]()
+        self._judged = 0
+        self.calls: list[Call] = []
+        self.results: dict[int, Sequence[object]] = {}
+        self.outcome: FinishedRun | None = None
+        """Set when the run has ended."""
+        self.on_broken: Callable[[Broken], None] = lambda _: None
+        self.on_ended: Callable[[MachineRun, BaseException | None], None] = _require_verdict
+        look = subject.look(machine, self._checks)
+        self.session = subject.store.start(subject.system, subject.booted, subject.scenario, look=look)
+        self.view = ClusterView(self.session.cluster, subject.stand_ins)
+        self.trial = cast("Trial", self.session) if subject.store.real else None
+        if self.trial is not None:
+            self.trial.start_clients()
+
+    def call(self, rule: Rule, prop: Property | None, arguments: dict[str, Any]) -> object:
+        """Run a rule. A user's rule has a property, which its failed assertions violate."""
+        __tracebackhide__ = True
+        if self.outcome is not None:  # it was finished for a violation that the whole run then excused
+            return multiple() if rule.targets else None
+        call = record_call(rule, arguments, self.results, self._subject.objects)
+        self.calls.append(call)
+        self.results[call.number] = ()
+        try:
+            result = rule.function(self._machine, **arguments)
+        except AssertionError as error:
+            if prop is not None:
+                self._violate(prop, assertion_message(error), error)
+            raise
+        if rule.targets:
+            self.results[call.number] = result.values if isinstance(result, MultipleResults) else (result,)
+        if prop is not None and self._subject.claims and not self._is_starting():
+            self.session.check(at_end=False)  # it may have changed only the machine
+        return result
+
+    def _is_starting(self) -> bool:
+        return len(self.calls) < len(rules_of(type(self._machine)).initializers)
+
+    def check(self, function: Callable[[Any], object], prop: Property) -> None:
+        """Check an invariant that has Hypothesis's own decorator."""
+        __tracebackhide__ = True
+        if self.outcome is None:
+            self._checks[prop.id] += 1
+            if why := why_violated(function, self._machine):
+                self._violate(prop, why)
+
+    def _violate(self, prop: Property, why: str, cause: AssertionError | None = None) -> None:
+        __tracebackhide__ = True
+        self.session.violations.append(violation_of(prop, why, self.session.cluster.world.loop.time()))
+        self.judge(cause)
+
+    def judge(self, cause: AssertionError | None = None) -> None:
+        """Raise Broken if a property has been violated so far."""
+        __tracebackhide__ = True
+        session, trial = self.session, self.trial
+        new, self._judged = session.violations[self._judged :], len(session.violations)
+        failures = self._subject.judge.failures(new) if self.outcome is None else []
+        if trial is None and (own := [found for found in failures if is_own(found[0])]):
+            self.outcome = cut_short(session, own)
+            self._raise(own, cause)
+        elif failures or (trial is not None and trial.forked):
+            self._finish(cause)  # only the whole run tells a violation's cause and severity, and etcd's side of it
+            if trial is not None:
+                reject()
+
+    def _finish(self, cause: AssertionError | None = None) -> None:
+        __tracebackhide__ = True
+        trial, subject = self.trial, self._subject
+        self.outcome = self.session.finish() if trial is None else trial.end_or_raise()
+        self._raise(
+            subject.judge.failures(self.outcome.violations) if trial is None else trial.failures(subject.judge.counts),
+            cause,
+        )
+
+    def _raise(self, failures: Sequence[Violated], cause: AssertionError | None) -> None:
+        __tracebackhide__ = True
+        assert self.outcome is not None
+        if failures:
+            broken = type_for(failures[0][0].id)(*failures[0], self.outcome, tuple(self.calls))
+            self.on_broken(broken)
+            raise broken from cause
+
+    def end(self) -> None:
+        """Heal, settle and judge; or, while an exception passes, only end the run."""
+        __tracebackhide__ = True
+        error = None if sys.exc_info()[1] is self._outer_exception else sys.exc_info()[1]
+        try:
+            if error is None and self.outcome is None:
+                self._finish()
+            elif self.trial is not None:
+                self.trial.abort(type(error).__name__)
+        except BaseException as raised:
+            error = raised
+            raise
+        finally:
+            with closing(self.session):
+                if self.trial is not None and self.trial.ended:
+                    self.outcome = self.trial.outcome
+                self.on_ended(self, error)
+
+    def observed(self, error: BaseException | None) -> Observed:
+        """Return what the result needs of this run, which has ended."""
+        subject = self._subject
+        seen = observe(self.outcome or cut_short(self.session), subject.system, subject.store, self.view, self._checks)
+        rules = [call.rule for call in self.calls if call.rule not in rules_of(type(self._machine)).hidden]
+        events = {f"rule: {name}" for name in rules}
+        events |= {f"took effect: {line['name']}" for line in seen.example.report if line["status"] == "bit"}
+        return seen._replace(rules=rules, statistics=self.statistics(error, events))
+
+    def statistics(self, error: BaseException | None, events: Iterable[str] = ()) -> dict[str, Any]:
+        """Return the run as a test case in Hypothesis's statistics."""
+        data = current_build_context().data
+        noted = (name if value == "" else f"{name}: {value}" for name, value in data.events.items())
+        return {
+            "status": "valid" if error is None else "invalid" if is_discarded(error) else "interesting",
+            "runtime": time.perf_counter() - self._began_s,
+            "drawtime": sum(seconds for name, seconds in data.draw_times.items() if name.startswith("generate:rule")),
+            "events": [*events, *(text for text in noted if "Rule(" not in text)],  # not those on choosing a rule
+        }
+
+
+def run_of(machine: MachineBase) -> MachineRun:
+    """Return the run of a machine. Raises InvalidScenario if it has not started one."""
+    if (run := vars(machine).get("_kchaos_run")) is None:
+        raise InvalidScenario(f"{type(machine).__name__} has no cluster", hint="call super().__init__() in __init__")
+    return cast("MachineRun", run)
+
+
+def is_discarded(error: BaseException | None) -> bool:
+    """Return whether Hypothesis has dropped an example halfway."""
+    return isinstance(error, HypothesisException | StopTest)
+
+
+def _require_verdict(run: MachineRun, error: BaseException | None) -> None:
+    """Fail an example that proves nothing. This is the callback of a machine that runs outside a search."""
+    if error is None and run.trial is not None and run.trial.unknown:
+        raise Undecided(f"the run on etcd could not be judged: {run.trial.unknown}")

@@ -1,0 +1,254 @@
+"""Collects the runs of a state machine or of the fixture ``cluster``, and makes a result of them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from msgspec.structs import replace
+
+from kchaos.check.property import Property, Severity
+from kchaos.check.verdict import Finding, Verdict, fingerprints_in
+from kchaos.engine.campaign.examples import Case, CaseKind, Example, summarised
+from kchaos.engine.campaign.rounds import CampaignRun
+from kchaos.engine.findings.grouping import unknowns
+from kchaos.engine.findings.replays import Replay
+from kchaos.engine.modes.statemachine.application import Application, Violated, finding_of
+from kchaos.engine.modes.statemachine.memory_store import Store
+from kchaos.engine.pipeline import CampaignOutput, build_result
+from kchaos.engine.results.activity import Activity, CheckCount, EtcdEvent, RuleCount
+from kchaos.engine.results.baseline import decide_verdict
+from kchaos.engine.results.matrix import Matrix
+from kchaos.engine.results.result import Counts, CoverageResult, Result
+from kchaos.engine.results.summary import faults
+from kchaos.engine.results.timelines import timeline
+from kchaos.engine.simulation.boot import System
+from kchaos.engine.simulation.cluster_view import ClusterView
+from kchaos.engine.simulation.session import FinishedRun, Session
+from kchaos.engine.story.sentences import numbered, sentences
+from kchaos.models.faults.etcd_names import OF_ETCD
+from kchaos.models.faults.upgrade import UPGRADE
+from kchaos.properties.model_checks import USER_STEPS
+from kchaos.properties.upgrades.declared import BY_ID as OF_UPGRADES
+from kchaos.scenario import Scenario
+
+_NOT_CHECKED = {
+    "apply": "of what the test applies: the checks of its files, of known programs and of its availability",
+    UPGRADE: "of what the test upgrades to: the checks of its files and of known programs",
+}
+
+
+class Observed(NamedTuple):
+    """What is kept of one run."""
+
+    example: Example
+    checks: Counter[str]
+    elections: tuple[EtcdEvent, ...]
+    recoveries: tuple[EtcdEvent, ...]
+    rules: Sequence[str] = ()
+    statistics: Mapping[str, Any] = {}
+    """The run as a test case in Hypothesis's statistics."""
+
+
+def observe(outcome: FinishedRun, system: System, store: Store, view: ClusterView, checks: Counter[str]) -> Observed:
+    """Return what is kept of a run."""
+    kept = _example(system, outcome)
+    if store.name == "memory":
+        return Observed(kept, checks, (), ())
+    elections = (
+        EtcdEvent(example=0, t=one.t, member=one.leader, summary=f"term {one.term}") for one in view.etcd.elections
+    )
+    recoveries = (EtcdEvent(example=0, t=one.t, member=one.member, summary=str(one)) for one in view.etcd.recoveries)
+    return Observed(kept, checks, tuple(elections), tuple(recoveries))
+
+
+def _example(system: System, outcome: FinishedRun) -> Example:
+    """Return a run as an example in which no violation is put down to a bug in the models: a test can do anything."""
+    violations = tuple((prop.id, violation) for prop, violation in outcome.violations)
+    case = Case.of(replace(outcome.scenario, system="test"))._replace(sort=CaseKind.DRAWN)
+    return summarised(system, 0, case, outcome)._replace(violations=violations)
+
+
+def cut_short(session: Session, violations: Sequence[Violated] = ()) -> FinishedRun:
+    """Return a run that ends here, without healing. Built-in properties say nothing about it."""
+    steps = session.nemesis.report()
+    return FinishedRun(session.scenario, session.cluster.recorder.finish(), list(violations), steps, session.t)
+
+
+class Counterexample(NamedTuple):
+    """The run that fails a test."""
+
+    outcome: FinishedRun
+    violated: Violated
+    command: str = ""
+    calls: Sequence[str] = ()
+    smallest: Scenario | None = None
+    story: Sequence[str] = ()
+    """Both for a real etcd, where the run that is shown is the first one, not the smallest."""
+
+
+@dataclass
+class Record:
+    """All that a test has done to one application."""
+
+    name: str
+    application: Application
+    store: Store
+    fail_on: Severity
+    machine: bool = False
+    faults: Sequence[str] = ()
+    """Those that may be drawn."""
+    rules: Sequence[str] = ()
+    """The user's own."""
+    checks: dict[str, Property] = field(default_factory=dict)
+    seed: str = ""
+    judged: bool = True
+    from_start: bool = True
+    """Whether what is wrong without any step counts."""
+    runs: list[Observed] = field(default_factory=list)
+    shrinks: list[Mapping[str, Any]] = field(default_factory=list)
+    discarded: list[Mapping[str, Any]] = field(default_factory=list)
+    """The statistics of the tries to shrink a failure, and of the examples that Hypothesis dropped."""
+    counterexample: Counterexample | None = None
+    warnings: list[str] = field(default_factory=list)
+    reasons: list[str] = field(default_factory=list)
+    """Why the verdict is unknown."""
+
+    def failures_at_start(self) -> list[Finding]:
+        """Return the findings that need no step. They are only warnings if each run may have repaired them."""
+        start = Record(self.name, self.application, self.store, self.fail_on)
+        failures = [finding for finding in start._judge().findings if finding.fails(self.fail_on)]
+        changed = (any(step.do in (*USER_STEPS, UPGRADE) for step in run.example.steps) for run in self.runs)
+        self.from_start = not (failures and self.runs and all(changed))
+        if self.from_start:
+            return failures
+        self.warnings += [
+            f"not counted, since the test changes objects: at the start, {title_of(one)}" for one in failures
+        ]
+        return []
+
+    def doubts(self) -> list[str]:
+        """Return all that a passing test should warn about."""
+        return [*self._judge().reasons, *self.warnings]
+
+    def result(self) -> Result:
+        """Return the result, with the stories and pictures of the runs that are at hand."""
+        result, shown = self._judge(), self.counterexample
+        failure = finding_of(*shown.violated).fingerprint if shown else ""
+        failure = next((one.fingerprint for one in result.findings if failure in fingerprints_in([one])), "")
+        findings, drawn = [], {}
+        for finding in sorted(result.findings, key=lambda one: one.fingerprint != failure):
+            if replay := self._replay_of(finding, failure):
+                story = shown.story if shown and finding.fingerprint == failure else ()
+                finding = replace(finding, story=tuple(story or numbered(replay.sentences)))
+                drawn[finding.fingerprint] = timeline(replay, finding, self.application.system.settings["rates"])
+            findings.append(finding)
+        result = replace(result, findings=tuple(findings), timelines=drawn, activity=self._activity(failure))
+        if shown and self.store.members and any(step.do.startswith(OF_ETCD) for step in shown.outcome.scenario.steps):
+            from kchaos.etcd_campaigns.simulated.raft_lanes import raft_view  # a run in memory need not load it
+
+            result = replace(result, raft={failure: raft_view(shown.outcome.run, from_chaos=True)})
+        return result
+
+    def _replay_of(self, finding: Finding, failure: str) -> Replay | None:
+        if self.counterexample and finding.fingerprint == failure:
+            outcome = self.counterexample.outcome
+            scenario = self.counterexample.smallest or outcome.scenario
+        elif self._includes_start and finding.fails(self.fail_on):
+            start = self.application.undisturbed
+            if finding.steps or not finding.examples:
+                return start.rehearsed.replays.get(finding.fingerprint)
+            outcome, scenario = start.outcome, start.outcome.scenario
+        else:
+            return None
+        return Replay("", scenario, outcome.run, sentences(outcome.run, finding.object, self.store.catalog()))
+
+    @property
+    def _includes_start(self) -> bool:
+        return self.judged and self.from_start and bool(self.application.request.texts)
+
+    def _judge(self) -> Result:
+        application, shown = self.application, self.counterexample
+        own = CampaignRun(tuple(run.example for run in self.runs), (0, 0), (0, 0), False)
+        examples, found = list(own.examples), CampaignOutput(own, [], {}, 0.0)
+        properties = [*self.checks.values(), *self.store.properties, *OF_UPGRADES.values()]
+        if shown:  # it stands for the last run, which it was shrunk from
+            examples[-1:] = [_example(application.system, shown.outcome)]
+            properties.append(shown.violated[0])
+        if self._includes_start:
+            start = application.undisturbed
+            examples.insert(0, start.example)
+            found = found._replace(
+                notes=[*start.notes.with_jobs(own), *start.rehearsed.notes], rehearsed=start.rehearsed
+            )
+        done = own._replace(examples=tuple(one._replace(number=number) for number, one in enumerate(examples)))
+        request, kinds = application.request._replace(fail_on=self.fail_on), self.store.catalog()
+        _, result = build_result(request, application.prepared, found._replace(done=done), kinds, properties)
+        # The command doubts an input without pods, but a test may apply them, or be about something else.
+        of_input = result.reasons if application.booted.workloads else unknowns(result.findings)
+        left_out = application.left_out(step for one in own.examples for step in one.steps)
+        reasons = tuple(dict.fromkeys([*self.reasons, *of_input, *left_out]))
+        verdict = Verdict.FAIL if shown else decide_verdict(result.findings, self.fail_on, bool(reasons))
+        counts = Counts(run=len(self.runs), level1_done=0, level1=0, pairs_done=0, pairs=0)
+        tried = faults(own, kinds)
+        coverage = CoverageResult(never=tuple(sorted(set(self.faults) - {fault.name for fault in tried if fault.bit})))
+        result = replace(result, examples=counts, faults=tried, coverage=coverage, matrix=Matrix(), reasons=reasons)
+        remarks = (_NOT_CHECKED[fault.name] for fault in tried if fault.name in _NOT_CHECKED)
+        result = replace(result, not_modelled=(*result.not_modelled, *remarks))
+        return replace(result, verdict=verdict.value, exit_code=int(verdict.exit_code))
+
+    def _activity(self, failure: str) -> Activity:
+        shown, runs = self.counterexample, list(enumerate(self.runs, 1))
+        rules = Counter(name for run in self.runs for name in run.rules)
+        violated = {prop.id for prop, _ in shown.outcome.violations} if shown else set()
+        return Activity(
+            name=self.name,
+            machine=self.machine,
+            store=self.store.name,
+            members=self.store.size,
+            backend=self.store.backend,
+            steps=sum(len(run.example.steps) for run in self.runs),
+            seed=self.seed,
+            judged=self.judged,
+            rules=tuple(
+                RuleCount(name=name, own=name in self.rules, runs=rules[name])
+                for name in dict.fromkeys([*self.rules, *sorted(rules)])
+            ),
+            invariants=tuple(
+                CheckCount(name=name, claim=prop.claim, checks=self.checked(name), violated=name in violated)
+                for name, prop in self.checks.items()
+            ),
+            elections=tuple(replace(event, example=number) for number, run in runs for event in run.elections),
+            recoveries=tuple(replace(event, example=number) for number, run in runs for event in run.recoveries),
+            warnings=tuple(dict.fromkeys(self.warnings)),
+            failure=failure,
+            calls=tuple(shown.calls) if shown else (),
+            replay=shown.command if shown else "",
+        )
+
+    def checked(self, name: str) -> int:
+        """Return how often one of the user's checks was made."""
+        return sum(run.checks[name] for run in self.runs)
+
+
+def title_of(finding: Finding) -> str:
+    """Return a finding in one line."""
+    name = f"{finding.id} {finding.property}" if finding.id != finding.property else finding.id
+    about = f"{finding.object}: " if finding.object not in ("", finding.id) else ""
+    return f"{name}: {about}{finding.summary}"
+
+
+def finding_lines(findings: Iterable[Finding]) -> Iterator[str]:
+    """Yield each finding with its place, and its advice."""
+    for finding in findings:
+        yield title_of(finding) + (f"  [{finding.file}:{finding.line}]" if finding.file else "")
+        if advice := finding.advice or finding.diagnosis.advice:
+            yield f"  → {advice}"
+
+
+def ended_with(error: BaseException) -> str:
+    """Return the reason for an unknown verdict of a test that was ended by an error."""
+    first_line = str(error).strip().partition("\n")[0]
+    return f"the test ended with {type(error).__name__}: {first_line}".removesuffix(": ")

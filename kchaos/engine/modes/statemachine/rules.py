@@ -1,0 +1,115 @@
+"""The rules and invariants of a ClusterMachine class, wrapped so that each call goes through its run."""
+
+from __future__ import annotations
+
+import copy
+import dis
+import inspect
+from collections.abc import Callable, Iterator
+from functools import lru_cache, wraps
+from types import CodeType
+from typing import Any, NamedTuple, TypeVar, cast
+
+from hypothesis.stateful import Rule, RuleBasedStateMachine
+
+from kchaos.check.property import Property
+from kchaos.engine.modes.statemachine.checks import property_of_method, require_plain
+
+T = TypeVar("T")
+
+
+class Rules(NamedTuple):
+    """Hypothesis reads the first three fields."""
+
+    rules: list[Rule]
+    initializers: list[Rule]
+    invariants: list[Any]
+    own: tuple[str, ...]
+    """The names of the user's rules and initializers."""
+    hidden: tuple[str, ...]
+    """The names of the built-in initializers, which reports leave out."""
+    checks: tuple[Property, ...]
+    """Of the user's invariants that have Hypothesis's decorator."""
+
+
+def _is_users(thing: object) -> bool:
+    return not thing.__module__.startswith((f"{__package__}.", "hypothesis.", "builtins"))
+
+
+def rules_of(machine: type) -> Rules:
+    """Return the rules of a class. Raises InvalidScenario for one that would never run."""
+    return _wrapped_rules(machine)
+
+
+@lru_cache
+def _wrapped_rules(machine: type) -> Rules:
+    declared = vars(RuleBasedStateMachine)["setup_state"].__func__(machine)
+    properties: dict[object, Property] = {}
+    for one in (*declared.initializers, *declared.rules, *declared.invariants):
+        if _is_users(one.function):
+            require_plain(one.function)
+            properties[one.function] = property_of_method(machine, one.function)
+
+    def recorded(rule: Rule) -> Rule:
+        def call(instance: Any, /, **arguments: Any) -> object:
+            __tracebackhide__ = True
+            return instance._kchaos_run.call(rule, properties.get(rule.function), arguments)
+
+        return _with_function(rule, call)
+
+    def checked(invariant: Any) -> Any:
+        if (prop := properties.get(invariant.function)) is None:
+            return invariant
+        return _with_function(invariant, lambda instance: instance._kchaos_run.check(invariant.function, prop))
+
+    return Rules(
+        list(map(recorded, declared.rules)),
+        list(map(recorded, declared.initializers)),
+        list(map(checked, declared.invariants)),
+        tuple(one.function.__name__ for one in (*declared.initializers, *declared.rules) if one.function in properties),
+        tuple(one.function.__name__ for one in declared.initializers if one.function not in properties),
+        tuple(properties[one.function] for one in declared.invariants if one.function in properties),
+    )
+
+
+def _with_function(declared: T, function: Callable[..., object]) -> T:
+    wrapped: Any = copy.copy(declared)
+    object.__setattr__(wrapped, "function", wraps(wrapped.function)(function))  # an invariant is frozen
+    return cast("T", wrapped)
+
+
+def _methods(machine: type) -> dict[str, Any]:
+    members = (
+        (name, getattr(member, "fget", member)) for cls in machine.__mro__[::-1] for name, member in vars(cls).items()
+    )
+    return {
+        name: inspect.unwrap(member) for name, member in members if inspect.isfunction(member) and _is_users(member)
+    }
+
+
+def _names(code: CodeType, only: str = "") -> Iterator[str]:
+    """Yield the attributes that code uses, or ``only`` those of one instruction."""
+    yield from (one.argval for one in dis.get_instructions(code) if one.opname == only) if only else code.co_names
+    for inner in filter(inspect.iscode, code.co_consts):
+        yield from _names(inner, only)
+
+
+def state_of(machine: type) -> set[str]:
+    """Return the attributes that the user's methods assign, and the methods that use them."""
+    codes = {name: method.__code__ for name, method in _methods(machine).items()}
+    state = {name for code in codes.values() for name in _names(code, "STORE_ATTR")}
+    while users := {name for name, code in codes.items() if not state.isdisjoint(_names(code))} - state:
+        state |= users
+    return state
+
+
+def needs_calls(machine: type) -> bool:
+    """Return whether a failure of a class may depend on more than the steps of its scenario."""
+    rules = rules_of(machine)
+    return bool(rules.own or rules.checks or sets_up(machine) or state_of(machine))
+
+
+def sets_up(machine: type) -> bool:
+    """Return whether the user's code runs at the start of each example."""
+    rules = rules_of(machine)
+    return len(rules.initializers) > len(rules.hidden) or "__init__" in _methods(machine)

@@ -1,0 +1,79 @@
+"""What a state machine or a test with the fixture ``cluster`` did."""
+
+from __future__ import annotations
+
+import msgspec
+
+
+class RuleCount(msgspec.Struct, frozen=True, kw_only=True):
+    """One rule of a state machine."""
+
+    name: str
+    """Name of the method."""
+    own: bool
+    """False for a built-in rule."""
+    runs: int
+    """How often it ran."""
+
+
+class CheckCount(msgspec.Struct, frozen=True, kw_only=True):
+    """One invariant of a state machine, or one condition of a test."""
+
+    name: str
+    """Name of the method, or place of the condition."""
+    claim: str
+    """What must hold."""
+    checks: int
+    """How often it was checked."""
+    violated: bool
+    """Whether it failed the test."""
+
+
+class EtcdEvent(msgspec.Struct, frozen=True, kw_only=True):
+    """An election, or a member's recovery from its WAL."""
+
+    example: int
+    """Number of the example, from 1."""
+    t: float
+    """Seconds on the cluster's clock since that example began."""
+    member: str
+    """The new leader, or the member that started."""
+    summary: str
+    """The term, or what was recovered."""
+
+
+class Activity(msgspec.Struct, frozen=True, kw_only=True):
+    """What a test did. The tries to shrink a failure are not counted."""
+
+    name: str
+    """Name of the class or of the test."""
+    machine: bool
+    """False for a test with the fixture."""
+    store: str
+    """``memory``, ``raft`` or ``etcd``."""
+    members: int
+    """Members of etcd; 0 in memory."""
+    backend: str
+    """For a real etcd: ``process`` or ``containers``."""
+    steps: int
+    """Faults and operations in all examples."""
+    seed: str
+    """The seed that draws the same examples; empty if none were drawn."""
+    judged: bool
+    """False if only the test's own assertions were checked."""
+    rules: tuple[RuleCount, ...]
+    """The user's rules, and the built-in ones that ran."""
+    invariants: tuple[CheckCount, ...]
+    """The user's checks."""
+    elections: tuple[EtcdEvent, ...]
+    """Leaders that etcd elected."""
+    recoveries: tuple[EtcdEvent, ...]
+    """Restarts of members."""
+    warnings: tuple[str, ...]
+    """What the test left out, or never reached."""
+    failure: str = ""
+    """Fingerprint of the finding that ended the test."""
+    calls: tuple[str, ...] = ()
+    """The rules that lead to it, after shrinking."""
+    replay: str = ""
+    """The command that replays it."""

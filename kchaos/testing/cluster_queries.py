@@ -1,0 +1,69 @@
+"""What a test can ask the ``cluster`` fixture. A state machine asks its ``self.cluster`` the same."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+
+from kchaos.engine.simulation.cluster_view import ClusterView
+from kchaos.engine.simulation.queries.answer import Answer
+from kchaos.engine.simulation.queries.etcd import EtcdView
+from kchaos.engine.simulation.queries.order import PodOrder
+from kchaos.models.api.tree import Obj
+from kchaos.testing.arguments import check_name, hide_frames
+
+
+class ClusterQueries(ABC):
+    """Checks the arguments of a question, and passes it to the view."""
+
+    @property
+    @abstractmethod
+    def _view(self) -> ClusterView: ...
+
+    @hide_frames
+    def ready(self, workload: str) -> int:
+        """Return how many pods of ``Kind/namespace/name`` are Ready and not being deleted."""
+        check_name("a workload", workload)
+        return self._view.ready(workload)
+
+    @hide_frames
+    def pods(self, workload: str) -> list[Obj]:
+        """Return all pods of ``Kind/namespace/name``, by name."""
+        check_name("a workload", workload)
+        return self._view.pods(workload)
+
+    @hide_frames
+    def nodes(self) -> list[str]:
+        """Return the nodes' names."""
+        return self._view.nodes()
+
+    @hide_frames
+    def get(self, target: str) -> Obj | None:
+        """Return the object ``Kind/namespace/name`` (``Kind/name`` if it has no namespace), None if there is none."""
+        check_name("an object", target)
+        return self._view.get(target)
+
+    @hide_frames
+    def can(self, subject: str, verb: str, resource: str, *, namespace: str | None = None, name: str = "") -> Answer:
+        """Return whether RBAC allows a request: by default in the subject's namespace, with "*" in all."""
+        return self._view.can(subject, verb, resource, namespace=namespace, name=name)
+
+    @hide_frames
+    def reaches(self, source: str, destination: str, *, port: int | str | None = None, protocol: str = "TCP") -> Answer:
+        """Return whether any running pod of ``source`` can connect to a workload, pod or Service now."""
+        return self._view.reaches(source, destination, port=port, protocol=protocol)
+
+    @hide_frames
+    def order(self, statefulset: str) -> PodOrder:
+        """Return the order in which a StatefulSet's pods came and went since the install."""
+        return self._view.order(statefulset)
+
+    @property
+    @hide_frames
+    def etcd(self) -> EtcdView:
+        """Return the state of the simulated or real etcd, with its elections and restarts."""
+        return self._view.etcd
+
+    @hide_frames
+    def list(self, kind: str, namespace: str = "") -> list[Obj]:
+        """Return all objects of a kind, in one namespace or in all, by name."""
+        return self._view.list(kind, namespace)

@@ -1,0 +1,33 @@
+"""Words for what a state machine, or a test with the fixture ``cluster``, did."""
+
+from __future__ import annotations
+
+from kchaos.engine.results.activity import Activity
+from kchaos.engine.results.result import Result
+from kchaos.reports.headline import plural
+
+
+def store_words(activity: Activity) -> str:
+    """Describe where the cluster kept its objects."""
+    if activity.store == "memory":
+        return "in memory"
+    members = plural(activity.members, "member")
+    if activity.store == "raft":
+        return f"on a simulated etcd of {members}"
+    backend = "containers" if activity.backend == "containers" else "processes"
+    return f"on a real etcd of {members}, in {backend} behind Toxiproxy"
+
+
+def what_it_did(result: Result) -> str:
+    """Return one sentence with the store and the main counts; empty for the result of a campaign."""
+    if (activity := result.activity) is None:
+        return ""
+    if not result.examples.run:
+        return f"No example ran {store_words(activity)}."
+    text = f"Ran {plural(result.examples.run, 'example')} with {plural(activity.steps, 'step')} {store_words(activity)}"
+    if activity.members:
+        text += f": {plural(len(activity.elections), 'election')}, "
+        text += f"{plural(len(activity.recoveries), 'restart')} from the WAL"
+    return f"{text}." + " Only the test's own assertions were checked: cluster.judge() did not run." * (
+        not activity.judged
+    )

@@ -1,0 +1,92 @@
+"""The suite in docs/applications/example passes on both kinds of etcd, and each of its invariants finds a bug."""
+
+from __future__ import annotations
+
+import runpy
+import shutil
+
+import pytest
+
+from kchaos.engine.modes.statemachine.search import explore
+from kchaos.engine.modes.statemachine.searching import Failed
+from kchaos.models.etcd.files.writing import Files
+from kchaos.scenario import load
+from tests.docs.pages import blocks
+from tests.marks import soak
+from tests.support import ROOT
+
+pytest_plugins = ["pytester"]
+
+SUITE = ROOT / "docs/applications/example"
+CONTAINERS = ("--kchaos-store=etcd", "--kchaos-etcd-backend=containers")
+BUGS = {
+    "has_its_replicas": ("Database", '{pods: "20"}', '{pods: "7"}'),
+    "starts_in_order": ("Database", "OrderedReady", "Parallel"),
+    "recovers_its_wal": ("Database", "", ""),
+    "web_reads_no_secrets": ("Access", "serviceAccountName: web", "serviceAccountName: api"),
+    "web_is_kept_from_the_database": (
+        "Access",
+        "- from:",
+        "- from:\n        - podSelector: {matchLabels: {track: canary}}",
+    ),
+}
+
+
+@pytest.fixture
+def suite(project):
+    shutil.copytree(SUITE, project.path, dirs_exist_ok=True)
+    return project
+
+
+@pytest.mark.core
+def test_on_the_simulated_etcd_under_xdist(suite):
+    result = suite.run_apart(
+        "-n1", "-pno:asyncio", "-Werror::UserWarning", "--kchaos-report=out.json", "--kchaos-report=out.html"
+    )
+    result.assert_outcomes(passed=3)
+    access, database, scripted = (result["activity"] for result in suite.results())
+    assert (database["store"], database["members"]) == ("raft", 3)
+    assert all(activity["elections"] and activity["recoveries"] for activity in (database, scripted))
+    checked = {one["name"] for machine in (access, database) for one in machine["invariants"] if one["checks"]}
+    assert checked == set(BUGS)
+    assert {rule["name"] for rule in access["rules"] if rule["own"] and rule["runs"]} == {"release", "rotate_password"}
+    page = (suite.path / "out.html").read_text(encoding="utf-8")
+    assert all(words in page for words in ("simulated etcd of 3 members", "WAL recoveries", "took effect", *BUGS))
+
+
+@pytest.mark.needs("docker", "images")
+@pytest.mark.parametrize("options", ["-k TestDatabase --kchaos-budget=1", *soak("-pno:asyncio -Werror::UserWarning")])
+def test_in_containers(suite, options):
+    assert suite.run_apart(*CONTAINERS, "--kchaos-report=out.json", *options.split()).ret == 0
+    (result,) = (result for result in suite.results() if result["activity"]["name"] == "Database")
+    assert (result["verdict"], result["activity"]["backend"]) == ("pass", "containers")
+    assert result["activity"]["recoveries"]
+
+
+def restart_from_the_first_state(monkeypatch):
+    """A member recovers what it had at its first start, as if that backup were restored each time."""
+    recover, first = Files.recover, {}
+    monkeypatch.setattr(Files, "recover", lambda files: first.setdefault(files.drive, recover(files)))
+
+
+@pytest.mark.parametrize("shrinks", [12, *soak(100)])
+@pytest.mark.parametrize("invariant", BUGS)
+def test_a_planted_bug_is_found_and_shrunk(invariant, shrinks, tmp_path, monkeypatch):
+    name, right, wrong = BUGS[invariant]
+    monkeypatch.chdir(tmp_path)
+    text = (SUITE / "shop.yaml").read_text(encoding="utf-8")
+    (tmp_path / "shop.yaml").write_text(text.replace(right, wrong), encoding="utf-8")
+    if invariant == "recovers_its_wal":
+        restart_from_the_first_state(monkeypatch)
+    machine = runpy.run_path(str(SUITE / "test_shop.py"))[name]
+    machine.shrinks = shrinks
+    with pytest.raises(Failed, match=f"examples?: {invariant}: "):
+        explore(machine)
+    (saved,) = tmp_path.rglob("*.scenario.json")
+    assert 1 <= len(load(saved).steps) <= 5
+
+
+@pytest.mark.core
+def test_the_readme_shows_its_code():
+    (shown,) = blocks("README.md", "python")
+    assert shown.strip() in (SUITE / "test_shop.py").read_text(encoding="utf-8")
