@@ -288,9 +288,11 @@ def _report_cluster(item: pytest.Item, simulated: SimulatedCluster) -> None:
     frames = traceback.extract_tb(error.__traceback__) if error is not None else []
     line = next((frame.lineno for frame in reversed(frames) if frame.filename == str(item.path)), 0) or (line or 0) + 1
     result, untold = simulated.conclude(error, Location(file, line))
+    entry = {"name": f"{item.nodeid} (cluster)" if _RUN in item.stash else item.nodeid, "outcome": outcome}
     if result is not None:
-        name = f"{item.nodeid} (cluster)" if _RUN in item.stash else item.nodeid
-        item.stash[_ENTRY] = {"name": name, "outcome": outcome, **result_entry(item.nodeid, result)}
+        item.stash[_ENTRY] = entry | result_entry(item.nodeid, result)
+    elif outcome == "failed":
+        item.stash[_ENTRY] = entry | {"verdict": "fail" if isinstance(error, AssertionError) else "unknown"}
     for message in untold:
         warnings.warn_explicit(message, UserWarning, str(item.path), line)
 

@@ -13,7 +13,7 @@ from jinja2 import Environment, StrictUndefined
 
 from kchaos.engine.results.result import Result
 from kchaos.reports.activity import what_it_did
-from kchaos.reports.headline import headline, tone
+from kchaos.reports.headline import headline, object_label, rule_label, tone
 from kchaos.reports.html import html
 
 ORDER = ("fail", "unknown", "pass")
@@ -34,6 +34,7 @@ class Row(NamedTuple):
     """The colour of the row, if it may differ from the verdict."""
     activity: str = ""
     """What a state machine or a test with the fixture did."""
+    worst: str = ""
 
 
 def render(document: Mapping[str, Any], suffix: str) -> bytes:
@@ -73,7 +74,7 @@ def _rows(document: Mapping[str, Any]) -> list[Row]:
         passes += routine
         page = "" if routine and passes > PAGES_OF_PASSES else html(result)
         row = Row(entry["name"], result.verdict, headline(result), entry["tests"], page, entry.get("text", ""))
-        out.append(row._replace(tone=tone(result), activity=what_it_did(result)))
+        out.append(row._replace(tone=tone(result), activity=what_it_did(result), worst=_worst(result)))
     for nodeid in document["lost"]:
         out.append(
             Row(
@@ -85,6 +86,14 @@ def _rows(document: Mapping[str, Any]) -> list[Row]:
             )
         )
     return out
+
+
+def _worst(result: Result) -> str:
+    """Return the first finding of a failure in one line."""
+    if result.verdict != "fail" or not result.findings:
+        return ""
+    first = result.findings[0]
+    return ": ".join(filter(None, dict.fromkeys((rule_label(first), object_label(first), first.summary))))
 
 
 def _operator_row(entry: Mapping[str, Any]) -> Row:

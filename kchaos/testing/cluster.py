@@ -262,7 +262,7 @@ class SimulatedCluster(ClusterQueries):
         self,
         *new: ObjectSource,
         deployer: str = "",
-        namespace: str = "default",
+        namespace: str | None = None,
         values: Strings = (),
         sets: Strings = (),
     ) -> None:
@@ -270,8 +270,11 @@ class SimulatedCluster(ClusterQueries):
 
         ``new`` is as for :meth:`apply`, and ``deployer`` as for `kchaos run`. :meth:`judge` fails for what went wrong.
         """
-        changes = {"deployer": deployer, "namespace": namespace, **_lists(values=values, sets=sets)}
-        request = self._reader.next_version(manifests_of(new, namespace), "cluster.upgrade()", **changes)
+        namespace = self._reader.source.namespace if namespace is None else namespace
+        chart = _lists(values=values, sets=sets)
+        request = self._reader.next_version(
+            manifests_of(new, namespace), deployer, chart["values"], chart["sets"], namespace
+        )
         session = self._running.session
         wait_for(session, self._do(next_step(session.scenario, request, self._stand_ins)))
 

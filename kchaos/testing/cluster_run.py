@@ -144,7 +144,7 @@ class ClusterRun:
             place.parent.mkdir(parents=True, exist_ok=True)
             write_atomically(place, self.scenario.save)
             self._command = replay_command(display_path(place))
-            lines += ["to replay these steps:", f"  {self._command}"]
+            lines += ["to replay these steps, without the test's own assertions:", f"  {self._command}"]
         except OSError as error:
             lines.append(f"warning: can't write {display_path(place)}: {error.strerror or error}")
         return terminal_safe("\n".join(lines))

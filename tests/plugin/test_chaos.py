@@ -194,7 +194,7 @@ def test_run_and_chaos_belong_together(project: Project) -> None:
         + DRAIN.format("healthy")
         + "def test_other(kchaos_run, run):\n    assert run == 1\n"
     )
-    result = project.run()
+    result = project.run("test_app.py")
     result.assert_outcomes(errors=1, passed=2)
     result.stdout.fnmatch_lines(["*your own fixture `run` hides the one from kchaos: use `kchaos_run`*"])
 

@@ -111,6 +111,8 @@ def test_a_cell(name, way, project, capfd):
             assert "a custom resource acts only" in ran.stdout.str()
             return
         (result,) = project.results()
+    if way == "chaos" and result["findings"][0]["replay"]:
+        project.run("kchaos-corpus").stdout.re_match_lines([r"E +AssertionError: (KC|MY-)\d+"])
     if expected == "yes":
         errors = [one for found in result["findings"] for one in (found, *found["consequences"])]
         assert any(re.fullmatch(finds, one["id"]) and one["severity"] == "error" for one in errors), errors

@@ -205,7 +205,7 @@ def test_the_users_own_flakiness_and_failures_under_xdist(project: Project) -> N
     project.test("def test(cluster):\n    cluster.configure(store='etcd')\n    assert not cluster.nodes()")
     result = project.run_apart("-n", "2")
     result.assert_outcomes(passed=1, failed=2)
-    assert "AssertionError: my own words" in result.stdout.str()
+    assert "fail_once: my own words" in result.stdout.str()
     assert "hypothesis/core.py" not in result.stdout.str()
     assert "Flaky" not in result.stdout.str()
     assert len(list(project.path.glob(".kchaos/pytest/failure-*"))) == 2

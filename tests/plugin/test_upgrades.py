@@ -214,3 +214,41 @@ TestShop = Shop.TestCase
     steps = json.loads(Path(saved("update-accepted")).read_bytes())["steps"]
     assert [step["do"] for step in steps] == ["upgrade"]
     project.run("kchaos-corpus").assert_outcomes(failed=1)
+
+
+@pytest.mark.needs("helm")
+def test_an_upgrade_keeps_the_namespace_and_the_values_of_a_chart(project: Project) -> None:
+    project.pytester.makefile(
+        ".yaml",
+        **{
+            "chart/Chart": "{apiVersion: v2, name: chart, version: 1.0.0}",
+            "chart/templates/map": "{apiVersion: v1, kind: ConfigMap, metadata: {name: map}, "
+            "data: {{ toJson .Values }} }",
+            "mine": "a: file",
+        },
+    )
+    project.test("""
+from hypothesis.stateful import initialize
+from kchaos import ClusterMachine
+
+def check(test, cluster):
+    test.upgrade("chart", sets="c=new")
+    assert cluster.get("ConfigMap/shop/map")["data"] == {"a": "file", "b": "set", "c": "new"}
+
+def test(cluster):
+    cluster.deploy("chart", namespace="shop", values="mine.yaml", sets="b=set")
+    check(cluster, cluster)
+
+class Shop(ClusterMachine):
+    manifests, default_namespace, chart_values, chart_sets = "chart", "shop", "mine.yaml", "b=set"
+    faults, examples = (), 1
+    begin = initialize()(lambda self: check(self, self.cluster))
+
+class Misnamed(ClusterMachine):
+    manifests, namespace, values, faults, examples = "chart", "shop", "mine.yaml", (), 1
+
+TestShop, TestMisnamed = Shop.TestCase, Misnamed.TestCase
+""")
+    result = project.run("-Walways::UserWarning")
+    result.assert_outcomes(passed=3, warnings=2)
+    result.stdout.fnmatch_lines(["*write `chart_values`", "*write `default_namespace`"])

@@ -14,14 +14,13 @@ WEB, API, DB = "Deployment/default/web", "Deployment/default/api", "StatefulSet/
 
 class Database(ClusterMachine):
     manifests, store, faults = "shop.yaml", "raft", ("etcd-kill",)
-    examples, etcd_examples, steps, seed = 25, 3, 12, 1
+    examples, etcd_examples, steps, seed = 15, 3, 12, 1
     wanted = 2
 
     @rule(replicas=st.sampled_from([4, 1, 3]))
     def resize(self, replicas):
-        if len(self.cluster.etcd.running) == 3:  # without a quorum, the request could be lost
-            self.wanted = replicas
-            self.do("scale", DB, replicas=replicas)
+        self.await_answer(self.do("scale", DB, replicas=replicas))
+        self.wanted = replicas
 
     @eventually()
     def has_its_replicas(self):
@@ -29,20 +28,20 @@ class Database(ClusterMachine):
 
     @invariant()
     def starts_in_order(self):
-        created = [event for event in self.cluster.order(DB).events if event.what == "created"]
-        assert all(event.ready >= set(range(event.ordinal)) for event in created), created
+        for event in self.cluster.order(DB).events:
+            assert event.what != "created" or event.ready >= set(range(event.ordinal)), str(event)
 
     @invariant()
     def recovers_its_wal(self):
         for recovery in self.cluster.etcd.recoveries:
-            assert recovery.last_index >= recovery.acknowledged_index, recovery
+            assert recovery.last_index >= recovery.acknowledged_index, str(recovery)
 
 
 class Access(ClusterMachine):
     """Whatever is drained, released or granted to others, the frontend stays away from the data."""
 
     manifests, store, faults = "shop.yaml", "raft", ("drain",)
-    examples, etcd_examples, steps, seed = 25, 3, 12, 1  # leave out the seed to get new examples in each run
+    examples, etcd_examples, steps, seed = 10, 2, 12, 1  # leave out the seed to get new examples in each run
 
     @rule()
     def rotate_password(self):

@@ -17,7 +17,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, TypeVar, overload
+from typing import Any, Never, TypeVar, overload
 
 from kchaos.check.property import Severity
 from kchaos.engine.inputs.property_rules import check, check_id
@@ -50,15 +50,18 @@ class Declaration:
         return f"property {self.declared.id}"
 
 
-def invariant() -> Callable[[F], F]:
+def invariant(*misplaced: Never) -> Callable[[F], F]:
     """Declare a method as an invariant: it must never fail an assertion, or return False.
 
     It is called after every step, in every virtual second in which anything changed, and at the end.
     """
-    return _marked("always")
+    return _marked("always", misplaced)
 
 
-def _marked(when: str) -> Callable[[F], F]:
+def _marked(when: str, misplaced: Sequence[object]) -> Callable[[F], F]:
+    if misplaced:
+        raise TypeError("write the decorator with empty parentheses: @invariant() or @eventually()")
+
     def mark(function: F) -> F:
         setattr(function, MARK, when)
         return function
@@ -87,7 +90,7 @@ def always(*, id: str | None = None, **fields: Any) -> Any:
     Violations caused by more than ``faults_at_once`` faults are reported as info. The title defaults to the first line
     of the docstring. Without arguments, this marks a ClusterMachine method.
     """
-    return _marked("always") if id is None and not fields else _declaration("always", id or "", **fields)
+    return _marked("always", ()) if id is None and not fields else _declaration("always", id or "", **fields)
 
 
 def never(
@@ -129,13 +132,17 @@ def eventually(
     except_during: Sequence[str] = (),
     faults_at_once: int | None = None,
 ) -> Callable[[Predicate], Declaration]: ...
-def eventually(*, id: str | None = None, **fields: Any) -> Any:
+def eventually(*misplaced: Never, id: str | None = None, **fields: Any) -> Any:
     """Declare a property that must hold once all faults are healed and the cluster has settled.
 
     With ``within_s``, it must hold from that long after healing onwards. With ``when``, it must be true at some point
     within ``within_s`` each time ``when`` becomes true. Without arguments, this marks a ClusterMachine method.
     """
-    return _marked("eventually") if id is None and not fields else _declaration("eventually", id or "", **fields)
+    return (
+        _marked("eventually", misplaced)
+        if misplaced or (id is None and not fields)
+        else _declaration("eventually", id or "", **fields)
+    )
 
 
 def location_of(function: Callable[..., Any]) -> Location:

@@ -67,6 +67,8 @@ def write(case: FailureToSave, folder: Path) -> tuple[list[Path], list[str]]:
         }
 
     where, problems = write_all(folder, files, keep=True)
+    if where is not None and not case.rules:  # those of an earlier failure would be replayed instead
+        (where / rules_file(case.scenario_file)).unlink(missing_ok=True)
     return ([where / name for name in files(where)] if where is not None else []), problems
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import cached_property
+from typing import TYPE_CHECKING, NoReturn
 
 from kchaos.engine.simulation.queries.answer import Answer
 from kchaos.engine.simulation.queries.etcd import EtcdView, Witness, witness_of
@@ -36,6 +37,12 @@ class ClusterView:
 
     def __repr__(self) -> str:
         return "cluster"
+
+    if not TYPE_CHECKING:  # or any name would pass the type checker
+
+        def __getattr__(self, name: str) -> NoReturn:
+            hint = "a machine's cluster only answers questions: act with self.do(), self.sleep() and the like"
+            raise AttributeError(f"the cluster has no {name!r} ({hint})")
 
     def ready(self, workload: str) -> int:
         """Return how many pods of ``Kind/namespace/name`` are Ready and not being deleted."""

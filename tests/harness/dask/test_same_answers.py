@@ -142,7 +142,7 @@ def test_pytest_saves_and_reports_the_same(dask_cluster: Cluster, project: Proje
 
     project.test(TESTS)
     alone = outcome()
-    assert len(alone[0]) == 1 and len(alone[1]) == 2  # not found by the first example
+    assert len(alone[0]) == 1 and len(alone[1]) == 3  # not found by the first example
     log = tmp_path / "jobs"
     noted = f"seat._answer = lambda *a, own=seat._answer: (open({str(log)!r}, 'ab', 0).write(a[1]), own(*a))[1]"
     dask_cluster.add(noted), dask_cluster.add(noted)

@@ -6,6 +6,7 @@ A scenario has only what the rules did to the cluster. What they did to the mach
 from __future__ import annotations
 
 import ast
+import base64
 import re
 import reprlib
 import sys
@@ -13,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial, reduce
 from pathlib import Path
+from random import Random
 from typing import Any, Literal
 
 import hypothesis
@@ -35,6 +37,9 @@ _OF_NAMES = ("workloads", "nodes", "pods")
 _LONGEST = 120
 """How many characters of an argument a report shows."""
 
+_SHORTEST_SECRET = 6
+"""Shorter values are in many texts by chance."""
+
 Results = Mapping[int, Sequence[object]]
 """What calls have added to bundles, by their number."""
 
@@ -44,7 +49,7 @@ class Value(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
 
     kind: Literal["literal", "instance", "result", "object", "draws", "other"]
     text: str = ""
-    """A Python literal; ``module:Class``; the id of an object of the manifests; or the type that can't be saved."""
+    """A Python literal; ``module:Class``; the id of an object of the manifests; or why it can't be saved."""
     fields: Any = None
     """Those of an instance."""
     place: tuple[int, int] = (0, 0)
@@ -95,12 +100,31 @@ def calls_beside(scenario: Path) -> tuple[Call, ...] | None:
         raise InvalidScenario(f"can't read the saved rules: {error}", location=Location(str(path)), hint=hint) from None
 
 
+def without_secrets(call: Call, secrets: Sequence[bytes]) -> Call:
+    """Return a call in which no argument shows one of these values, plain or in base64."""
+    long = [secret for secret in secrets if len(secret) >= _SHORTEST_SECRET]
+    texts = [form.decode(errors="replace") for secret in long for form in (secret, base64.b64encode(secret))]
+
+    def shows_one(value: Value) -> bool:
+        shown = "" if value.kind == "object" else f"{value.text} {value.fields}"
+        return any(repr(text)[1:-1] in shown for text in texts) or any(map(shows_one, value.draws))
+
+    hidden = {
+        name: Value("other", "holds the value of a Secret")
+        for name, value in call.arguments.items()
+        if shows_one(value)
+    }
+    if hidden or any(text in call.text for text in texts):
+        return Call(call.number, call.rule, call.arguments | hidden, f"{call.rule}(…)")
+    return call
+
+
 def why_unsaveable(calls: Sequence[Call]) -> str:
     """Name the first argument that cannot be saved; empty if all can."""
     for call in calls:
         for name, argument in call.arguments.items():
             for value in (value for value in (argument, *argument.draws) if value.kind == "other"):
-                return f"the argument {name} of {call.rule} is a {value.text}, which cannot be stored"
+                return f"the argument {name} of {call.rule} cannot be stored: it {value.text}"
     return ""
 
 
@@ -114,7 +138,7 @@ class _Draws:
         self._source, self._record = source, record
 
     def draw(self, strategy: SearchStrategy[Any], label: object = None) -> object:
-        value = self._source(strategy, label)
+        value = self._source(strategy, label=label)
         self._record(value, strategy)
         return value
 
@@ -129,7 +153,7 @@ def record_call(rule: Rule, arguments: dict[str, Any], results: Results, objects
         call.text = f"{call.rule}({', '.join(shown)})"
 
     def drawn(name: str, value: object, strategy: SearchStrategy[Any]) -> None:
-        call.arguments[name].draws.append(_encode(value, strategy, results, objects))
+        call.arguments[name].draws.append(encode_value(value, strategy, results, objects))
         show(f"{name}.draw() → {value!r}")
 
     show()
@@ -137,7 +161,7 @@ def record_call(rule: Rule, arguments: dict[str, Any], results: Results, objects
         if isinstance(value, DataObject | _Draws):
             call.arguments[name], arguments[name] = Value("draws"), _Draws(value.draw, partial(drawn, name))
         else:
-            saved = call.arguments[name] = _encode(value, rule.arguments[name], results, objects)
+            saved = call.arguments[name] = encode_value(value, rule.arguments[name], results, objects)
             text = (
                 saved.text if saved.kind == "object" else label_of([value]) if isinstance(value, Step) else repr(value)
             )
@@ -145,7 +169,8 @@ def record_call(rule: Rule, arguments: dict[str, Any], results: Results, objects
     return call
 
 
-def _encode(value: Any, strategy: SearchStrategy[Any], results: Results, objects: Sequence[Obj]) -> Value:
+def encode_value(value: Any, strategy: SearchStrategy[Any], results: Results, objects: Sequence[Obj]) -> Value:
+    """Return a value in the form in which it is saved."""
     if any(value is obj for obj in objects):
         return Value("object", as_target(value))
     if isinstance(strategy, Bundle) and strategy.name not in _OF_NAMES:
@@ -163,7 +188,7 @@ def _encode(value: Any, strategy: SearchStrategy[Any], results: Results, objects
             instance := Value("instance", f"{kind.__module__}:{kind.__qualname__}", fields, strategy=source), value
         ):
             return instance
-    return Value("other", kind.__name__)
+    return Value("other", f"is of the type {kind.__name__}")
 
 
 def _restores(saved: Value, value: object) -> bool:
@@ -190,7 +215,7 @@ def arguments_of(call: Call, rule: Rule, results: Results, objects: Sequence[Obj
             raise Outdated(f"{call.rule} draws more values now")
         if saved.kind == "draws":
             left = iter(saved.draws)
-            return _Draws(lambda strategy, _: decode(next(left, None), strategy), lambda *_: None)
+            return _Draws(lambda strategy, label: decode(next(left, None), strategy), lambda *_: None)
         if saved.kind == "result":
             return results[saved.place[0]][saved.place[1]]
         if saved.kind == "object":
@@ -220,7 +245,7 @@ def _plain_value(saved: Value) -> object:
 def _can_draw(strategy: SearchStrategy[Any], value: object) -> bool:
     """Search a changed strategy for a value: to narrow the strategy is one way to fix a test."""
     try:
-        find(strategy, lambda drawn: bool(drawn == value), settings=quiet_settings(500))
+        find(strategy, lambda drawn: bool(drawn == value), settings=quiet_settings(500), random=Random(0))
     except (NoSuchExample, Unsatisfiable):
         return False
     except InvalidArgument:  # it draws from a running machine
@@ -232,7 +257,7 @@ def quiet_settings(examples: int) -> hypothesis.settings:
     """Return the settings of a small search that prints and stores nothing."""
     return hypothesis.settings(
         max_examples=examples,
-        derandomize=True,
+        derandomize=False,
         database=None,
         deadline=None,
         phases=[hypothesis.Phase.generate],

@@ -15,8 +15,9 @@ from kchaos.engine.modes.statemachine.calls import Call, Outdated
 from kchaos.engine.modes.statemachine.checks import NotCheckable
 from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
 from kchaos.engine.modes.statemachine.etcd_store import Counts, Trial
-from kchaos.engine.modes.statemachine.playback import follow, leave_out, play
+from kchaos.engine.modes.statemachine.playback import follow, play
 from kchaos.engine.modes.statemachine.record import Observed
+from kchaos.engine.modes.statemachine.shrinking import leave_out
 from kchaos.engine.results.saved_failure import FailureToSave
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.session import Session

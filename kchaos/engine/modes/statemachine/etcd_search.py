@@ -15,7 +15,7 @@ from hypothesis.errors import Flaky
 
 from kchaos.engine.modes.on_etcd.causes import Found
 from kchaos.engine.modes.statemachine import report
-from kchaos.engine.modes.statemachine.calls import Call, Outdated, calls_beside, why_unsaveable
+from kchaos.engine.modes.statemachine.calls import Call, Outdated, calls_beside
 from kchaos.engine.modes.statemachine.checks import NotCheckable
 from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
 from kchaos.engine.modes.statemachine.etcd_reruns import (
@@ -29,9 +29,8 @@ from kchaos.engine.modes.statemachine.etcd_reruns import (
 from kchaos.engine.modes.statemachine.etcd_store import EtcdStore, Trial
 from kchaos.engine.modes.statemachine.failure import Broken, Undecided
 from kchaos.engine.modes.statemachine.machine_run import MachineRun, is_discarded, run_of
-from kchaos.engine.modes.statemachine.playback import is_initializer, on_saved_etcd, replaying
+from kchaos.engine.modes.statemachine.playback import on_saved_etcd, replaying, way_to_replay
 from kchaos.engine.modes.statemachine.record import Counterexample, Observed, Record
-from kchaos.engine.modes.statemachine.rules import needs_calls
 from kchaos.engine.modes.statemachine.searching import (
     BudgetSpent,
     Failed,
@@ -41,6 +40,7 @@ from kchaos.engine.modes.statemachine.searching import (
     search_with,
     size_of,
 )
+from kchaos.engine.modes.statemachine.shrinking import is_initializer
 from kchaos.engine.modes.statemachine.stores import check_reruns
 from kchaos.engine.results.saved_failure import write
 from kchaos.engine.simulation.session import Session
@@ -194,10 +194,11 @@ class EtcdSearch:
             self._record.shrinks.append(example.statistics(error))
             same = [up_to(scenario, run, one.t) for prop, one in failures if prop.id == self._first[1][0].id]
             self._smallest = min([self._smallest, *same[:1]], key=size_of)
-            self._calls = min(self._calls, tuple(example.calls), key=len) if same else self._calls
+            self._calls = min(self._calls, example.calls_to_save(), key=len) if same else self._calls
         elif failures:
             self._first, self._smallest = (trial, failures[0]), up_to(scenario, run, failures[0][1].t)
-            self._calls, self._kept = tuple(example.calls), trial.histories.keep(self._wish.out)
+            self._record.counterexample = Counterexample(trial.outcome, failures[0])
+            self._calls, self._kept = example.calls_to_save(), trial.histories.keep(self._wish.out)
         elif self._error is not None and not isinstance(self._error, InvalidScenario | KeyboardInterrupt):
             self._error.add_note("\n".join([*report.step_lines(scenario, 0), *trial.histories.keep(self._wish.out)]))
         elif error is None:
@@ -212,8 +213,9 @@ class EtcdSearch:
         reruns = machine_reruns(machine, subject, self._record.warnings.append, {}, found[0].id, self._is_over)
         if isinstance(self._error, KeyboardInterrupt):
             reruns.stopped = self._error
-        smallest, calls, tally = self._smallest, self._calls if needs_calls(machine) else None, Tally()
-        why_not, tries = why_unsaveable(calls or ()), _limit(machine, "shrinks")
+        by_calls, why_not = way_to_replay(machine, subject, found[0], self._calls)
+        smallest, calls, tally = self._smallest, self._calls if by_calls else None, Tally()
+        tries = _limit(machine, "shrinks")
         if calls is None:
             smallest = reruns.shrink(smallest, tries)
             tally = reruns.count(smallest, machine.reruns)

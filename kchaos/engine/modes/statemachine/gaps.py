@@ -21,16 +21,21 @@ def unused_inputs(machine: type[MachineBase], reader: Reader) -> Iterator[str]:
     for name in ("values", "sets") if reader.has_chart(reader.source.manifests) else ():
         if isinstance(getattr(machine, name, None), str | tuple | list | dict) and not getattr(reader.source, name):
             yield f"`{name}` is not passed to the chart: write `chart_{name}`"
+    namespace = getattr(machine, "namespace", None)
+    if (
+        isinstance(namespace, str)
+        and namespace != machine.default_namespace
+        and reader.has_chart(reader.source.manifests)
+    ):
+        yield "`namespace` is not passed to the chart: write `default_namespace`"
 
 
 def note_gaps(machine: type[MachineBase], subject: Definition, record: Record) -> None:
     """Add to the record of a search that found nothing what it did not test."""
     examples = [run.example for run in record.runs]
     lines = [line for example in examples for line in example.report if line["name"] != "api-clients"]
-    tried, effective = (
-        Counter(line["name"] for line in lines),
-        {line["name"] for line in lines if line["status"] == "bit"},
-    )
+    tried = Counter(line["name"] for line in lines)
+    effective = {line["name"] for line in lines if line["status"] == "bit"}
     span = f"in {counted(len(examples), 'example')}"
     if not examples:
         record.reasons.append("no example was judged: teardown() must call super().teardown()")
@@ -64,11 +69,6 @@ def note_gaps(machine: type[MachineBase], subject: Definition, record: Record) -
 def _why_idle(names: Sequence[str], tried: Counter[str], subject: Definition) -> str:
     if count := sum(tried[name] for name in names):
         return f"it was tried {counted(count, 'time')}, and changed nothing"
-    drawable = {
-        *(step.do for step in subject.menu),
-        *OWN_RULES,
-        "apply",
-        "delete",
-        *(["scale"] if subject.scaled else []),
-    }
+    drawable = {step.do for step in subject.menu} | {*OWN_RULES, "apply", "delete"}
+    drawable |= {"scale"} if subject.scaled else set()
     return "no built-in rule has a target for it" if drawable.isdisjoint(names) else f"it was never drawn; {_MORE}"

@@ -50,7 +50,7 @@ WAITS_S = (1.0, 10.0, 60.0, 240.0)
 """How long to wait: a moment, a probe or two, a grace period, until a lost node's pods are evicted."""
 REST_S = 600.0
 PATIENCE_S = 30.0
-"""How long a change of rights waits for an API server before it undoes faults."""
+"""How long to wait for an API server before faults are undone."""
 REPLICAS = (1, 2, 3, 4, 5)
 DONE_AT_ONCE = faults_with(Trait.AT_ONCE, without=Trait.RESIZES_UNTIL_HEALED)
 """Faults that leave nothing to undo."""
@@ -154,31 +154,31 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
 
     def upgrade(self, *new: str, deployer: str = "", values: Sequence[str] = (), sets: Sequence[str] = ()) -> None:
         """Upgrade to a version, given as ``manifests`` are, and wait until the deployer and the rollouts have ended."""
-        chart = {
-            name: (given,) if isinstance(given, str) else tuple(given)
-            for name, given in (("values", values), ("sets", sets))
-        }
-        request = self._subject.reader.next_version(new, "upgrade()", deployer=deployer, **chart)
+        values, sets = ([given] if isinstance(given, str) else given for given in (values, sets))
+        request = self._subject.reader.next_version(new, deployer, values, sets, self.default_namespace)
         step = next_step(self._session.scenario, request, self._subject.stand_ins)
         wait_for(self._session, self.do(step.do, **step.args))
         self._effects_end_s = math.ceil(self.t + AFTER_EFFECT_S)
 
     def grant(self, subject: str, verb: str, resource: str, *, namespace: str | None = None, name: str = "") -> None:
         """Change roles and bindings so that ``self.cluster.can`` is true for these arguments."""
-        self._change_rights(grant_steps(self.cluster, subject, verb, resource, namespace, name))
+        for step in grant_steps(self.cluster, subject, verb, resource, namespace, name):
+            self.await_answer(self.do(step.do, **step.args))
 
     def revoke(self, subject: str, verb: str, resource: str, *, namespace: str | None = None, name: str = "") -> None:
         """Take one right away, and keep all others."""
-        self._change_rights(revoke_steps(self.cluster, subject, verb, resource, namespace, name))
+        for step in revoke_steps(self.cluster, subject, verb, resource, namespace, name):
+            self.await_answer(self.do(step.do, **step.args))
 
-    def _change_rights(self, steps: Sequence[Step]) -> None:
-        """Run each step to its end. A rule relies on its result, so faults that keep the API server away are undone."""
-        for step in steps:
-            index, began_s = self.do(step.do, **step.args), self.t
-            while not self._session.answered(index) and self.t < began_s + REST_S:
-                if self._lasting and self.t >= began_s + PATIENCE_S:
-                    self.undo(next(reversed(self._lasting)))
-                self.sleep(PACE_S)
+    def await_answer(self, index: int) -> None:
+        """Wait until an API server has answered a step's request. Faults that prevent that are undone."""
+        began_s = self.t
+        while not self._session.answered(index):
+            if self.t >= began_s + REST_S:
+                raise AssertionError(f"no API server has answered within {REST_S:g} s, even without faults")
+            if self._lasting and self.t >= began_s + PATIENCE_S:
+                self.undo(next(reversed(self._lasting)))
+            self.sleep(PACE_S)
 
     def undo(self, index: int) -> None:
         """Undo a step and let a moment pass. Do nothing if it is already undone."""

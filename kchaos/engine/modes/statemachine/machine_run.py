@@ -16,7 +16,7 @@ from hypothesis.stateful import MultipleResults, Rule, multiple
 
 from kchaos.check.property import Property
 from kchaos.engine.modes.statemachine.application import Violated
-from kchaos.engine.modes.statemachine.calls import Call, record_call
+from kchaos.engine.modes.statemachine.calls import Call, record_call, without_secrets
 from kchaos.engine.modes.statemachine.checks import assertion_message, is_own, violation_of, why_violated
 from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
 from kchaos.engine.modes.statemachine.failure import Broken, Undecided, type_for
@@ -115,9 +115,14 @@ class MachineRun:
         __tracebackhide__ = True
         assert self.outcome is not None
         if failures:
-            broken = type_for(failures[0][0].id)(*failures[0], self.outcome, tuple(self.calls))
+            broken = type_for(failures[0][0].id)(*failures[0], self.outcome, self.calls_to_save())
             self.on_broken(broken)
             raise broken from cause
+
+    def calls_to_save(self) -> tuple[Call, ...]:
+        """Return the calls, without the arguments of the user's rules that hold the value of a Secret."""
+        own, secrets = rules_of(type(self._machine)).own, list(self._subject.stand_ins.values())
+        return tuple(without_secrets(call, secrets) if call.rule in own else call for call in self.calls)
 
     def end(self) -> None:
         """Heal, settle and judge; or, while an exception passes, only end the run."""

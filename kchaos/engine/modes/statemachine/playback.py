@@ -2,32 +2,30 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import hypothesis
 import msgspec
 from hypothesis import strategies as st
 from hypothesis.errors import UnsatisfiedAssumption
 
-from kchaos.engine.modes.statemachine.calls import Call, Outdated, arguments_of, quiet_settings
-from kchaos.engine.modes.statemachine.checks import NotCheckable
+from kchaos.check.property import Property
+from kchaos.engine.modes.statemachine.calls import Call, Outdated, arguments_of, quiet_settings, why_unsaveable
+from kchaos.engine.modes.statemachine.checks import NotCheckable, is_own
 from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
 from kchaos.engine.modes.statemachine.failure import Broken
 from kchaos.engine.modes.statemachine.machine_run import MachineRun, run_of
 from kchaos.engine.modes.statemachine.record import Observed, observe
-from kchaos.engine.modes.statemachine.rules import rules_of, state_of
+from kchaos.engine.modes.statemachine.rules import needs_calls, rules_of, state_of
 from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.session import FinishedRun, Session
 from kchaos.errors import InvalidScenario, KchaosError, Location
 from kchaos.nemesis.strategies import keeping_interrupts
 from kchaos.scenario import Scenario
-
-T = TypeVar("T")
 
 
 class Played(NamedTuple):
@@ -52,6 +50,14 @@ def replaying(path: Path, warn: Callable[[str], object]) -> Iterator[Callable[[s
         raise InvalidScenario(error.message, location=Location(str(path)), hint=hint) from None
     except NotCheckable as error:
         raise InvalidScenario(str(error), location=Location(str(path)), hint="fix that, or delete the file") from None
+
+
+def way_to_replay(machine: type, subject: Definition, prop: Property, calls: Sequence[Call]) -> tuple[bool, str]:
+    """Return whether a failure is replayed by its calls rather than its scenario, and why it cannot be, if so."""
+    why_not = why_unsaveable(calls)
+    stateless = {claim.property.id for claim in subject.claims} - state_of(machine)
+    by_calls = needs_calls(machine) and (not why_not or (is_own(prop) and prop.id not in stateless))
+    return by_calls, why_not if by_calls else ""
 
 
 def follow(machine: type, subject: Definition, scenario: Scenario, warn: Callable[[str], object]) -> Played:
@@ -128,38 +134,6 @@ def _call_all(instance: Any, subject: Definition, calls: Sequence[Call]) -> None
             rule.function(instance, **arguments)
             results[call.number] = run_of(instance).results.get(number, ())
             check(started=count >= len(first))
-
-
-def is_initializer(machine: type, call: Call) -> bool:
-    """Return whether every example makes a call, so that shrinking must keep it."""
-    return any(rule.function.__name__ == call.rule for rule in rules_of(machine).initializers)
-
-
-def leave_out(
-    items: tuple[T, ...],
-    stays: Callable[[T], bool],
-    fails: Callable[[tuple[T, ...]], bool],
-    tries: int,
-    stop: Callable[[], bool],
-) -> tuple[T, ...]:
-    """Leave out items while the rest still fails: first all, then halves, and so on."""
-    size, first = len(items), 0
-    tried: list[tuple[T, ...]] = []
-    while len(tried) < tries and not stop():
-        places = [index for index, item in enumerate(items) if not stays(item)]
-        if first >= len(places):
-            if min(size, len(places)) <= 1:
-                break
-            size, first = math.ceil(min(size, len(places)) / 2), 0
-        dropped = places[first : first + size]
-        smaller = tuple(item for index, item in enumerate(items) if index not in dropped)
-        if is_new := smaller not in tried:
-            tried.append(smaller)
-        if is_new and fails(smaller):
-            items = smaller
-        else:
-            first += size
-    return items
 
 
 def on_saved_etcd(subject: Definition, saved: Scenario) -> Definition:

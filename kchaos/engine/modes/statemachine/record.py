@@ -105,7 +105,7 @@ class Record:
     checks: dict[str, Property] = field(default_factory=dict)
     seed: str = ""
     judged: bool = True
-    from_start: bool = True
+    from_start: bool = False
     """Whether what is wrong without any step counts."""
     runs: list[Observed] = field(default_factory=list)
     shrinks: list[Mapping[str, Any]] = field(default_factory=list)
@@ -118,7 +118,7 @@ class Record:
 
     def failures_at_start(self) -> list[Finding]:
         """Return the findings that need no step. They are only warnings if each run may have repaired them."""
-        start = Record(self.name, self.application, self.store, self.fail_on)
+        start = Record(self.name, self.application, self.store, self.fail_on, from_start=True)
         failures = [finding for finding in start._judge().findings if finding.fails(self.fail_on)]
         changed = (any(step.do in (*USER_STEPS, UPGRADE) for step in run.example.steps) for run in self.runs)
         self.from_start = not (failures and self.runs and all(changed))
@@ -167,7 +167,7 @@ class Record:
 
     @property
     def _includes_start(self) -> bool:
-        return self.judged and self.from_start and bool(self.application.request.texts)
+        return self.from_start and bool(self.application.request.texts)
 
     def _judge(self) -> Result:
         application, shown = self.application, self.counterexample
@@ -176,7 +176,7 @@ class Record:
         properties = [*self.checks.values(), *self.store.properties, *OF_UPGRADES.values()]
         if shown:  # it stands for the last run, which it was shrunk from
             examples[-1:] = [_example(application.system, shown.outcome)]
-            properties.append(shown.violated[0])
+            properties += [prop for prop, _ in shown.outcome.violations]
         if self._includes_start:
             start = application.undisturbed
             examples.insert(0, start.example)

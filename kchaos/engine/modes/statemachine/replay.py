@@ -179,22 +179,21 @@ def _with_current_files(scenario: Scenario, system: System, reader: Reader) -> S
     if request.texts and has_upgrade(scenario):
         scenario, request = to_current_files(scenario, request), request._replace(texts=())
     saved = scenario.inputs
-    loaded, context = request._replace(
-        texts=request.texts or _texts(saved["objects"]), context=_texts(saved["context"])
-    ).load()
+    texts = request.texts or _texts(saved["objects"])
+    loaded, context = request._replace(texts=texts, context=_texts(saved["context"])).load()
     edges = msgspec.convert(saved.get(NEEDS, {}), Stored).edges
     needs = read_needs(loaded, context, request.settings, request.namespace, saved=() if request.texts else edges)
-    current = scenario_inputs(request, loaded, context, ClusterNodes(system.topology, (), ""), needs)
+    nodes = ClusterNodes(system.topology, tuple(saved["context"]), "")
+    current = scenario_inputs(request, loaded, context._replace(manifests=()), nodes, needs)
     renewed = {*_OF_SETTINGS, NEEDS} if reader.config else set()
     if request.texts:
         refuse_errors(loaded.notes)
         renewed |= current.keys() - {*_OF_SETTINGS, NEEDS}
         renewed |= set() if any(edge.basis == "stated" for edge in edges) else {NEEDS}
-        first: dict[str, Obj] = {}  # what the current files generate comes before what the old ones did
-        current["context"] = [obj for obj in current["context"] if first.setdefault(object_id(obj), obj) is obj]
-    inputs = {key: saved[key] for key in saved.keys() - renewed} | {
-        key: current[key] for key in current.keys() & renewed
-    }
+        # What the current files generate replaces what the old ones did.
+        current["context"] = list({object_id(obj): obj for obj in current["context"]}.values())
+    inputs = {key: value for key, value in saved.items() if key not in renewed}
+    inputs |= {key: value for key, value in current.items() if key in renewed}
     declared = {one["id"]: one for side in (saved, current) for one in side.get(PROPERTIES, ())}
     return msgspec.structs.replace(scenario, inputs=inputs | {PROPERTIES: list(declared.values())})
 

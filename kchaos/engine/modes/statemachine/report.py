@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from kchaos.check.property import Property, Violation
+from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.campaign.examples import describe_step
 from kchaos.engine.modes.statemachine.calls import Call, encode_calls
 from kchaos.engine.modes.statemachine.checks import is_own
@@ -119,8 +119,9 @@ def advice_lines(prop: Property, violation: Violation) -> list[str]:
 
 
 def command_for(machine: type, subject: Definition, prop: Property, scenario: Path) -> str:
-    """Return the command that replays a saved failure on the current files. The user's code needs pytest."""
-    if not (is_own(prop) or subject.store.real or scenario.with_name(rules_file(scenario.name)).exists()):
+    """Return a command that fails for a saved failure on the current files. `kchaos replay` knows no class."""
+    own_code = is_own(prop) or scenario.with_name(rules_file(scenario.name)).exists()
+    if not (own_code or subject.store.real) and subject.judge.fail_on is Severity.ERROR:
         return replay_command(str(scenario), subject.application.request.again)
     stem = test_name_of(key_of(machine), scenario.name.removesuffix(SUFFIX)).removesuffix(".py")
     test = next(scenario.parent.glob(f"{stem}*.py"), None)

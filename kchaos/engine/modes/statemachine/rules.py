@@ -17,6 +17,9 @@ from kchaos.engine.modes.statemachine.checks import property_of_method, require_
 
 T = TypeVar("T")
 
+OWN_WEIGHT = 3
+"""A user's rule is drawn this many times as often as a built-in one, since those are many."""
+
 
 class Rules(NamedTuple):
     """Hypothesis reads the first three fields."""
@@ -63,7 +66,7 @@ def _wrapped_rules(machine: type) -> Rules:
         return _with_function(invariant, lambda instance: instance._kchaos_run.check(invariant.function, prop))
 
     return Rules(
-        list(map(recorded, declared.rules)),
+        [recorded(rule) for rule in declared.rules for _ in range(OWN_WEIGHT if rule.function in properties else 1)],
         list(map(recorded, declared.initializers)),
         list(map(checked, declared.invariants)),
         tuple(one.function.__name__ for one in (*declared.initializers, *declared.rules) if one.function in properties),

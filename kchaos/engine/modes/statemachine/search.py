@@ -17,7 +17,7 @@ from random import Random
 
 import hypothesis
 import hypothesis.core
-from hypothesis.errors import FlakyStrategyDefinition
+from hypothesis.errors import Flaky
 
 from kchaos.canonical import encode
 from kchaos.check.property import Violation
@@ -36,7 +36,7 @@ from kchaos.engine.modes.statemachine.examples import Examples, Tried, run_examp
 from kchaos.engine.modes.statemachine.failure import Broken
 from kchaos.engine.modes.statemachine.gaps import note_gaps, unused_inputs
 from kchaos.engine.modes.statemachine.machine_run import MachineRun, is_discarded, run_of
-from kchaos.engine.modes.statemachine.playback import follow, is_initializer, leave_out, play, replaying
+from kchaos.engine.modes.statemachine.playback import follow, play, replaying, way_to_replay
 from kchaos.engine.modes.statemachine.record import Counterexample, Record, finding_lines
 from kchaos.engine.modes.statemachine.report import (
     SUFFIX,
@@ -53,7 +53,7 @@ from kchaos.engine.modes.statemachine.report import (
     to_save,
     warn_at,
 )
-from kchaos.engine.modes.statemachine.rules import needs_calls, rules_of, sets_up
+from kchaos.engine.modes.statemachine.rules import rules_of, sets_up
 from kchaos.engine.modes.statemachine.searching import (
     BudgetSpent,
     Failed,
@@ -63,6 +63,7 @@ from kchaos.engine.modes.statemachine.searching import (
     profile,
     size_of,
 )
+from kchaos.engine.modes.statemachine.shrinking import is_initializer, leave_out, simpler_arguments
 from kchaos.engine.results.saved_failure import write
 from kchaos.engine.simulation.session import FinishedRun, run
 from kchaos.engine.story.sentences import story
@@ -123,12 +124,13 @@ class _Search:
             self.record.runs.append(run.observed(error))
 
     def take(self, broken: Broken) -> None:
-        """Keep a failure if it is smaller."""
+        """Keep a failure unless it is larger. Of two equal ones, the later has the simpler arguments."""
         if self.best is None:
             self.steps = len(broken.scenario.steps)
-            self.best = broken
-        elif broken.property.id == self.best.property.id and size_of(broken.scenario) < size_of(self.best.scenario):
-            self.best = broken
+        elif broken.property.id != self.best.property.id or size_of(broken.scenario) > size_of(self.best.scenario):
+            return
+        self.best = broken
+        self.record.counterexample = Counterexample(broken.outcome, (broken.property, broken.violation))
 
 
 def explore(
@@ -149,6 +151,9 @@ def explore(
     record = _new_record(machine, subject, wish)
     if wish.report is not None:
         wish.report(record)
+    told = list(record.warnings)
+    for warning in told:  # also if it fails, since they may be the cause
+        warn_at(machine, f"{subject.name}: {warning}")
     if wish.replay is None and not sets_up(machine):
         _judge_start(record)
     saved = [wish.replay] if wish.replay is not None else sorted(folder.glob(f"*{SUFFIX}"))
@@ -164,7 +169,7 @@ def explore(
     if wish.replay is None:
         _judge_start(record)
         note_gaps(machine, subject, record)
-    for doubt in record.doubts():
+    for doubt in (doubt for doubt in record.doubts() if doubt not in told):
         warn_at(machine, f"{subject.name}: {doubt}")
 
 
@@ -182,7 +187,6 @@ def _new_record(machine: type[MachineBase], subject: Definition, wish: Overrides
         rules=rules.own,
         checks={prop.id: prop for prop in (*(claim.property for claim in subject.claims), *rules.checks)},
         seed=str(next(seed for seed in seeds if seed is not None)),
-        from_start=False,
         warnings=list(unused_inputs(machine, subject.reader)),
     )
 
@@ -229,9 +233,9 @@ def _search(
                     raise only_on_worker(f"{subject.name}: example {search.examples}", failed.error)
     except (Broken, BudgetSpent):
         pass  # the failure is in search.best
-    except FlakyStrategyDefinition:
-        if not search.spent:
-            raise  # otherwise it only means that we stopped Hypothesis in the middle of an example
+    except Flaky:
+        if search.best is None and not search.spent:
+            raise  # otherwise we stopped Hypothesis in an example, or the report tells that the failure does not repeat
     except KeyboardInterrupt:
         if search.best is None:
             raise
@@ -279,12 +283,10 @@ def _report_failure(
     machine: type[MachineBase], subject: Definition, search: _Search, best: Broken, folder: Path
 ) -> str:
     """Confirm, shrink and save a failure, and return its report."""
-    record, by_calls = search.record, needs_calls(machine)
+    record, (by_calls, why_not) = search.record, way_to_replay(machine, subject, best.property, best.calls)
     tries = 0 if search.stopped or search.is_late() else machine.shrinks
-    why_not = why_unsaveable(best.calls) if by_calls else ""
-    smallest = (
-        None if why_not else (_shrink_calls if by_calls else _shrink_steps)(machine, subject, search, best, tries)
-    )
+    shrink = _shrink_calls if by_calls else _shrink_steps
+    smallest = None if why_not else shrink(machine, subject, search, best, tries)
     best = search.best = smallest or best
     found, rules = (best.property, best.violation), shown_calls(machine, best.calls if by_calls else ())
     lines = [f"{subject.name} found after {search.examples} example{'s' * (search.examples > 1)}: {title(*found)}"]
@@ -306,7 +308,7 @@ def _report_failure(
 def _shrink_calls(
     machine: type[MachineBase], subject: Definition, search: _Search, best: Broken, tries: int
 ) -> Broken | None:
-    """Return the failure with as few calls as the tries find; None if it does not repeat."""
+    """Return the failure with the simplest calls that the tries find; None if it does not repeat."""
     smallest: Broken | None = None
 
     def fails(calls: Sequence[Call]) -> bool:
@@ -315,14 +317,16 @@ def _shrink_calls(
             broken = play(machine, subject, calls).broken
         except (InvalidScenario, NotCheckable, Outdated):
             return False  # a later call needs one that was left out
-        if broken is None or broken.property.id != best.property.id:
+        if broken is None or broken.property.id != best.property.id or why_unsaveable(broken.calls):
             return False
         smallest = broken
         return True
 
     try:
         if fails(best.calls):
-            leave_out(best.calls, partial(is_initializer, machine), fails, tries, search.is_late)
+            calls = leave_out(best.calls, partial(is_initializer, machine), fails, tries, search.is_late)
+            if tries and not search.is_late():
+                fails(simpler_arguments(machine, calls, fails, tries, search.is_late))
     except KeyboardInterrupt:
         search.stopped = True
         return smallest or best
@@ -334,7 +338,8 @@ def _shrink_steps(
 ) -> Broken | None:
     """Return the failure with the smallest scenario that the tries find; None if it does not repeat."""
     wanted = ShrinkGoal.of(best.property, best.violation)
-    look = subject.look(machine.__new__(machine), Counter())
+    claims = tuple(claim for claim in subject.claims if claim.property.id == wanted.id)
+    look = subject._replace(claims=claims).look(machine.__new__(machine), Counter())
 
     def shown_by(scenario: Scenario) -> Broken | None:
         outcome = run(subject.system, subject.booted, scenario, look=look)

@@ -103,12 +103,15 @@ class Reader:
             upgrade=UpgradeOptions(render=self._render, deployer=source.deployer),
         )
 
-    def next_version(self, manifests: Sequence[str], label: str, **changes: Any) -> RunRequest:
-        """Return the request for an upgrade. As with helm, a chart keeps its values unless new ones are given."""
+    def next_version(
+        self, manifests: Sequence[str], deployer: str, values: Sequence[str], sets: Sequence[str], namespace: str
+    ) -> RunRequest:
+        """Return the request for an upgrade. ``values`` replace those of a chart, and ``sets`` are added to its own."""
         source = self.source
-        if not (changes.get("values") or changes.get("sets")) and self.has_chart([*manifests, *source.context]):
-            changes |= {"values": source.values, "sets": source.sets}
-        return self.of(manifests, label, context=source.context, **changes).request()
+        if self.has_chart([*manifests, *source.context]):
+            values, sets = values or source.values, (*source.sets, *sets)
+        changes = {"deployer": deployer, "values": tuple(values), "sets": tuple(sets), "namespace": namespace}
+        return self.of(manifests, "upgrade()", context=source.context, **changes).request()
 
     def has_chart(self, manifests: Sequence[str]) -> bool:
         """Return whether one of some manifests is a chart."""

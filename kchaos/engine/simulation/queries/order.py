@@ -26,6 +26,9 @@ class PodEvent:
     ready: frozenset[int]
     """The ordinals that were ready and not being deleted just before."""
 
+    def __str__(self) -> str:
+        return f"pod {self.ordinal} was {self.what} at {self.t:g} s, when {sorted(self.ready)} were ready"
+
 
 @dataclass(frozen=True)
 class PodOrder:

@@ -69,7 +69,9 @@ def revoke_steps(
         }
         if how := next((how for how, applies in obstacles.items() if applies), ""):
             message = f"the right of {subject} to {verb} {resource} can't be revoked alone: it is granted {how}"
-            raise InvalidScenario(message, hint=f"delete {target}")
+            raise InvalidScenario(
+                message, hint='write namespace="*", or ' * (how == "in all namespaces") + f"delete {target}"
+            )
         kept = [rule for rule in grant.rules if rule not in rules]
         kept += compacted(part for rule in rules for part in broken_down(rule) if part != right)
         if role := _private_role(view, grant.binding, listed):

@@ -200,9 +200,35 @@ def test_each_way_to_fix_a_rule_lets_the_saved_failure_pass(tmp_path):
 
 
 def test_an_argument_that_cannot_be_stored_is_named(tmp_path):
-    with pytest.raises(Failed, match=r"not saved: the argument amount of add is .*\n.*--kchaos-seed=1"):
+    with pytest.raises(Failed, match=r"not saved: the argument amount of add cannot .*\n.*--kchaos-seed=1"):
         explore(counting(st.builds(object)))
     assert not (tmp_path / "kchaos-corpus").exists()
+
+
+def test_arguments_are_shrunk():
+    @rule(amount=st.integers(0, 10**6), node=ClusterMachine.nodes.map(str.upper), pair=st.tuples(ClusterMachine.nodes))
+    def add(self, amount, node, pair):
+        assert amount < 7
+
+    with pytest.raises(Failed, match=r"rules:\n  add\(amount=7, .*\)\n\n"):
+        explore(machine(add=add, examples=20, steps=20, shrinks=100))
+
+
+def test_a_drawn_password_is_neither_shown_nor_saved(tmp_path):
+    @initialize(password=st.just("open sesame"))
+    def rotate(self, password):
+        self.apply(f"{{apiVersion: v1, kind: Secret, metadata: {{name: key}}, stringData: {{key: {password}}}}}")
+
+    with pytest.raises(Failed, match="saved: kchaos-corpus") as failed:
+        explore(machine(rotate=rotate, none=invariant()(lambda self: not self.cluster.list("Secret"))))
+    assert "sesame" not in str(failed.value)
+    assert not [path for path in tmp_path.glob("kchaos-corpus/*/*") if b"sesame" in path.read_bytes()]
+
+
+def test_a_failure_that_does_not_repeat_says_so():
+    answers = iter([False])
+    with pytest.raises(Failed, match="not saved: the same steps did not fail again"):
+        explore(machine(once=eventually()(lambda self: next(answers, True))))
 
 
 def test_what_an_initializer_may_repair_is_only_a_warning(tmp_path):

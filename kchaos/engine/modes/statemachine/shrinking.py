@@ -1,0 +1,94 @@
+"""Shrinks the calls of a failure. Hypothesis spends its tries on rules that only pad an example, so this follows it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from random import Random
+from typing import Any, TypeVar
+
+import hypothesis
+from hypothesis.errors import InvalidArgument, NoSuchExample, Unsatisfiable
+from hypothesis.stateful import Bundle
+from hypothesis.strategies import SearchStrategy
+from msgspec.structs import replace
+
+from kchaos.engine.modes.statemachine.calls import Call, encode_calls, encode_value, quiet_settings
+from kchaos.engine.modes.statemachine.rules import rules_of
+from kchaos.nemesis.strategies import keeping_interrupts
+
+T = TypeVar("T")
+Calls = tuple[Call, ...]
+
+_DRAWS = 15
+"""How many values of an argument are tried, to find one that fails and can be shrunk."""
+
+
+def is_initializer(machine: type, call: Call) -> bool:
+    """Return whether every example makes a call, so that shrinking must keep it."""
+    return any(rule.function.__name__ == call.rule for rule in rules_of(machine).initializers)
+
+
+def leave_out(
+    items: tuple[T, ...],
+    stays: Callable[[T], bool],
+    fails: Callable[[tuple[T, ...]], bool],
+    tries: int,
+    stop: Callable[[], bool],
+) -> tuple[T, ...]:
+    """Leave out items while the rest still fails: first all, then halves, and so on."""
+    size, first = len(items), 0
+    tried: list[tuple[T, ...]] = []
+    while len(tried) < tries and not stop():
+        places = [index for index, item in enumerate(items) if not stays(item)]
+        if first >= len(places):
+            if min(size, len(places)) <= 1:
+                break
+            size, first = math.ceil(min(size, len(places)) / 2), 0
+        dropped = places[first : first + size]
+        smaller = tuple(item for index, item in enumerate(items) if index not in dropped)
+        if is_new := smaller not in tried:
+            tried.append(smaller)
+        if is_new and fails(smaller):
+            items = smaller
+        else:
+            first += size
+    return items
+
+
+def simpler_arguments(
+    machine: type, calls: Calls, fails: Callable[[Calls], bool], tries: int, stop: Callable[[], bool]
+) -> Calls:
+    """Let Hypothesis shrink each argument of the user's rules on its own."""
+    declared = rules_of(machine)
+    rules = {rule.function.__name__: rule for rule in (*declared.initializers, *declared.rules)}
+    known = {encode_calls(calls): True}
+
+    def still_fails(changed: Calls) -> bool:
+        if (key := encode_calls(changed)) not in known:
+            known[key] = len(known) <= tries and not stop() and fails(changed)
+        return known[key]
+
+    for index, call in enumerate(calls):
+        for name, value in call.arguments.items():
+            if call.rule in declared.own and value.kind in ("literal", "instance"):
+                calls = _simplest(calls, index, name, rules[call.rule].arguments[name], still_fails)
+    return calls
+
+
+def _simplest(
+    calls: Calls, index: int, name: str, strategy: SearchStrategy[Any], fails: Callable[[Calls], bool]
+) -> Calls:
+    def having(value: object) -> Calls:
+        arguments = calls[index].arguments | {name: encode_value(value, strategy, {}, ())}
+        return (*calls[:index], replace(calls[index], arguments=arguments), *calls[index + 1 :])
+
+    if isinstance(strategy, Bundle):
+        return calls
+    settings = hypothesis.settings(quiet_settings(_DRAWS), phases=[hypothesis.Phase.generate, hypothesis.Phase.shrink])
+    try:
+        with keeping_interrupts():
+            found = hypothesis.find(strategy, lambda value: fails(having(value)), settings=settings, random=Random(0))
+    except (NoSuchExample, Unsatisfiable, InvalidArgument):  # the last if it draws from a running machine
+        return calls
+    return min(having(found), calls, key=lambda some: len(encode_calls(some)))
