@@ -6,6 +6,7 @@ from typing import Any
 
 import msgspec
 
+from kchaos.engine.findings.grouping import findings_from_notes, unknowns
 from kchaos.engine.modes.statemachine.application import Application
 from kchaos.engine.modes.statemachine.source import Reader
 from kchaos.errors import InvalidScenario, Location
@@ -32,7 +33,8 @@ def boot_image(reader: Reader, masters: int, members: int, images: Images) -> Ap
     for refusal in application.booted.refused:
         raise Refused(f"deploy {as_target(refusal.obj)}: {refusal.message}")
     custom = {manifest.id for manifest in application.prepared.loaded.custom}
-    for note in application.prepared.loaded.notes:
-        if note.level == "unknown" and note.object in custom:
-            raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
+    notes = [note for note in application.notes.at_once if note.object in custom] if custom else []
+    for finding, _ in findings_from_notes(notes, request.settings.accept):
+        if unknowns([finding]):
+            raise InvalidScenario(finding.summary, location=Location(finding.file, finding.line), hint=finding.advice)
     return application

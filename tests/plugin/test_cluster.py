@@ -316,3 +316,10 @@ def test_what_is_deployed_is_judged(sim: SimulatedCluster) -> None:
     sim.deploy("budget-blocks-drain.healthy.yaml")
     sim.inject("drain", sim.pods(WEB)[0]["spec"]["nodeName"])
     sim.judge()
+
+
+def test_a_custom_resource_whose_pods_are_unknown_is_refused(sim: SimulatedCluster) -> None:
+    thing = {"apiVersion": "example.io/v1", "kind": "Thing", "metadata": {"name": "a"}}
+    with pytest.raises(InvalidScenario, match="Thing"):
+        sim.deploy({**thing, "spec": {"replicas": 3, "image": "a:1"}})
+    sim.deploy({**thing, "apiVersion": "monitoring.coreos.com/v1", "kind": "PrometheusRule", "spec": {"groups": []}})

@@ -76,9 +76,8 @@ def finding_of(prop: Property, violation: Violation) -> Finding:
 
 
 class Undisturbed(NamedTuple):
-    """What `kchaos run` finds before its first fault: in the files, in their install, and in a run without steps."""
+    """What `kchaos run` finds before its first fault: in the install, and in a run without steps."""
 
-    notes: InputNotes
     rehearsed: Rehearsed
     example: Example
     outcome: FinishedRun
@@ -103,12 +102,16 @@ class Application:
         self.judge = Judge(request.fail_on, request.settings.accept, manifests, nodes.by_default)
 
     @cached_property
+    def notes(self) -> InputNotes:
+        """Return what the checks of the files say."""
+        return InputNotes(self.request, self.prepared)
+
+    @cached_property
     def undisturbed(self) -> Undisturbed:
         """Return what is wrong without any step. Properties excuse that in a run with faults, so only this shows it."""
-        notes = InputNotes(self.request, self.prepared)
         case = Case(CaseKind.LEVEL1, Scenario(seed=self.request.seed), self.system.topology.masters)
         without_steps = example(Variants(self.system, self.booted, self.request.seed), 0, case)
-        return Undisturbed(notes, rehearse(self.request, self.prepared, notes.at_once), *without_steps)
+        return Undisturbed(rehearse(self.request, self.prepared, self.notes.at_once), *without_steps)
 
     def left_out(self, steps: Iterable[Step]) -> Iterator[str]:
         """Yield what does not act on workloads that came after the start."""

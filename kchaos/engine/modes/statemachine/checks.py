@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import traceback
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -83,8 +84,18 @@ def why_violated(function: Callable[[Any], object], machine: object) -> str:
         result = function(machine)
     except AssertionError as error:
         return assertion_message(error)
+    except InvalidScenario as error:
+        raise at_its_line(error, function) from None
     require_value(function.__name__, result)
     return "" if result is None or result else f"returned {result!r}"
+
+
+def at_its_line(error: InvalidScenario, function: Callable[..., object]) -> InvalidScenario:
+    """Return a mistake with the line of the user's method that made it, since its traceback is not shown."""
+    method = inspect.unwrap(function)
+    lines = [line for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_code is method.__code__]
+    where = error.location or Location(location_of(method).file, *lines[:1])
+    return InvalidScenario(error.message, location=where, hint=error.hint)
 
 
 def violation_of(prop: Property, why: str, now_s: float) -> tuple[Property, Violation]:

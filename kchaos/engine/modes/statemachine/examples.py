@@ -36,6 +36,7 @@ def warn_unless_portable() -> None:
 
 def run_example(make: Callable[[], MachineBase], settings: hypothesis.settings, seed: str, number: int) -> None:
     """Run one example. If it fails, Hypothesis shrinks it as the settings say, and raises its error."""
+    __tracebackhide__ = True
 
     def make_new() -> MachineBase:
         if number:  # Hypothesis always begins with the simplest example, and once is enough

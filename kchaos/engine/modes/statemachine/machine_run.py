@@ -17,7 +17,7 @@ from hypothesis.stateful import MultipleResults, Rule, multiple
 from kchaos.check.property import Property
 from kchaos.engine.modes.statemachine.application import Violated
 from kchaos.engine.modes.statemachine.calls import Call, record_call, without_secrets
-from kchaos.engine.modes.statemachine.checks import assertion_message, is_own, violation_of, why_violated
+from kchaos.engine.modes.statemachine.checks import assertion_message, at_its_line, is_own, violation_of, why_violated
 from kchaos.engine.modes.statemachine.definition import Definition, MachineBase
 from kchaos.engine.modes.statemachine.failure import Broken, Undecided, type_for
 from kchaos.engine.modes.statemachine.record import Observed, cut_short, observe
@@ -66,6 +66,8 @@ class MachineRun:
             if prop is not None:
                 self._violate(prop, assertion_message(error), error)
             raise
+        except InvalidScenario as error:
+            raise (error if prop is None else at_its_line(error, rule.function)) from None
         if rule.targets:
             self.results[call.number] = result.values if isinstance(result, MultipleResults) else (result,)
         if prop is not None and self._subject.claims and not self._is_starting():

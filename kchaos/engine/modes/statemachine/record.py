@@ -181,7 +181,7 @@ class Record:
             start = application.undisturbed
             examples.insert(0, start.example)
             found = found._replace(
-                notes=[*start.notes.with_jobs(own), *start.rehearsed.notes], rehearsed=start.rehearsed
+                notes=[*application.notes.with_jobs(own), *start.rehearsed.notes], rehearsed=start.rehearsed
             )
         done = own._replace(examples=tuple(one._replace(number=number) for number, one in enumerate(examples)))
         request, kinds = application.request._replace(fail_on=self.fail_on), self.store.catalog()

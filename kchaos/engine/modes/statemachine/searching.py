@@ -68,6 +68,7 @@ def size_of(scenario: Scenario) -> tuple[int, float]:
 
 def search_with(make: Callable[[], MachineBase], settings: hypothesis.settings) -> None:
     """Run the state machine with at least half of its steps. Hypothesis often stops too early to find anything."""
+    __tracebackhide__ = True
     least = settings.stateful_step_count // 2
     with keeping_interrupts():
         run_state_machine_as_test(make, settings=settings, _min_steps=least)  # type: ignore[arg-type]  # any factory will do

@@ -80,7 +80,7 @@ def test_code_that_would_never_run_is_refused(decorator):
     ("check", "message"),
     [
         (lambda self: (False for _ in self.cluster.nodes()), "returned a generator"),
-        (lambda self: not self.cluster.can("ServiceAccount/default/wbe", "get", "pods"), "no ServiceAccount"),
+        (lambda self: not self.cluster.can("ServiceAccount/default/wbe", "get", "pods"), r"py:\d+: there is no Serv"),
         (lambda self: self.cluster.etcd.leader, "has no etcd"),
     ],
 )
