@@ -8,6 +8,7 @@ ways:
   machine: "`ClusterMachine`"
   deploy: "`cluster.deploy()`"
   raft: "on the store `raft`"
+  etcd: "on a real etcd"
   upgrade: "new in `upgrade()`"
   apply: "new in `apply()`"
 inputs:

@@ -68,6 +68,7 @@ def test(cluster):
     cluster.advance(200)
     if {drains}:
         cluster.inject("drain", cluster.list("Pod", "default")[0]["spec"]["nodeName"])
+        cluster.advance(60)
     cluster.judge()
 """
 TESTS = {
@@ -85,6 +86,7 @@ TestShop = Shop.TestCase
 
 def cell(name, way):
     marks = [pytest.mark.needs(tool) for tool in {"chart": ["helm"], "kustomization": ["kubectl"]}.get(name, ())]
+    marks += [pytest.mark.soak, pytest.mark.needs("etcd", "toxiproxy")] * (way == "etcd")
     core = not marks and way in ("machine", "deploy")
     return pytest.param(name, way, marks=[pytest.mark.core] if core else marks)
 
@@ -102,10 +104,10 @@ def test_a_cell(name, way, project, capfd):
         run_cli(["run", "app", *FLAGS[way], *options.split()])
         result = json.loads(capfd.readouterr().out)
     else:
-        store, method = ("raft", "deploy") if way == "raft" else ("memory", way)
+        store, method = (way, "deploy") if way in ("raft", "etcd") else ("memory", way)
         drains = faults == "drain" and expected == "yes"
         project.test(TESTS.get(way, FIXTURE).format(faults=faults, drains=drains, store=store, method=method))
-        ran = project.run("--kchaos-report=out.json", "-Walways::UserWarning")
+        ran = (project.run_apart if way == "etcd" else project.run)("--kchaos-report=out.json", "-Walways::UserWarning")
         ran.assert_outcomes(**{"failed" if expected in ("yes", "refused") else "passed": 1})
         if expected == "refused":
             assert "a custom resource acts only" in ran.stdout.str()
