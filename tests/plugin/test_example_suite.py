@@ -60,7 +60,9 @@ def test_in_containers(suite, options):
     assert suite.run_apart(*CONTAINERS, "--kchaos-report=out.json", *options.split()).ret == 0
     (result,) = (result for result in suite.results() if result["activity"]["name"] == "Database")
     assert result["activity"]["backend"] == "containers"
-    assert result["activity"]["recoveries"]
+    kills = sum(fault["bit"] for fault in result["faults"] if fault["name"] == "etcd-kill")
+    assert bool(result["activity"]["recoveries"]) == bool(kills)
+    assert all(invariant["checks"] for invariant in result["activity"]["invariants"])
 
 
 def restart_from_the_first_state(monkeypatch):

@@ -41,7 +41,7 @@ class Access(ClusterMachine):
     """Whatever is drained, released or granted to others, the frontend stays away from the data."""
 
     manifests, store, faults = "shop.yaml", "raft", ("drain",)
-    examples, etcd_examples, steps, seed = 10, 2, 12, 1  # leave out the seed to get new examples in each run
+    examples, etcd_examples, steps, seed = 10, 2, 12, 5  # leave out the seed to get new examples in each run
 
     @rule()
     def rotate_password(self):

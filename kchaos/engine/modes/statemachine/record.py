@@ -143,7 +143,9 @@ class Record:
             if replay := self._replay_of(finding, failure):
                 story = shown.story if shown and finding.fingerprint == failure else ()
                 finding = replace(finding, story=tuple(story or numbered(replay.sentences)))
-                drawn[finding.fingerprint] = timeline(replay, finding, self.application.system.settings["rates"])
+                picture = timeline(replay, finding, self.application.system.settings["rates"])
+                # Moments point into the sentences of the replay.
+                drawn[finding.fingerprint] = replace(picture, moments=()) if story else picture
             findings.append(finding)
         result = replace(result, findings=tuple(findings), timelines=drawn, activity=self._activity(failure))
         if shown and self.store.members and any(step.do.startswith(OF_ETCD) for step in shown.outcome.scenario.steps):
