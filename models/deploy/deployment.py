@@ -102,7 +102,9 @@ class Deployment:
             self._mark("settled", succeeded=all(self._ended.values()))
 
     def _switch_needs(self) -> None:
-        """Let new pods wait for what the new version needs."""
+        """Let new pods wait for what the new version needs. In a real cluster, they do that themselves."""
+        if not isinstance(self._cluster, Cluster):
+            return
         needs, new, waits = self._after.needs, self._after.objects, self._cluster.addon(Waits)
         if waits is None:
             if needs is None or not needs.edges:
@@ -222,7 +224,8 @@ class Deployment:
         """Yield the objects that an unhealthy one waits for. A claim waits for its first pod."""
         yield from (needed_id(obj, need) for need in lacking(obj, self._before, self._after, self._lookup))
         yield from self._awaited_by(object_id(obj))
-        plan = waits.plan if (waits := self._cluster.addon(Waits)) else NO_NEEDS
+        waits = self._cluster.addon(Waits) if isinstance(self._cluster, Cluster) else None
+        plan = waits.plan if waits else NO_NEEDS
         for need in (one for one in plan.acting.get(object_id(obj), ()) if one.target in plan.behind):
             for any_of in ((need.target,), plan.behind[need.target]):
                 yield from () if any(stored(self._lookup, one) for one in any_of) else any_of

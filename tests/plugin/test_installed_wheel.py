@@ -171,5 +171,5 @@ def test_a_foreign_project(python: Path, tmp_path: Path, order: tuple[str, ...])
     done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, encoding="utf-8", check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     # the state machine is the third
-    assert "9 passed" in done.stdout and "kchaos: 7 campaigns: 1 fail, 6 pass" in done.stdout
+    assert "9 passed" in done.stdout and "kchaos: 8 campaigns: 1 fail, 7 pass" in done.stdout
     assert (tmp_path / ".kchaos" / "pytest" / "report.html").is_file()

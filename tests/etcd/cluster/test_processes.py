@@ -91,7 +91,7 @@ def test_each_member_serves_and_nothing_is_left_after_the_stop(size: int, tmp_pa
     put(cluster, "m1", "k", "v")
     assert {get(cluster, name, "k") for name in cluster.members} == {"v"}
     ports = [int(cluster.endpoint(name).rpartition(":")[2]) for name in cluster.members]
-    assert len(ours(tmp_path / "temp")) == size + 2  # Toxiproxy and the front
+    assert len(ours(tmp_path / "temp")) == size + 3  # Toxiproxy, the front and the watchdog
     cluster.stop()
     cluster.stop()
     nothing_left(tmp_path / "temp")
