@@ -10,7 +10,7 @@ import sys
 import traceback
 import warnings
 from collections.abc import Generator, Iterator, Sequence
-from contextlib import closing
+from contextlib import AbstractContextManager, closing, nullcontext
 from functools import partial
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
@@ -190,14 +190,15 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         pytest.fail("@chaos: your own fixture `run` hides the one from kchaos: use `kchaos_run`", pytrace=False)
 
 
-@pytest.hookimpl(wrapper=True)
+@pytest.hookimpl(wrapper=True, tryfirst=True)  # before Hypothesis checks the fixtures
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     """Fail a test that ignored its failed campaign, and report the findings of an interrupted state machine."""
     mark = _campaign_mark(item)
     if mark is not None and _RUN not in item.stash:  # a test need not take `run`
         _campaign_result(item, *mark)
     try:
-        result = yield
+        with _around_examples(item):
+            result = yield
     except KeyboardInterrupt as stop:
         if _machine(item) is None:
             raise
@@ -208,6 +209,14 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     if found is not None and not found.judged and not found.passed:
         pytest.fail(str(found), pytrace=False)
     return result
+
+
+def _around_examples(item: pytest.Item) -> AbstractContextManager[None]:
+    if _CLUSTER not in item.stash or not isinstance(item, pytest.Function) or not hasattr(item.obj, "hypothesis"):
+        return nullcontext()
+    from kchaos.testing.drawn_examples import fresh_for_each_example
+
+    return fresh_for_each_example(item, item.stash[_CLUSTER])
 
 
 # -- reports -----------------------------------------------------------------------------------------------------------

@@ -7,6 +7,7 @@ once per session. Every action is recorded in a scenario, so that a failure can 
 from __future__ import annotations
 
 import copy
+import json
 from collections.abc import Callable, Mapping, Sequence
 from os import PathLike, fspath
 from pathlib import Path
@@ -119,6 +120,8 @@ class SimulatedCluster(ClusterQueries):
         self._deployed: Application | None = None
         self._stand_ins = StandIns()
         self._started: ClusterRun | None = None
+        self._earlier: list[set[str]] = []
+        """Under ``@given``: the kinds of fault that took effect in each example before this one."""
 
     @hide_frames
     def configure(
@@ -130,7 +133,7 @@ class SimulatedCluster(ClusterQueries):
         node_delay: str | float | None = None,
         node_size: str | None = None,
         masters: int | None = None,
-        topology: str | PathLike[str] = "",
+        topology: str | PathLike[str] | Mapping[str, Any] = "",
         config: str | PathLike[str] | None = "",
         properties: Sequence[Declaration] = (),
         seed: int = 0,
@@ -154,6 +157,8 @@ class SimulatedCluster(ClusterQueries):
             )
         if isinstance(masters, bool) or masters not in (None, 1, 3):
             raise InvalidScenario(f"masters is {masters!r}", hint="write 1 or 3")
+        if isinstance(topology, Mapping):
+            topology = json.dumps(json_tree("a topology", topology)) + "\n"
         paths = {"topology": topology, "config": "" if config is None else config}
         if wrong := wrong_types(paths=paths) or wrong_numbers(nodes=nodes, zones=zones, seed=seed, topology=topology):
             raise InvalidScenario(f"cluster.configure(): {wrong}")
@@ -424,7 +429,9 @@ class SimulatedCluster(ClusterQueries):
         """Return the result of the last run when the test has ended, and the warnings that it has not had yet."""
         if self._started is None:
             return None, []
-        idle = self._started.idle_faults() if error is None else []
+        idle = self._started.idle_faults(self._earlier) if error is None else []
+        if self._earlier:
+            self._started.record.warnings.append(f"this is the last of {len(self._earlier) + 1} examples of @given")
         self._started.record.warnings += [*self._warnings, *idle]
         return self._started.result(error, where), idle
 

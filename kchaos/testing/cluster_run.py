@@ -120,10 +120,14 @@ class ClusterRun:
         self.record.runs = [observe(outcome, self.system, self.store, self.view(), self._checks)]
         return outcome
 
-    def idle_faults(self) -> list[str]:
-        """Return a warning for each kind of fault that was injected, and never had an effect."""
+    def effective_faults(self) -> set[str]:
+        """Return the kinds of fault that have had an effect."""
         steps = self.session.scenario.steps
-        effective = {step.do for index, step in enumerate(steps) if had_effect(self.session.evidence(index))}
+        return {step.do for index, step in enumerate(steps) if had_effect(self.session.evidence(index))}
+
+    def idle_faults(self, earlier: list[set[str]]) -> list[str]:
+        """Return a warning for each kind of injected fault that had no effect, here or in an earlier example."""
+        steps, effective = self.session.scenario.steps, self.effective_faults().union(*earlier)
         idle = dict.fromkeys(what for index, what in self.unread.items() if steps[index].do not in effective)
         return [f"{what} never took effect: check its target, and let time pass after it" for what in idle]
 

@@ -14,6 +14,8 @@ from kchaos.models.faults.objects import as_target
 from kchaos.testing.arguments import Refused
 
 NODES = 3
+MOST_IMAGES = 64
+"""A test under ``@given`` deploys something else in each example."""
 
 Images = dict[Any, Application]
 """Booted clusters by their configuration, cached for the session."""
@@ -29,7 +31,9 @@ def boot_image(reader: Reader, masters: int, members: int, images: Images) -> Ap
         if masters > 1:
             nodes = nodes._replace(topology=msgspec.structs.replace(nodes.topology, masters=masters))
         images[key] = Application(request._replace(cluster_nodes=lambda _: nodes, members=members))
-    application = images[key]
+    application = images[key] = images.pop(key)  # the least recently used stays first
+    if len(images) > MOST_IMAGES:
+        del images[next(iter(images))]
     for refusal in application.booted.refused:
         raise Refused(f"deploy {as_target(refusal.obj)}: {refusal.message}")
     custom = {manifest.id for manifest in application.prepared.loaded.custom}

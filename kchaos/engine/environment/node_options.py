@@ -24,6 +24,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.harness.durations import read_time
 from kchaos.models.api.tree import Obj
 from kchaos.models.controllers.volumes_decide import HOSTNAME
+from kchaos.models.manifests.load import Text
 from kchaos.models.node.topology import MAX_NODE_DELAY_S, NODE_DELAY_S, Autoscale, NodeSpec, spread_over_zones
 
 
@@ -32,7 +33,7 @@ class NodeOptions(NamedTuple):
 
     nodes: int | None = None
     zones: int | None = None
-    topology: Path | None = None
+    topology: Path | Text | None = None
     autoscale: str | None = None
     node_delay: str | float | None = None
     node_size: str | None = None

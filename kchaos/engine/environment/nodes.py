@@ -238,11 +238,11 @@ def _needed(objects: Sequence[Obj], cpu: int, memory: int) -> int:
     return max(1, math.ceil(max(by_cpu, by_memory, by_count)), separate_nodes_needed(groups))
 
 
-def nodes_from_file(path: Path, autoscaled: bool = False) -> ClusterNodes:
+def nodes_from_file(path: Path | Text, autoscaled: bool = False) -> ClusterNodes:
     """Read a topology file, native or from `kubectl get nodes,sc,pc,pv,quota -o yaml`. Raises InvalidScenario."""
-    where = str(path)
+    where = path.name if isinstance(path, Text) else str(path)
     try:
-        data = path.read_bytes()
+        data = path.data if isinstance(path, Text) else path.read_bytes()
     except OSError as error:
         raise InvalidScenario(f"can't read the topology: {error.strerror}", location=Location(where)) from error
     documents: list[Document] = []

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import base64
+import copy
 import re
 import reprlib
 import sys
@@ -237,6 +238,8 @@ def _plain_value(saved: Value) -> object:
             return ast.literal_eval(saved.text)
         module, _, name = saved.text.partition(":")
         kind: Any = reduce(getattr, name.split("."), sys.modules[module])
+        if issubclass(kind, list | dict):  # such as those of kchaos.strategies
+            return kind(copy.deepcopy(saved.fields))
         return msgspec.convert(saved.fields, kind)
     except (SyntaxError, ValueError, TypeError, KeyError, NameError, AttributeError, msgspec.ValidationError) as error:
         raise Outdated(f"{saved.text} cannot be made again: {error}") from None

@@ -6,6 +6,7 @@ cluster, so that Hypothesis can repeat and shrink its examples. Bundles hold nam
 
 from __future__ import annotations
 
+import json
 import math
 import unittest
 from collections.abc import Sequence
@@ -85,6 +86,11 @@ def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
     return type(f"{machine.__name__}.TestCase", (unittest.TestCase,), attributes)
 
 
+def _as_text(given: list[Obj] | str) -> str:
+    """Return objects as a stream of documents, and a path or YAML text as it is."""
+    return "\n---\n".join(map(json.dumps, given)) + "\n" if isinstance(given, list) else given
+
+
 class ClusterMachine(MachineBase, RuleBasedStateMachine):
     """Base class for state machines over a cluster, in memory or on a real etcd.
 
@@ -152,10 +158,14 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
         self.sleep(PACE_S)
         return index
 
-    def upgrade(self, *new: str, deployer: str = "", values: Sequence[str] = (), sets: Sequence[str] = ()) -> None:
-        """Upgrade to a version, given as ``manifests`` are, and wait until the deployer and the rollouts have ended."""
+    def upgrade(
+        self, *new: str | list[Obj], deployer: str = "", values: Sequence[str] = (), sets: Sequence[str] = ()
+    ) -> None:
+        """Upgrade to a version, given as ``manifests`` or as objects, and wait until the deployer and the rollouts have ended."""
         values, sets = ([given] if isinstance(given, str) else given for given in (values, sets))
-        request = self._subject.reader.next_version(new, deployer, values, sets, self.default_namespace)
+        request = self._subject.reader.next_version(
+            [*map(_as_text, new)], deployer, values, sets, self.default_namespace
+        )
         step = next_step(self._session.scenario, request, self._subject.stand_ins)
         wait_for(self._session, self.do(step.do, **step.args))
         self._effects_end_s = math.ceil(self.t + AFTER_EFFECT_S)
@@ -301,11 +311,12 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
 
     @precondition(lambda self: "apply" in self._subject.faults)
     @rule(obj=objects)
-    def apply(self, obj: Obj | str) -> None:
-        """Apply an object, a path or YAML text, like kubectl."""
-        subject, objects = self._subject, [] if isinstance(obj, str) else [obj]
-        if isinstance(obj, str):
-            request = subject.reader.of([f"{obj}\n" if ":" in obj else obj], "apply()").request()
+    def apply(self, obj: Obj | list[Obj] | str) -> None:
+        """Apply an object, a list of them, a path or YAML text, like kubectl."""
+        subject, objects = self._subject, [obj] if isinstance(obj, dict) else []
+        if not isinstance(obj, dict):
+            text = _as_text(obj)
+            request = subject.reader.of([f"{text}\n" if ":" in text else text], "apply()").request()
             objects = objects_to_apply(request, subject.stand_ins)
         for one in objects:
             self.do("apply", as_target(one), object=one)

@@ -56,7 +56,8 @@ class Reader:
         self.files = files
         self.config = files.find(source.config) if source.config else None
         self.settings = settings = files.settings(source.config)
-        topology = files.find(source.topology) if source.topology else None
+        inline = Text("the topology", source.topology.encode()) if "\n" in source.topology else None
+        topology = inline or (files.find(source.topology) if source.topology else None)
         self._choose_nodes = choose_nodes(
             NodeOptions(source.nodes, source.zones, topology, source.autoscale, source.node_delay, source.node_size)
         )
@@ -145,6 +146,8 @@ class Reader:
             return tuple(name if "\n" in name else display_path(self.files.find(name)) for name in names if name)
 
         source = self.source
+        if "\n" in source.topology:  # no option can name it
+            return ""
         paths = {
             "topology": shown(source.topology),
             "beside": shown(*source.context),

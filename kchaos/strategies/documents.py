@@ -1,0 +1,52 @@
+"""What the strategies draw: plain lists and dicts that Hypothesis prints as YAML."""
+
+from __future__ import annotations
+
+import json
+import textwrap
+from typing import Any
+
+import yaml
+from hypothesis.errors import InvalidArgument
+
+from kchaos.models.api.tree import Obj
+from kchaos.models.manifests.yamltree import Problem, parse
+
+
+class _PrintedAsYaml:
+    def __str__(self) -> str:
+        plain = json.loads(json.dumps(self))  # shared parts would become YAML anchors
+        documents = plain if isinstance(plain, list) else [plain]
+        return yaml.safe_dump_all(documents, sort_keys=False, default_flow_style=None, width=100)
+
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        """Print an expression that can be pasted into ``@example``."""
+        printer.text('from_yaml("""')
+        for line in str(self).replace("\\", "\\\\").replace('"""', r"\"\"\"").splitlines():
+            printer.break_()
+            printer.text(line)
+        printer.break_()
+        printer.text('""")' if isinstance(self, list) else '""")[0]')
+
+
+class Document(_PrintedAsYaml, dict[str, Any]):
+    """One object or topology. ``str()`` gives its YAML."""
+
+
+class Documents(_PrintedAsYaml, list[Obj]):
+    """Several objects. ``str()`` gives their YAML."""
+
+
+def from_yaml(text: str) -> Documents:
+    """Return the documents in YAML text, which may be indented. Raises InvalidArgument."""
+    if not isinstance(text, str):
+        raise InvalidArgument(f"from_yaml({text!r}): give YAML text, such as path.read_text()")
+    documents = Documents()
+    for item in parse(textwrap.dedent(text.removeprefix("\ufeff"))):
+        if isinstance(item, Problem):
+            raise InvalidArgument(f"from_yaml(): line {item.line}: {item.message}; {item.hint}")
+        if isinstance(item.value, dict):
+            documents.append(item.value)
+        elif item.value is not None:
+            raise InvalidArgument(f"from_yaml(): line {item.line} begins no object; give a file's text, not its name")
+    return documents

@@ -1,0 +1,52 @@
+"""Gives each example of a test under ``@given`` a fresh ``cluster``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from copy import deepcopy
+from functools import wraps
+from inspect import signature
+from typing import Any
+
+import pytest
+from hypothesis import HealthCheck, settings
+
+from kchaos.testing.cluster import SimulatedCluster
+
+
+@contextmanager
+def fresh_for_each_example(item: pytest.Function, cluster: SimulatedCluster) -> Iterator[None]:
+    """Start each example with what the test's fixtures have configured and deployed.
+
+    A cluster that a fixture has already run can't go back, so Hypothesis's check of shared fixtures stays on for it.
+    """
+    if cluster._started is not None:
+        yield
+        return
+    test = getattr(item.obj, "__func__", item.obj)
+    inner, given = test.hypothesis.inner_test, test._hypothesis_internal_use_settings
+    prepared = vars(cluster).copy()
+
+    @wraps(inner)
+    def example(*args: Any, **kwargs: Any) -> Any:
+        __tracebackhide__ = True
+        if cluster._started is not None:
+            cluster._earlier.append(cluster._started.effective_faults())
+        cluster.close()
+        vars(cluster).update(prepared, _stand_ins=deepcopy(prepared["_stand_ins"]))
+        return inner(*args, **kwargs)
+
+    parameters = signature(test).parameters.keys() - getattr(getattr(item, "callspec", None), "params", {}).keys()
+    shares_others = any(
+        name in parameters and definitions[-1].scope == "function" and item.funcargs[name] is not cluster
+        for name, definitions in item._fixtureinfo.name2fixturedefs.items()
+    )
+    with pytest.MonkeyPatch.context() as patch:
+        checks = [*given.suppress_health_check, *([] if shares_others else [HealthCheck.function_scoped_fixture])]
+        # Booting takes longer than Hypothesis's default deadline, but only the first time.
+        deadline = None if given.deadline == settings.get_profile("default").deadline else given.deadline
+        relaxed = settings(given, suppress_health_check=checks, deadline=deadline)
+        patch.setattr(test, "_hypothesis_internal_use_settings", relaxed)
+        patch.setattr(test.hypothesis, "inner_test", example)
+        yield
