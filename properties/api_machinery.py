@@ -74,9 +74,11 @@ def _deletion(context: Context, entry: Write) -> Iterable[Violation]:
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="finalizers")
         return
     old, new = before.get("deletionTimestamp"), after.get("deletionTimestamp")
+    # A shorter period that is over already ends now, which can be later than the end of the longer one.
+    shortened = after.get("deletionGracePeriodSeconds", 0) < min(2, before.get("deletionGracePeriodSeconds", 0))
     if old and not new:
         yield Violation(t=entry.t, object=short_id(entry.obj), summary="deletion was reverted", root="undeleted")
-    elif old and new and parse(new) > parse(old):
+    elif old and new and parse(new) > parse(old) and not shortened:
         text = f"the grace period was extended from {old} to {new}"
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="grace")
 

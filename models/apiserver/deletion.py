@@ -58,10 +58,9 @@ def mark_deleted(
         if already:
             left = meta.get("deletionGracePeriodSeconds", 0)
             if grace_s is not None and grace < left:  # may only be shortened
-                requested = parse(already) - left
-                new["deletionTimestamp"] = stamp(requested + grace)
-                new["deletionGracePeriodSeconds"] = grace
-                new["generation"] = meta.get("generation", 0) + 1
+                ends_s = parse(already) - left + grace
+                new["deletionTimestamp"] = stamp(max(ends_s, now_s))
+                new["deletionGracePeriodSeconds"] = grace if ends_s >= now_s else min(grace, 1)
             else:
                 grace = left
         else:

@@ -155,7 +155,8 @@ class Player(ABC):
     def _select(self, step: Obj) -> list[Obj]:
         want = step["select"]
         pods = [p for k, p in self._table("pods").items() if k.startswith(self._namespace(step) + "/")]
-        pods = [p for p in pods if not terminating(p) and not ended(p) and self._fits(p, want)]
+        # A name also selects a pod that is on its way out, as for a second delete with a shorter grace period.
+        pods = [p for p in pods if self._fits(p, want) and ("name" in want or not (terminating(p) or ended(p)))]
         youngest = want.get("pick") == "youngest"
         pods.sort(key=name)
         pods.sort(key=lambda p: p["metadata"]["creationTimestamp"], reverse=youngest)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from kchaos.models.api.pods import ready
@@ -58,3 +60,14 @@ def test_a_deadline_can_be_set_later():
     node.cluster.execute(Request("patch", "pods", "default", "p", "", body, options, USER))
     assert "reason" not in node.run(4.0)
     assert node.run(3.0)["reason"] == "DeadlineExceeded"
+
+
+@pytest.mark.parametrize(("after_s", "left_s"), [(2.0, 10), (20.0, 1)])
+def test_a_second_delete_shortens_the_grace_period_but_not_into_the_past(after_s, left_s):
+    node = Node({}, exit_after_s=60.0)
+    node.run(20.0)
+    delete = partial(Request, "delete", "pods", "default", "p", identity=USER)
+    first = node.cluster.execute(delete())["metadata"]
+    node.run(after_s)
+    second = node.cluster.execute(delete(options={"grace_period_seconds": 10}))["metadata"]
+    assert (second["deletionGracePeriodSeconds"], second["generation"]) == (left_s, first["generation"])
