@@ -44,6 +44,7 @@ class Decision(NamedTuple):
     nominated: str | None = None
     victims: tuple[Obj, ...] = ()
     volumes: tuple[VolumeAction, ...] = ()
+    refusals: frozenset[Refusal] = frozenset()
 
 
 class Engine:
@@ -153,7 +154,7 @@ class Engine:
             node = self._best(cycle, start, chosen)
             actions = cycle.volumes.actions(node) if cycle.volumes is not None else ()
             return Decision(node, volumes=actions)
-        return self._refused(cycle, refusals)
+        return self._refused(cycle, refusals)._replace(refusals=frozenset(refusals.values()))
 
     def _nominated_to(self, cycle: Cycle) -> dict[str, list[PodInfo]]:
         """Return, by node, the other nominated pods whose priority is at least this pod's."""

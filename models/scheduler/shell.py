@@ -27,6 +27,8 @@ from kchaos.models.client.leaderelection import LeaderElector
 from kchaos.models.controllers.base import EventSink
 from kchaos.models.controllers.volumes_decide import claims_of
 from kchaos.models.scheduler.engine import Decision, Engine
+from kchaos.models.scheduler.hints import overlooks, selects
+from kchaos.models.scheduler.nodefilters import Refusal
 from kchaos.models.scheduler.volumes import VolumeAction
 from kchaos.runtime import Runtime
 
@@ -82,7 +84,8 @@ class Scheduler:
         self._heap: list[tuple[int, float, int, str]] = []
         self._number = 0
         self._queued: dict[str, None] = {}
-        self._unschedulable: dict[str, float] = {}
+        self._unschedulable: dict[str, tuple[float, frozenset[Refusal]]] = {}
+        """Since when each pod waits, and why the nodes were rejected."""
         self._attempts: dict[str, int] = {}
         """Errors in a row, by pod."""
         self._preempting: dict[str, bool] = {}
@@ -163,8 +166,8 @@ class Scheduler:
             self._drop(key)
             if (old is not None and old["spec"].get("nodeName")) or key in self._assumed:
                 self._assumed.pop(key, None)
+                self._requeue_after_deletion(pod)
                 self.engine.remove_pod(pod)
-                self._requeue_all()
             return
         if new["spec"].get("nodeName"):
             self._drop(key)
@@ -175,7 +178,7 @@ class Scheduler:
                 or old["spec"].get("nodeName") is None
                 or get(old, "metadata", "labels") != get(new, "metadata", "labels")
             ):
-                self._requeue_affine()
+                self._requeue_affine(new)
             elif old["spec"] is not new["spec"] and container_resources(old) != container_resources(new):
                 self._requeue_all()  # resized in place
             return
@@ -236,15 +239,23 @@ class Scheduler:
             if used and (claim is None or claim in used):
                 self._requeue(key, pod)
 
-    def _requeue_affine(self) -> None:
+    def _requeue_after_deletion(self, deleted: Obj) -> None:
+        for key, (since, refusals) in list(self._unschedulable.items()):
+            pod = self._pod_by_uid(key)
+            if pod is None or not overlooks(self.engine.cache, pod, refusals, deleted, deleted=True):
+                self._requeue(key, pod)
+            elif selects(self.engine.cache, pod, deleted):  # the flush may place it, so the cluster is not at rest
+                self.rt.call_later(max(0.0, since + FLUSH_S - self.rt.now()), self._flush, key, since)
+
+    def _requeue_affine(self, placed: Obj) -> None:
         """Requeue the pods that a newly placed pod may help: those with pod affinity or spread constraints."""
         if not self._unschedulable:
             return
-        for key in list(self._unschedulable):
+        for key, (_, refusals) in list(self._unschedulable.items()):
             pod = self._pod_by_uid(key)
-            if pod is not None and (
-                get(pod, "spec", "affinity", "podAffinity") or get(pod, "spec", "topologySpreadConstraints")
-            ):
+            if pod is None or overlooks(self.engine.cache, pod, refusals, placed, deleted=False):
+                continue
+            if get(pod, "spec", "affinity", "podAffinity") or get(pod, "spec", "topologySpreadConstraints"):
                 self._requeue(key, pod)
 
     def _requeue(self, key: str, pod: Obj | None) -> None:
@@ -267,7 +278,7 @@ class Scheduler:
             self._push(pod)
 
     def _flush(self, key: str, since: float) -> None:
-        if self._unschedulable.get(key) == since:
+        if key in self._unschedulable and self._unschedulable[key][0] == since:
             self._requeue(key, None)
 
     def _pod_by_uid(self, key: str) -> Obj | None:
@@ -319,7 +330,8 @@ class Scheduler:
             return
         if decision.victims:
             self._preempting[key] = False
-        now = self._unschedulable[key] = self.rt.now()
+        now = self.rt.now()
+        self._unschedulable[key] = (now, decision.refusals)
         self._busy_until_s = max(self._busy_until_s, now) + self._failure_s
         self.rt.call_later(FLUSH_S, self._flush, key, now, background=True)
         self.rt.launch(self._report(pod, decision), f"unschedulable {name(pod)}")
