@@ -15,6 +15,7 @@ from kchaos.models.cluster.boot_image import Image, copy_states
 from kchaos.models.controlplane.plane import ControlPlane, node_object
 from kchaos.models.network.overlay import leased, new_lease, subnet_of
 from kchaos.models.network.proxy import CommonRules, Proxy
+from kchaos.models.node.absent_settings import AbsentSettings
 from kchaos.models.node.api_callers import PodCalls, token_of
 from kchaos.models.node.assumption_table import AssumptionTable
 from kchaos.models.node.assumptions import Assumptions
@@ -40,6 +41,7 @@ class Machines:
         mark: Callable[..., None],
         containers_changed: Callable[[str], None],
         rules_changed: Callable[[], None],
+        absent: AbsentSettings,
     ) -> None:
         self.topology = topology
         self._control = control
@@ -48,6 +50,7 @@ class Machines:
         self._mark = mark
         self._containers_changed = containers_changed
         self._rules_changed = rules_changed
+        self._absent = absent
         self._calling = bool(assumptions.calls)
         self._all_proxies = len(topology.nodes) <= MAX_WITH_PROXIES
         self._proxy_zones: dict[str, str] = {}
@@ -157,6 +160,7 @@ class Machines:
             subnet_of(index),
             self._pod_calls(spec.name, server) if self._calling else None,
         )
+        kubelet.runtime.lacks = self._absent.why_waits
         if spec.name in self.kubelets:
             kubelet.runtime.inherit(self.kubelets[spec.name].runtime)
             kubelet.static.inherit(self.kubelets[spec.name].static)

@@ -34,6 +34,7 @@ from kchaos.models.network.headless import Names
 from kchaos.models.network.proxy import Backend
 from kchaos.models.network.state import NodeNetwork
 from kchaos.models.network.traffic import Interval, Rules, Traffic
+from kchaos.models.node.absent_settings import AbsentSettings
 from kchaos.models.node.assumption_table import AssumptionTable
 from kchaos.models.node.topology import Topology
 from kchaos.models.security.attributes import attributes_of
@@ -107,6 +108,7 @@ class Cluster:
         """How many steps are under way that end by themselves, but may take hours. Chaos lasts until they do."""
         self.overtime_until_s = 0.0
         """Set by the node autoscaler, so that no cluster is judged or saved in the middle of its work."""
+        self.absent = AbsentSettings(store)
         store.subscribe(self._committed)
         self.control.hooks.on_audit.append(self._audited)
         self.control.hooks.on_slow_audit.append(self._audited)
@@ -118,7 +120,13 @@ class Cluster:
         self.holds = Holds()
         """State shared by overlapping faults on the same target."""
         self.machines = Machines(
-            topology, self.control, self.assumptions, self.recorder.mark, self._containers_changed, self._rules_changed
+            topology,
+            self.control,
+            self.assumptions,
+            self.recorder.mark,
+            self._containers_changed,
+            self._rules_changed,
+            self.absent,
         )
         self.kubelets, self.proxies = self.machines.kubelets, self.machines.proxies
         self.names = Names(store, self.world.loop.time, self._later, self._invalidate_traffic)
@@ -200,6 +208,8 @@ class Cluster:
         elif event.resource == "networkpolicies":
             self.gate.changed()
             self._invalidate_traffic()
+        elif event.resource in ("configmaps", "secrets"):
+            self.absent.committed(event)
         if event.actor != "kubelet" or event.resource != "nodes":
             self.last_change_s = self.world.loop.time()
         self.recorder.write(event.type, event.resource, event.key, event.rv, event.actor, event.obj, event.prev)

@@ -172,6 +172,7 @@ class Containers:
 
     def attach_to(self, kubelet: Kubelet) -> None:
         """Have a kubelet run the commands of its containers here."""
+        kubelet.runtime.lacks = None
         if self.runs_commands:
             kubelet.runtime.programs = self._processes
 

@@ -105,6 +105,7 @@ class Deployment:
         """Let new pods wait for what the new version needs. In a real cluster, they do that themselves."""
         if not isinstance(self._cluster, Cluster):
             return
+        self._cluster.absent.provided = (*self._after.provided, *made_by_jobs(self._after))
         needs, new, waits = self._after.needs, self._after.objects, self._cluster.addon(Waits)
         if waits is None:
             if needs is None or not needs.edges:

@@ -76,6 +76,8 @@ class ContainerRuntime(Prober):
         self.bad_images: list[Matches] = []
         self.waits: list[Callable[[Obj], str]] = []
         """Each returns the reason for which a pod's containers can't be created yet, or an empty string."""
+        self.lacks: Callable[[PodState, Container], str] | None = None
+        """The same for one container that lacks its settings."""
         self.never_ready: Matches | None = None
         """Whether a pod's program never serves, whatever its probes are."""
         self.epoch_s = rt.wall() - rt.now()
@@ -189,6 +191,10 @@ class ContainerRuntime(Prober):
         if c.reason == "Pulling":
             return
         if self.waits and (reason := next(filter(None, (waits(state.pod) for waits in self.waits)), "")):
+            self._wait(state, c, reason)
+            return
+        if self.lacks is not None and (reason := self.lacks(state, c)):
+            self._changed(state)  # a new pod has no status yet, and may keep its first reason
             self._wait(state, c, reason)
             return
         if self.programs is not None and (why := self.programs.mount(state)):

@@ -86,7 +86,9 @@ def copy_of(snapshot: Snapshot, minor: int) -> Copy:
     operated = [ident for ident, one in real.items() if ident in objects and _has_operator(one)]
     operated += [object_id(one.workload) for one in owned if one.owner and by_kind(None, one.owner["kind"]) is None]
     unknown, only = tuple(one for one in operated if one not in known), name(nodes[0]) if len(nodes) == 1 else ""
-    standing = Standing(workloads, cordoned, tuple(dead), only_node=only, operated=unknown)
+    absent = tuple(map(object_id, lacking.referenced([one.workload for one in owned], objects, ("ConfigMap",))))
+    absent = () if "ConfigMap" in kinds else tuple(one for one in absent if not one.endswith("/kube-root-ca.crt"))
+    standing = Standing(workloads, cordoned, tuple(dead), only_node=only, operated=unknown, absent=absent)
     stand_ins = [one for one in owned if one.owner and object_id(one.workload) not in known]
     return Copy(objects, real, nodes, standing, assumptions, stand_ins, [object_id(one) for one in made])
 

@@ -287,6 +287,7 @@ def empty_store(masters: int, seed: int, constants: Constants) -> tuple[float, S
 
 def keep_broken(cluster: Cluster, standing: Standing) -> None:
     """Let a pod that is not ready stay so when it starts again, and a new one fail if all of its revision do."""
+    cluster.absent.known.update(standing.absent)
     by_pod = {
         (ident, pod.name): pod.state
         for ident, running in standing.workloads.items()

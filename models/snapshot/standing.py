@@ -76,3 +76,5 @@ class Standing(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     """Set if the cluster has no other."""
     operated: tuple[str, ...] = ()
     """The budgets and stand-ins that an operator owns, whose actions no recipe knows."""
+    absent: tuple[str, ...] = ()
+    """The ConfigMaps that pods need, and that the cluster is known not to have."""

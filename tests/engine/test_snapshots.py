@@ -424,3 +424,11 @@ def test_parts_give_the_answers_of_the_whole(monkeypatch):
     system = validated_system(replay.scenario)
     assert len(system.objects) < len(answer.prepared.system.objects) / 2
     assert run(system, boot(system), replay.scenario).run.digest == replay.run.digest
+
+
+@pytest.mark.parametrize("read", [True, False])
+def test_new_pods_do_not_start_without_a_config_map_that_the_cluster_is_known_to_lack(read):
+    dump = Dump(3)
+    dump.deployment("web", ["n1", "n2"], container={"envFrom": [{"configMapRef": {"name": "gone"}}]})
+    result = result_of(parse("dump", dump.text().encode())._replace(by_kubectl=not read), "drain,rollout")
+    assert any(one.severity.value == "error" for one in result.findings) == read
