@@ -1,12 +1,13 @@
 """kube-proxy: keeps a node's rules in sync with Services and endpoints, with a delay.
 
-Changes are batched for --iptables-min-sync-period, 1 s (pkg/proxy: BoundedFrequencyRunner); compiler.py produces the
-rules. The real proxy applies the first change after a quiet second immediately. Here every change waits, as on a busy
-cluster. In iptables mode a backend is chosen at random, with no retry.
+A lone change is written at once, and later ones wait for --iptables-min-sync-period, 1 s (pkg/proxy:
+BoundedFrequencyRunner). Of changes that come together, the real proxy takes whichever is first; here all of them wait.
+compiler.py produces the rules. In iptables mode a backend is chosen at random, with no retry.
 """
 
 from __future__ import annotations
 
+import math
 import operator
 from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
@@ -14,7 +15,7 @@ from typing import NamedTuple
 
 from kchaos.models.api.pods import labels
 from kchaos.models.api.request import component
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.store import Store, key_of
 from kchaos.models.client.client import Client
@@ -23,7 +24,7 @@ from kchaos.models.network.addresses import net, number
 from kchaos.models.network.compiler import Options, assemble, fragment, in_use
 from kchaos.models.network.netfilter import Hook, evaluate_chain
 from kchaos.models.network.rules import Table
-from kchaos.models.network.services import SERVICE, Categories, ServicePort, endpoints_of
+from kchaos.models.network.services import HEADLESS, SERVICE, Categories, ServicePort, endpoints_of
 from kchaos.models.network.tables import NodeTables, Packet
 from kchaos.runtime import Runtime
 
@@ -107,6 +108,11 @@ def _alike_for_all_nodes(slices: Iterable[Obj]) -> bool:
     return len({one["addresses"][0] for one in endpoints if not one.get("hints")}) == len(endpoints)
 
 
+def _ready(endpoint_slice: Obj | None) -> set[str]:
+    endpoints = get(endpoint_slice, "endpoints", default=())
+    return {one["addresses"][0] for one in endpoints if get(one, "conditions", "ready")}
+
+
 CommonRules = dict[str, tuple[tuple[Obj, ...], Entry | None]]
 """Shared by the proxies of a cluster. By Service: its latest rules that hold on any node, after their objects."""
 
@@ -145,6 +151,8 @@ class Proxy:
         """Services of different batches are not written together. Only runs that faults share have several."""
         self._dirty: dict[str, dict[str, None]] = {}
         """The changed Services of each batch whose sync is due."""
+        self._not_before_s: dict[str, float] = {}
+        """When each batch may be written again."""
         self.on_change: tuple[Callable[[str, Obj, bool], None], ...] = ()
         """Called with the resource and the object whose change needs a sync, and whether that still exists."""
         self.on_synced: tuple[Callable[[Iterable[str]], None], ...] = ()
@@ -194,6 +202,8 @@ class Proxy:
     def _slice_changed(self, old: Obj | None, new: Obj | None) -> None:
         one = new if new is not None else old
         assert one is not None
+        if HEADLESS in labels(one) and HEADLESS in labels(old or one):  # the real proxy does not watch these
+            return
         if (
             old is None
             or new is None
@@ -201,18 +211,30 @@ class Proxy:
             or old.get("ports") != new.get("ports")
         ):
             self._tell("endpointslices", one, new)
-            self._sync_due(f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}")
+            self._sync_due(f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}", old, new)
 
     def _tell(self, resource: str, changed: Obj, new: Obj | None) -> None:
         for callback in self.on_change:
             callback(resource, changed, new is not None)
 
-    def _sync_due(self, service: str) -> None:
-        batch = self.batch_of.get(service, "")
+    def _sync_due(self, service: str, old: Obj | None = None, new: Obj | None = None) -> None:
+        batch, now = self.batch_of.get(service, ""), self._rt.now()
+        wait_s = self._not_before_s.get(batch, -math.inf) - now
+        # Several changes wait, unless some have waited already. A real controller writes a slice once for each pod.
+        if wait_s < -SYNC_S and (batch in self._dirty or len(_ready(old) ^ _ready(new)) > 1):
+            self._not_before_s[batch] = now + self._constants.proxy_min_sync_s
         if batch not in self._dirty:
             self._dirty[batch] = {}
-            self._rt.call_later(self._constants.proxy_min_sync_s + SYNC_S, self._sync, batch)
+            self._rt.call_later(max(0.0, wait_s) + SYNC_S, self._sync_if_allowed, batch)
         self._dirty[batch][service] = None
+
+    def _sync_if_allowed(self, batch: str) -> None:
+        now = self._rt.now()
+        if (wait_s := self._not_before_s.get(batch, now) - now) > 0:
+            self._rt.call_later(wait_s + SYNC_S, self._sync_if_allowed, batch)
+        else:
+            self._not_before_s[batch] = now + self._constants.proxy_min_sync_s
+            self._sync(batch)
 
     def _sync(self, batch: str) -> None:
         dirty = self._dirty.pop(batch)

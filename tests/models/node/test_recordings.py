@@ -95,7 +95,7 @@ CASES = [
     case("drain-hook", "drain", GOOD, "KC202", {"down": 3.2}),
     case("drain-default", "drain", probe("readiness"), "KC202", {"down": 12.3}),
     case("drain-delay", "drain", probe("readiness", delay=3) | hook(5), "KC202", {"down": 7.6}, start_s=2),
-    case("drain-three-busy", "drain", READY, "KC205", {"down": 0}, replicas=3),
+    case("drain-three-quiet", "drain", READY, "", {"down": 0}, replicas=3),
     case("loss-one", "node-power-loss", GOOD, "KC202", {"down": 357}, for_s=400),
     case("loss-soon", "node-power-loss", GOOD, "KC202", {"down": 77}, for_s=400, pod=SOON),
     case("loss-three", "node-power-loss", GOOD, "", {"down": 0}, for_s=400, replicas=3),
@@ -131,6 +131,10 @@ def test_it_agrees_with_a_real_cluster(do, app, options, alarms, real):
     for name, value in real.items():
         ours = found[name][: len(value)] if isinstance(value, list) else found[name]
         assert ours == pytest.approx(value, rel=0.25, abs=slack_s), name
+
+
+def test_a_drain_loses_requests_if_kube_proxy_has_more_than_one_change_to_write():
+    assert "KC205" in {prop.id for prop, _ in simulate("drain", READY, replicas=6).violations}
 
 
 @pytest.mark.parametrize("service", [{"selector": {"app": "other"}}, {"publishNotReadyAddresses": True}])
