@@ -22,8 +22,8 @@ _MOST_FEATURES = 8
 _MOST_NODES = 100
 _MOST_REPLICAS = 100
 _MOST_HEALTHY_REPLICAS = 3
-_DICE = st.tuples(*[st.integers(0, 59)] * DICE)
-_Change = tuple[str, tuple[int, ...]]
+_DICE = st.binary(min_size=DICE, max_size=DICE)  # one choice, since Hypothesis deletes only short runs of choices
+_Change = tuple[str, bytes]
 """The name of a feature, and its dice."""
 
 
@@ -78,7 +78,7 @@ def applications(
         objects, steps = [], []
         for name, plan in zip(names, plans, strict=False):
             objects.append(new_workload(plan.kind, name, plan.replicas, namespace, image))
-            changes = dict.fromkeys(SAFEGUARDS if healthy else (), (0,) * DICE) | dict(plan.changes)
+            changes = dict.fromkeys(SAFEGUARDS if healthy else (), bytes(DICE)) | dict(plan.changes)
             steps.append((objects[-1], changes))
         for name, feature in FEATURES.items():
             for workload, changes in steps:
@@ -193,7 +193,7 @@ def _objects_for(feature: str, workload: Obj | None, peers: Sequence[Obj] = ()) 
     container = containers(given[0])[0]
     container["ports"] = container.get("ports") or [{"containerPort": PORT}]  # a name would refer to nothing
 
-    def build(dice: tuple[int, ...]) -> Documents:
+    def build(dice: bytes) -> Documents:
         objects = _copy(given)
         FEATURES[feature].apply(Draft(objects, objects[0], dice))
         return Documents(objects[len(given) :])

@@ -161,7 +161,7 @@ class ClusterMachine(MachineBase, RuleBasedStateMachine):
     def upgrade(
         self, *new: str | list[Obj], deployer: str = "", values: Sequence[str] = (), sets: Sequence[str] = ()
     ) -> None:
-        """Upgrade to a version, given as ``manifests`` or as objects, and wait until the deployer and the rollouts have ended."""
+        """Upgrade to paths, YAML text or objects, and wait until the deployer and the rollouts have ended."""
         values, sets = ([given] if isinstance(given, str) else given for given in (values, sets))
         request = self._subject.reader.next_version(
             [*map(_as_text, new)], deployer, values, sets, self.default_namespace
