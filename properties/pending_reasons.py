@@ -9,11 +9,12 @@ from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Effect, Evidence, ad
 from kchaos.check.property import Context, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import short_id
-from kchaos.models.api.pods import controller_of, ended, ready
+from kchaos.models.api.pods import controller_of, ended, namespace, ready
 from kchaos.models.api.quantity import milli
 from kchaos.models.api.resources import plurals
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import pod_resources
+from kchaos.models.manifests.pod_templates import needs_of, pods_of
 from kchaos.models.node.assumptions import DEFAULTS
 from kchaos.models.node.commands import failure_code
 from kchaos.models.node.probes import impatience
@@ -114,9 +115,22 @@ def failing_command(spec: Obj) -> Obstacle | None:
     return None
 
 
+def _absent_settings(context: Context, pod: Obj) -> Obstacle | None:
+    """Describe a ConfigMap that a pod needs and that a real cluster lacks; None if there is none."""
+    absent = context.settings[STANDING].absent if STANDING in context.settings else ()
+    for need in needs_of(*pods_of([(pod, None)])) if absent else ():
+        key = f"{namespace(pod)}/{need.name}"
+        if f"{need.kind}/{key}" in absent and context.view.get("configmaps", key) is None:
+            advice = f"create ConfigMap {key} again, or remove the reference to it, before any of these pods stops"
+            diagnosis = advised("absent settings", advice).leading_to(Effect.NOT_READY)
+            words = f"it needs ConfigMap {need.name}, which the cluster does not have"
+            return Obstacle(f"no ConfigMap {key}", words, diagnosis, evidence=(Evidence.SNAPSHOT,))
+    return None
+
+
 def why_pod_unready(context: Context, pod: Obj, workload: str) -> Obstacle:
     """Return why a pod's containers are not ready."""
-    if why := failing_command(pod["spec"]):
+    if why := failing_command(pod["spec"]) or _absent_settings(context, pod):
         return why
     statuses = [
         *get(pod, "status", "initContainerStatuses", default=()),
