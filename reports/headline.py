@@ -174,7 +174,7 @@ def entries(findings: Iterable[Finding]) -> list[Entry]:
         alike = one.id == "KC209" and one.severity is Severity.WARNING  # one template often makes many Jobs
         key: object = (one.id, alike or one.object, one.advice, one.application) if one.advice and one.object else index
         key = one.severity if commonness(one) == SINGLE_POD else key
-        groups.setdefault((key, one.known, one.accepted), []).append(one)
+        groups.setdefault((key, one.known, one.accepted, one.sets), []).append(one)
     return [Entry(group[0], group[1:]) for group in groups.values()]
 
 

@@ -58,6 +58,7 @@ def markdown(result: Result) -> str:
         *upgrade_lines(result.upgrade, result.findings),
         f"### {ICONS[tone(result)]} {_sentence(headline(result))}",
         "",
+        *_nested(result.values.lines() if result.values else []),
         *_nested(snapshots.lines(result)[: 3 * LISTED]),
     ]
     if result.verdict != "pass" and result.reasons:

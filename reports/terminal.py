@@ -46,6 +46,7 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     if quiet:
         return
     _say(console, versions.lines(result), most=ROWS)
+    _say(console, result.values.lines() if result.values else ())
     _say(console, snapshots.lines(result), most=2 * ROWS)
     if result.upgrade is not None:
         show_upgrade(result.upgrade, result.findings, console)

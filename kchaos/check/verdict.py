@@ -90,6 +90,8 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
     """With ``--clusters``: the clusters in which it was found; empty if it is about all of them together."""
     application: str = ""
     """In a folder of several applications: the one in which it was found."""
+    sets: tuple[str, ...] = ()
+    """With ``--explore-values``: the arguments of ``--set`` that lead to it; empty if the defaults have it."""
     examples: int = 1
     """Number of examples that showed it; 0 for a finding about the input."""
     advice: str = ""

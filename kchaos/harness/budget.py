@@ -66,6 +66,10 @@ class BudgetOption(NamedTuple):
             return self
         return self._replace(seconds=max(share * self.left_s(spare), 1e-9), began=time.monotonic())
 
+    def single_faults(self, share: float) -> BudgetOption:
+        """Return a budget that ends with the single faults, or with a share of the time."""
+        return self.part(share)._replace(examples=1, level1=True)
+
     def timer(self, spare: float = 0.0) -> Callable[[], bool]:
         """Return a function to ask between pieces of work: would another one end too late?
 

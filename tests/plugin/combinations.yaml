@@ -4,6 +4,7 @@ ways:
   run: "`kchaos run`"
   from: "`--from`"
   clusters: "`--clusters`"
+  values: "`--explore-values`"
   chaos: "`@chaos`"
   machine: "`ClusterMachine`"
   deploy: "`cluster.deploy()`"
@@ -13,7 +14,10 @@ ways:
   apply: "new in `apply()`"
 inputs:
   chart: {title: "[Charts](../applications/files.md)", finds: KC203, except: {apply: remark}}
-  kustomization: {title: "[Kustomizations](../applications/files.md)", finds: KC203, except: {apply: remark}}
+  kustomization:
+    title: "[Kustomizations](../applications/files.md)"
+    finds: KC203
+    except: {values: refused, apply: remark}
   property: {title: "[Properties](../applications/properties.md)", finds: MY-1}
   needs:
     title: "[Needs](../applications/needs.md)"

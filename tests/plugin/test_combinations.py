@@ -10,7 +10,8 @@ import pytest
 import yaml
 
 from kchaos.cli import run_cli
-from tests.engine.upgrade.support import obj, postgres, service, web
+from tests.engine.inputs.deploy.servers import write
+from tests.engine.upgrade.support import CHART, obj, postgres, service, web
 
 pytest_plugins = ["pytester"]
 
@@ -60,7 +61,7 @@ STATED = {
     },
     "load": {"load": {"default/web": {"requests_per_s": 5000, "latency_s": 0.1, "concurrency": 5}}},
 }
-FLAGS = {"run": [], "from": ["--from=old.yaml"], "clusters": ["--clusters=2"]}
+FLAGS = {"run": [], "from": ["--from=old.yaml"], "clusters": ["--clusters=2"], "values": ["--explore-values"]}
 FIXTURE = """
 def test(cluster):
     cluster.configure(config="kchaos.yaml", store="{store}")
@@ -84,9 +85,19 @@ TestShop = Shop.TestCase
 }
 
 
+def behind_a_switch(folder):
+    """Make a chart that has the objects of a folder only if a value is set."""
+    file = next(folder.rglob("all.yaml"))
+    text = "{{ if .Values.all }}\n" + file.read_text(encoding="utf-8") + "{{ end }}\n---\n"
+    file.unlink()
+    text += yaml.safe_dump(obj("ConfigMap", "always"))
+    write(folder, {"Chart.yaml": CHART, "values.yaml": "all: false", "templates/all.yaml": text})
+
+
 def cell(name, way):
     marks = [pytest.mark.needs(tool) for tool in {"chart": ["helm"], "kustomization": ["kubectl"]}.get(name, ())]
     marks += [pytest.mark.soak, pytest.mark.needs("etcd", "toxiproxy")] * (way == "etcd")
+    marks += [pytest.mark.needs("helm")] * (way == "values")
     core = not marks and way in ("machine", "deploy")
     return pytest.param(name, way, marks=[pytest.mark.core] if core else marks)
 
@@ -99,10 +110,15 @@ def test_a_cell(name, way, project, capfd):
         Path("app", file).write_text(yaml.safe_dump_all(documents), encoding="utf-8")
     finds, expected = TABLE["inputs"][name]["finds"], TABLE["inputs"][name].get("except", {}).get(way, "yes")
     faults = "drain" if finds == "KC203" else "none"
+    if way == "values" and expected == "yes":
+        behind_a_switch(Path("app"))
     if way in FLAGS:
         options = f"--config=kchaos.yaml --nodes=3 --faults={faults} --budget=4 --corpus=none -j1 -ojson --json"
         run_cli(["run", "app", *FLAGS[way], *options.split()])
         result = json.loads(capfd.readouterr().out)
+        if expected == "refused":
+            assert "not the folder of a chart" in result["error"]["message"]
+            return
     else:
         store, method = (way, "deploy") if way in ("raft", "etcd") else ("memory", way)
         drains = faults == "drain" and expected == "yes"

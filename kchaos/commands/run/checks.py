@@ -27,6 +27,7 @@ _FLAGS = {
 """Options whose flag does not follow from their name."""
 _ONE_CHART = "it is for one chart"
 _OF_THE_UPGRADE = ("old", "old_values", "deployer", "prune", "wait")
+_ONE_SETTING = ("fix", "rules", "clusters", "old", "old_values", "watch", "repository", "app", "shard", "fail_fast")
 _CONFLICTS = (
     ("verbose", "quiet", "that prints the verdict only"),
     ("verbose", "repository", "the details of each application are in its report"),
@@ -52,8 +53,10 @@ _CONFLICTS = (
     *((old, "shard", "no shard knows what the others find") for old in ("old", "old_values")),
     *((old, "fail_fast", "only the whole run shows what the old version had too") for old in ("old", "old_values")),
     *((name, "clusters", "a deployer is rehearsed on one cluster") for name in _OF_THE_UPGRADE),
+    *(("explore_values", name, "that is for one setting, such as a finding's --set line") for name in _ONE_SETTING),
 )
 _ONE_RUN = (
+    "explore_values",
     "app",
     "shard",
     "rules",
@@ -87,6 +90,7 @@ _NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository"
 def check_options(options: RunOptions) -> None:
     """Raise InvalidScenario unless the options fit together."""
     parse(options.formats)
+    _check_exploration(options)
     _check_real_cluster(options)
     _check_clusters_options(options)
     _check_store_options(options)
@@ -161,6 +165,17 @@ def _flag(name: str) -> str:
 
 def _given(options: RunOptions, name: str) -> bool:
     return getattr(options, name) not in (None, False, (), DEFAULTS.get(name))
+
+
+def _check_exploration(options: RunOptions) -> None:
+    if not options.explore_values:
+        for name in (one for one in ("explore_only", "explore_exclude") if _given(options, one)):
+            raise InvalidScenario(f"{_flag(name)} is for --explore-values", hint="add that, or leave it out")
+    elif len(options.paths) != 1:
+        raise InvalidScenario("--explore-values takes one chart", hint="give its folder, and the rest with --context")
+    elif options.store == "etcd" or options.sweep != "faults" or compares_versions(options):
+        what = "--store etcd, --sweep or two versions in --kubernetes"
+        raise InvalidScenario(f"--explore-values can't be used with {what}", hint="leave out one of the two")
 
 
 def _check_real_cluster(options: RunOptions) -> None:

@@ -89,6 +89,7 @@ def _key(question: RunRequest, options: RunOptions) -> str:
     if (
         options.fix  # these two go on with the booted system
         or options.rules
+        or options.explore_values
         or question.clusters is not None
         or question.budget.seconds is not None
         or (nodes.topology is not None and not nodes.topology.is_file())

@@ -24,14 +24,18 @@ from kchaos.commands.saved.file_types import refuse_case
 from kchaos.commands.shared.application import Reading, application, node_options, reading_of
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.commands.shared.printing import print_result, tell, warn
+from kchaos.commands.shared.progress import ProgressLine
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.inputs.applications import REST
+from kchaos.engine.inputs.value_space import ValueSpace
+from kchaos.engine.modes.values import Explorer
 from kchaos.engine.pipeline import AFTER_SHRINKING, AFTER_STORIES, execute
 from kchaos.engine.request import OldVersion, Part, PartialResult, RunOutput, RunRequest
 from kchaos.engine.results.baseline import baseline_for
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.errors import InvalidScenario
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.local_pool import AUTO, LocalPool
 from kchaos.harness.pools.pool import Pool
@@ -62,6 +66,7 @@ class Job(NamedTuple):
     news: CampaignPublisher | None = None
     """For the dashboard."""
     rules: Sequence[Rule] = ()
+    values: ValueSpace | None = None
 
 
 class Stopped(NamedTuple):
@@ -143,9 +148,16 @@ def read_job(
         with old_side(options) as side:
             reading = reading or reading_of(options)
             old = side.read(reading.helm, own_files(options)) if side is not None else None
+    reading = reading or reading_of(options)
     asked = application(options, reading)._replace(budget=budget)
     corpus = corpus_folder(options.corpus, named_after(options.paths, options.app))
-    return _job(options, pool, asked, old, corpus)
+    job = _job(options, pool, asked, old, corpus)
+    if options.explore_values:
+        space = ValueSpace(Path(options.paths[0]), reading.helm, options.explore_only, options.explore_exclude)
+        if not space.choices:
+            raise InvalidScenario("no switch, replica count or enum is left to vary", hint="leave out --explore-values")
+        return job._replace(values=space)
+    return job
 
 
 def _job(options: RunOptions, pool: Pool, asked: RunRequest, old: OldVersion | None, corpus: Path | None) -> Job:
@@ -231,12 +243,14 @@ def _search(job: Job, errors: Console, name: str, writable: bool) -> Searched:
     budget, parts = job.question.budget, 1 + bool(job.rules) + job.options.fix  # each gets as much time
     with _rehearsal(job) as rehearsal:
         try:
-            answer = _execute(
-                job.question._replace(budget=budget.part(1 / parts)) if parts > 1 else job.question, progress
-            )
+            share = budget.single_faults(0.5) if job.values else budget.part(1 / parts) if parts > 1 else budget
+            answer = _execute(job.question._replace(budget=share), progress)
         finally:
             progress.stop()
         progress.correct(answer.result)
+        if job.values is not None and not answer.result.examples.interrupted:
+            with ProgressLine(errors, quiet) as line:
+                answer = Explorer(job.values, job.question, answer).explore(line)
         stopped = Stopped(answer.result.examples.interrupted, answer.terminated)
         if rehearsal is not None and not stopped.early:
             answer, stopped = _with_alerts(job, answer, rehearsal, budget.part(1 / (parts - 1), AFTER_STORIES), errors)
@@ -339,7 +353,7 @@ def show(job: Job, saved: Saved, errors: Console) -> None:
     result, folder, options = saved.result, saved.folder, job.options
     where = str(folder / "report.html") if folder is not None and "html" in job.formats else str(folder or "")
     print_result(result, where, options.as_json, options.quiet, saved.kept_in, options.verbose)
-    if folder is not None and not options.as_json and not options.quiet:
+    if folder is not None and not (options.as_json or options.quiet or options.explore_values):
         question = job.question
         print_next_step(
             result,

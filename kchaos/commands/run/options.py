@@ -30,7 +30,7 @@ HEADINGS = {
     "The cluster": "--kubernetes --feature-gates --nodes --zones --node-size --autoscale --node-delay --topology "
     "--clusters",
     "Reports and CI": "--output --out --json --dashboard --fail-on --fail-fast --baseline --corpus",
-    "More to check": "--properties --rules --sweep --seed",
+    "More to check": "--properties --rules --explore-values --explore-only --explore-exclude --sweep --seed",
     "Speed": "--jobs --workers --shard --no-cache --no-shared-runs",
     "A control plane on etcd": "--store --members --backend --binary --image --speed",
 }
@@ -116,6 +116,9 @@ class _GroupedHelp(click.Command):
     help="Prometheus rule file, PrometheusRule, or a folder of them: tell which alerts fire in which failure. "
     "Needs promtool. Repeatable.",
 )
+@click.option("--explore-values", is_flag=True, help="Vary a chart's values, and report the smallest --set that fails.")
+@click.option("--explore-only", multiple=True, metavar="KEY", help="Vary only this key and those below. Repeatable.")
+@click.option("--explore-exclude", multiple=True, metavar="KEY", help="Do not vary these. Both take *. Repeatable.")
 @store_options(
     "raft: the same campaign on a simulated etcd, and its faults too. "
     "etcd: three API servers on a real etcd under faults, in real time, within --budget (default: 60 s of faults).",

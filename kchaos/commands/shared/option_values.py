@@ -100,6 +100,9 @@ class RunOptions(_WithEtcd):
     only_namespaces: tuple[str, ...] = ()
     selector: str | None = None
     prometheus: Path | None = None
+    explore_values: bool = False
+    explore_only: tuple[str, ...] = ()
+    explore_exclude: tuple[str, ...] = ()
     compared: tuple[str, Result] | None = None
     """With two versions in --kubernetes: the file and the result of the run on the first."""
 

@@ -199,7 +199,7 @@ def _shares(plan: Sweep, budget: BudgetOption, space: SearchSpace | None) -> tup
     if plan.triggers:
         return (), 0
     pairs, draws = len(plan.pairs), space is not None and bool(space.targets)
-    if budget.seconds is not None:
+    if budget.seconds is not None and budget.examples is None:
         return range(pairs), ENDLESS if draws else 0
     if budget.examples is None and plan.likely is not None:
         return plan.likely() if pairs else (), FEW_RANDOM if draws else 0

@@ -1,4 +1,4 @@
-"""Keeps the secret values of ``--set`` and of values files out of the commands and errors that kchaos repeats."""
+"""Reads and writes ``--set``, and keeps secret values out of the commands and errors that kchaos repeats."""
 
 from __future__ import annotations
 
@@ -14,12 +14,14 @@ from kchaos.models.manifests.redact import HASH, SECRET_NAME, hashed, without_cr
 from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, parse
 
+KeyPath = tuple[str, ...]
 REDACTED = "REDACTED"
 """A simulation does not depend on a Secret's value, so a command still works with this in its place."""
 MIN_PART = 6
 """A shorter value may be part of a Secret's by chance."""
 _PAIR = re.compile(r"((?:\\.|[^=,\\])+)=(\{(?:\\.|[^}\\])*\}|(?:\\.|[^,\\]|,(?![^=,]+=))*)", re.DOTALL)
 _TRIVIAL = re.compile(r"(?i)true|false|null|")
+_TYPED = re.compile(r"(?i)true|false|null|0|[-+]\d+|[1-9]\d*")
 _REFERENCE = re.compile(r"(?i)existing|(name|ref|path|file|secrets\[\d+\])$")
 _DUMPS = (
     (r'("(?:data|stringData)":\s*|\b(?:data|stringData):map).*', rf"\1{REDACTED}"),
@@ -27,6 +29,28 @@ _DUMPS = (
     (r"line \[[\d ]*\] has invalid utf8.*", "a line is not UTF-8"),
 )
 """Where helm and kustomize quote an object or a secretGenerator."""
+
+
+def key_name(path: KeyPath) -> str:
+    """Return a key as ``--set`` spells it."""
+    return ".".join(re.sub(r"[\\.,=\[]", r"\\\g<0>", part) for part in path)
+
+
+def given_paths(sets: Iterable[str]) -> list[KeyPath]:
+    """Return the keys that some ``--set`` give."""
+    keys = (re.findall(r"(?:\\.|[^.\\])+", key) for one in sets for key, _ in _PAIR.findall(one))
+    return [tuple(re.sub(r"\\(.)", r"\1", part) for part in parts) for parts in keys]
+
+
+def can_be_set(value: Any) -> bool:
+    """Return whether ``--set`` gives helm this scalar with its type."""
+    return isinstance(value, int) or (isinstance(value, str) and not _TYPED.fullmatch(value))
+
+
+def as_sets(values: Mapping[KeyPath, Any]) -> tuple[str, ...]:
+    """Return such scalars as sorted arguments of ``--set``."""
+    texts = {key_name(path): one if isinstance(one, str) else str(one).lower() for path, one in values.items()}
+    return tuple(sorted(f"{name}=" + re.sub(r"[\\,{]", r"\\\g<0>", text) for name, text in texts.items()))
 
 
 def hidden_sets(sets: Sequence[str], rendered: Iterable[Text] | None) -> dict[str, str]:

@@ -1,1 +1,1 @@
-"""Other ways to drive the engine's stages: several clusters, alerting rules, a real etcd, state machines."""
+"""Other ways to drive the engine: several clusters, alerting rules, a real etcd, state machines, chart values."""

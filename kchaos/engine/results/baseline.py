@@ -89,6 +89,8 @@ def was_retried(one: Finding, before: Result, now: Result) -> bool:
         return False
     if one.fingerprint in now.corpus.get("passed", ()):
         return True
+    if one.sets:
+        return False
     if not one.examples or not one.steps:
         return True
     if not is_from_level1(one):

@@ -29,6 +29,7 @@ from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.engine.story.load.figures import LoadFigures
 from kchaos.engine.story.timeline import Timeline
 from kchaos.etcd_campaigns.simulated.raft_view import RaftView
+from kchaos.harness.words import listed
 
 SCHEMA_VERSION = 1
 NO_REQUESTS = "requests to Services ("
@@ -324,6 +325,25 @@ class PartResult(msgspec.Struct, frozen=True, kw_only=True):
     """With ``--fix``: the suggested change."""
 
 
+class ValuesResult(msgspec.Struct, frozen=True, kw_only=True):
+    """How much of a chart's values was covered."""
+
+    tried: dict[str, tuple[int, int]]
+    """Single changes, pairs of those that install, and settings under faults, each as [tried, possible]."""
+    kept: list[str]
+    """Keys that cannot be drawn and so kept their defaults, such as free text or a remote ``$ref``."""
+    refused: list[str]
+    """Settings that the chart itself refuses."""
+    unjudged: list[str]
+    """Settings that could not be judged in full, each with the reason."""
+
+    def lines(self) -> list[str]:
+        """Return it as lines of a report."""
+        tried = ", ".join(f"{done} of {total} {name}" for name, (done, total) in self.tried.items())
+        lists = {"cannot be drawn": self.kept, "refused by the chart": self.refused, "not judged": self.unjudged}
+        return [f"Values: tried {tried}", *(f"  {why}: {listed(some, 2, '; ')}" for why, some in lists.items() if some)]
+
+
 class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The document that ``kchaos run --json`` prints and ``-o json`` writes to ``result.json``."""
 
@@ -425,6 +445,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """With ``--rules``: which alerts fire in which failure."""
     clusters: ClustersResult | None = None
     """With ``--clusters``: where the replicas run, and what the loss of each cluster did."""
+    values: ValuesResult | None = None
+    """With ``--explore-values``: how much of the chart's values was covered."""
     deployed: tuple[DeployedResult, ...] = ()
     """What is deployed, by which tool and from which line, in the order in which it was read."""
     unfetched: int = 0

@@ -16,12 +16,13 @@ from kchaos.engine.inputs.deploy import charts, fetch, kept_charts
 from kchaos.engine.inputs.deploy.as_upgrade import copy_for_upgrade
 from kchaos.engine.inputs.deploy.bounds import join, within
 from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, is_file, read
-from kchaos.engine.inputs.deploy.programs import run
+from kchaos.engine.inputs.deploy.programs import ProgramFailed, run
 from kchaos.engine.inputs.deploy.units import Chart, HelmOptions, Tree
 from kchaos.errors import InvalidScenario, Location
 from kchaos.installing import how_to_install
 from kchaos.models.api.versions import features, nearest
 from kchaos.models.manifests.load import load
+from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.source import RENDERED, Text
 from kchaos.models.openapi.builtin import builtin_kinds
 
@@ -29,6 +30,21 @@ _SOURCE = b"# Source: "
 _NAMES = re.compile(r"\bnames:.*?\bkind: *[\"']?(\w+)", re.DOTALL)
 _GROUP = re.compile(r"\bgroup: *[\"']?([\w.-]+)")
 _VERSION = re.compile(r"\bname: *[\"']?(v\d+(?:(?:alpha|beta)\d+)?)\b")
+_REFUSAL = re.compile(r"execution error (at|in) \(|error calling (fail|required):|don't meet the specifications of the")
+_TEMPLATE = re.compile(r"[\w.-]+/((?:charts/[\w.-]+/)*templates/[\w./-]+):(\d*)[:\d]*")
+
+
+def is_refusal(error: ProgramFailed) -> bool:
+    """Return whether the chart itself refused its values, with ``fail``, ``required`` or its schema."""
+    return _REFUSAL.search(error.stderr) is not None
+
+
+def template_error(error: ProgramFailed, chart: Path) -> Note:
+    """Return helm's error at the innermost template. Its words hold no line, since they are part of a fingerprint."""
+    *_, (name, line) = ("Chart.yaml", ""), *_TEMPLATE.findall(error.stderr)
+    words = " ".join(re.sub(r'executing "[^"]*" |line \d+: ', "", _TEMPLATE.split(error.detail)[-1]).split())
+    hint = "correct the template, or refuse these values with `fail`, `required` or values.schema.json"
+    return Note("KC308", "error", (chart / name).as_posix(), int(line or 0), f"helm can't render it: {words}", hint)
 
 
 def defined_kinds(text: str) -> Iterator[str]:

@@ -19,6 +19,12 @@ TIMEOUT_S = 120
 _NO_QUESTIONS = {"GIT_TERMINAL_PROMPT": "0", "GCM_INTERACTIVE": "never", "SSH_ASKPASS_REQUIRE": "never"}
 
 
+class ProgramFailed(InvalidScenario):
+    """A program ended with an error. ``stderr`` may hold secrets, and ``detail`` is what can be shown of it."""
+
+    stderr = detail = ""
+
+
 def run(
     command: Sequence[str],
     what: str,
@@ -55,8 +61,10 @@ def run(
         out.seek(0)
         errors.seek(0)
         if code:
-            detail = hide(errors.read(1 << 20).decode("utf-8", "replace").strip())
-            raise InvalidScenario(f"{what} failed: {detail or f'exit code {code}'}", hint=hint)
+            detail = hide(stderr := errors.read(1 << 20).decode("utf-8", "replace").strip())
+            failure = ProgramFailed(f"{what} failed: {detail or f'exit code {code}'}", hint=hint)
+            failure.stderr, failure.detail = stderr, detail
+            raise failure
         return out.read()
 
 

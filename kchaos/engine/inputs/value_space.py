@@ -1,0 +1,172 @@
+"""Reads which values of a chart can be varied, from values.yaml and values.schema.json of it and its subcharts."""
+
+from __future__ import annotations
+
+import io
+import re
+import tarfile
+import zlib
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from fnmatch import fnmatchcase
+from functools import reduce
+from itertools import takewhile
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+from urllib.parse import unquote
+
+from kchaos.engine.inputs.chart_values import KeyPath, can_be_set, given_paths, key_name
+from kchaos.engine.inputs.deploy import charts
+from kchaos.engine.inputs.deploy.documents import documents, is_file, items, mapping_in, read, word
+from kchaos.engine.inputs.deploy.repository import top_of
+from kchaos.engine.inputs.deploy.units import HelmOptions, Tree, Upgrading
+from kchaos.engine.inputs.files import read_paths
+from kchaos.errors import InvalidScenario
+from kchaos.hints import did_you_mean
+from kchaos.models.api.tree import as_mapping, get, mappings, merge
+from kchaos.models.manifests.source import Text
+
+_READ = ("Chart.yaml", "requirements.yaml", "values.yaml", "values.schema.json", ".tgz")
+_SWITCHES = ("enabled", "enable", "create")
+_REPLICAS = re.compile(r"(?i)(?!max).*replica(s|s?_?count)")
+_BELOW_DEFAULTS = 2
+"""How many levels of a schema are read below what values.yaml has. Schemas can be recursive."""
+
+
+class ValueSpace:
+    """The values of a chart, without those that ``helm`` fixes. Raises InvalidScenario."""
+
+    def __init__(self, chart: Path, helm: HelmOptions, only: Sequence[str] = (), exclude: Sequence[str] = ()) -> None:
+        if not is_file(chart / "Chart.yaml"):
+            raise InvalidScenario(f"{chart} is not the folder of a chart", hint="give a folder with a Chart.yaml")
+        for name in (one for one in helm.values if not is_file(one)):
+            raise InvalidScenario(f"the values {name} are not a file", hint="save them as one: they are read often")
+        self.chart, self._helm = chart, helm
+        self._schemas: dict[KeyPath, Tree] = {}
+        self._conditions: dict[KeyPath, KeyPath] = {}
+        with TemporaryDirectory(prefix="helm") as work:
+            folder = charts.complete(chart, top_of(chart), Path(work), helm.fetch, defaults=True).folder
+            paths = charts.files_of(folder, top_of(chart) if folder == chart else folder)
+            files = {one.relative_to(folder).as_posix(): read(one).data for one in paths if one.name.endswith(_READ)}
+        self.defaults = self._read_chart(files, ())
+        every = {path: self._others(path) for path in (*dict(_leaves(self.defaults)), *self._schemas)}
+        for pattern in (one for one in (*only, *exclude) if not any(_matches(path, [one]) for path in every)):
+            hint = did_you_mean(pattern, [*map(key_name, every)], "write a key as for --set")
+            raise InvalidScenario(f"the chart has no value {pattern}", hint=hint)
+        fixed = given_paths(helm.sets)
+        fixed += [path for name in helm.values for path, one in _leaves(mapping_in(Path(name))) if one != {}]
+        free = (path for path in every if not any(path[: len(one)] == one for one in fixed))
+        self.free = {path: every[path] for path in free if not _matches(path, exclude)}
+        chosen = {path: others for path, others in self.free.items() if not only or _matches(path, only)}
+        self.choices = {path: others for path, others in chosen.items() if others}
+        """What each key can be, apart from its default. The keys of ``kept`` cannot be drawn."""
+        self.kept = [key_name(path) for path, others in chosen.items() if not others]
+
+    def render(self, sets: tuple[str, ...], upgrading: Upgrading | None = None) -> list[Text]:
+        """Render the chart with more values. Raises ProgramFailed."""
+        helm = self._helm._replace(sets=self._helm.sets + sets, upgrading=upgrading, cache=None)
+        return read_paths([str(self.chart)], helm)
+
+    def parents(self, path: KeyPath) -> dict[KeyPath, Any]:
+        """Return the switches that must be on for a key to have an effect, unless they are fixed or excluded."""
+        found = []
+        for above in (path[:length] for length in range(len(path))):
+            own = [(*above, name) for name in _SWITCHES if (*above, name) in self.free]
+            found += [self._conditions.get(above, ()), *own[:1]]
+        return {one: True for one in found if one != path and any(type(v) is bool for v in self.free.get(one, ()))}
+
+    def changed(self, values: Mapping[KeyPath, Any]) -> dict[KeyPath, Any]:
+        """Return the values that differ from the defaults."""
+        return {path: value for path, value in values.items() if value != get(self.defaults, *path)}
+
+    def _read_chart(self, files: Mapping[str, bytes], at: KeyPath) -> Tree:
+        """Note the schemas and conditions of a chart, and return its defaults with those of its subcharts."""
+        values, schema = _tree(files, "values.yaml"), _tree(files, "values.schema.json")
+        wanted = [one for name in _READ[:2] for one in mappings(_tree(files, name), "dependencies")]
+        for inner in _subcharts(files) if len(at) < charts.MAX_DEPTH else ():
+            name = word(_tree(inner, "Chart.yaml"), "name")
+            for entry in [one for one in wanted if word(one, "name") == name] or [{}] * bool(name):
+                key = word(entry, "alias") or name
+                values[key] = merge(self._read_chart(inner, (*at, key)), as_mapping(values.get(key)))
+                if shared := as_mapping(values[key].pop("global", None)):
+                    values["global"] = merge(shared, as_mapping(values.get("global")))
+                switches = [one.strip().split(".") for one in word(entry, "condition").split(",")]
+                switches += [["tags", str(tag)] for tag in items(entry, "tags")]
+                if first := next((one for one in switches if isinstance(get(values, *one), bool)), None):
+                    self._conditions[(*at, key)] = (*at, *first)
+        self._read_schema(schema, schema, values, at, _BELOW_DEFAULTS)
+        return values
+
+    def _read_schema(self, node: Any, root: Tree, values: Any, at: KeyPath, levels: int) -> None:
+        schema = _resolved(node, root)
+        if at and "properties" not in schema and not as_mapping(values):
+            self._schemas[at] = self._schemas.get(at, {}) | schema
+        for key, below in as_mapping(schema.get("properties")).items() if levels else ():
+            self._read_schema(below, root, get(values, key), (*at, key), levels - (key not in as_mapping(values)))
+
+    def _others(self, path: KeyPath) -> tuple[Any, ...]:
+        default, schema = get(self.defaults, *path), self._schemas.get(path, {})
+        types = items(schema, "type") or [schema.get("type")]
+        # A chart hands a securityContext on as it is, so a contradiction in it would not be the chart's fault.
+        handed_on = path[-1] not in _SWITCHES and any("securitycontext" in key.lower() for key in path[:-1])
+        found: Iterable[Any] = ()
+        if handed_on or "$ref" in schema or "const" in schema:
+            return ()
+        if "enum" in schema:
+            found = (one for one in items(schema, "enum") if can_be_set(one))
+        elif isinstance(default, bool) or "boolean" in types:
+            found = (True, False)
+        elif _REPLICAS.fullmatch(path[-1]) and (type(default) is int or "integer" in types):
+            found = _counts(schema, get(self.defaults, *path[:-1], "maxReplicas"))
+        return tuple(one for one in found if one != default)
+
+
+def _counts(schema: Tree, max_replicas: Any) -> list[int]:
+    """Return the three lowest numbers of replicas above zero that the bounds allow."""
+    limit = {key: one for key, one in {**schema, "max": max_replicas}.items() if type(one) in (int, float)}.get
+    least = max(1, limit("minimum", 1), limit("exclusiveMinimum", 0) + 1)
+    most = min(limit("maximum", 100), limit("exclusiveMaximum", 100) - 1, limit("max", 100))
+    return [one for one in range(100) if least <= one <= most and one % (limit("multipleOf") or 1) == 0][:3]
+
+
+def _resolved(node: Any, root: Tree, seen: tuple[str, ...] = ()) -> Tree:
+    """Return a schema with its local ``$ref`` and its alternatives merged in. A remote ``$ref`` stays."""
+    schema, parts = dict(as_mapping(node)), mappings(node, "allOf")
+    if (ref := word(schema, "$ref")).startswith("#") and ref not in seen:
+        steps = unquote(schema.pop("$ref")).split("/")[1:]
+        parts.append(get(root, *(one.replace("~1", "/").replace("~0", "~") for one in steps)))
+    options = [_resolved(one, root, seen) for key in ("anyOf", "oneOf") for one in mappings(node, key)]
+    if members := [each for one in options for each in ([one["const"]] if "const" in one else items(one, "enum"))]:
+        options = [{"enum": members}]
+    parts = [_resolved(one, root, (*seen, ref)) for one in parts]
+    return as_mapping(reduce(merge, [*[one for one in options if one.get("type") != "null"][:1], *parts, schema]))
+
+
+def _tree(files: Mapping[str, bytes], name: str) -> Tree:
+    return as_mapping(next(iter(documents(files.get(name, b""))), None))
+
+
+def _subcharts(files: Mapping[str, bytes]) -> Iterator[dict[str, bytes]]:
+    for name, data in files.items():
+        if found := re.fullmatch(r"(charts/[^/]+/)Chart\.yaml", name):
+            yield {key.removeprefix(found[1]): one for key, one in files.items() if key.startswith(found[1])}
+        elif re.fullmatch(r"charts/[^/]+\.tgz", name):
+            yield dict(_unpacked(data))
+
+
+def _unpacked(data: bytes) -> Iterator[tuple[str, bytes]]:
+    """Yield the files of a packaged chart. If it is broken or too large, helm says so."""
+    with suppress(tarfile.TarError, EOFError, zlib.error), tarfile.open(None, "r|gz", io.BytesIO(data)) as packed:
+        for one in takewhile(lambda one: one.offset + one.size <= charts.MAX_PACKED, packed):
+            if one.isfile() and one.name.endswith(_READ) and (file := packed.extractfile(one)):
+                yield one.name.partition("/")[2], file.read()
+
+
+def _leaves(tree: Tree, at: KeyPath = ()) -> Iterator[tuple[KeyPath, Any]]:
+    for key, value in tree.items():
+        yield from _leaves(value, (*at, str(key))) if as_mapping(value) else [((*at, str(key)), value)]
+
+
+def _matches(path: KeyPath, patterns: Iterable[str]) -> bool:
+    return any(fnmatchcase(f"{key_name(path)}.", f"{one}.*") for one in patterns)

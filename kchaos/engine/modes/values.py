@@ -1,0 +1,181 @@
+"""`kchaos run --explore-values`: finds the smallest settings of a chart that fail where its defaults do not."""
+
+from __future__ import annotations
+
+import random
+import shlex
+from collections.abc import Callable, Collection, Iterable, Iterator
+from functools import partial
+from itertools import combinations
+
+from msgspec.structs import replace
+
+from kchaos.check.verdict import Finding, fingerprint, with_consequences
+from kchaos.engine.findings.grouping import accepted, findings_from_notes
+from kchaos.engine.inputs.chart_values import as_sets
+from kchaos.engine.inputs.deploy.helm import is_refusal, template_error
+from kchaos.engine.inputs.deploy.programs import ProgramFailed
+from kchaos.engine.inputs.value_space import ValueSpace
+from kchaos.engine.pipeline import AFTER_STORIES, execute_verdict_only, with_baseline
+from kchaos.engine.request import Listener, RunOutput, RunRequest
+from kchaos.engine.results.baseline import decide_verdict
+from kchaos.engine.results.result import Result, ValuesResult
+from kchaos.errors import InvalidScenario
+from kchaos.harness.budget import in_time
+from kchaos.harness.shrink import without_chunks
+from kchaos.harness.system.signals import Terminated
+
+Setting = tuple[str, ...]
+"""Arguments of --set, sorted."""
+Outcome = dict[str, Finding | None]
+"""The findings that the defaults lack, by their causes. The cause REFUSED has no finding."""
+REFUSED, NO_FAULTS, USUAL_FAULTS = "refused", "none", "drain,rollout"
+FEW, WIDEST = 6, 16
+"""Of FEW changes, every combination is tried. Of more, each pair is, in settings of up to WIDEST changes."""
+
+
+def _causes(finding: Finding) -> set[str]:
+    """Identify a finding in each of its objects. A fingerprint can stand for several objects, or several fields."""
+    field = finding.diagnosis.field.rpartition(".")[2].partition("[")[0]  # its place in a list depends on other values
+    names = [name.rpartition("/")[2] for name in finding.affected] or [finding.fingerprint]
+    return {fingerprint(finding.id, f"{name}|{finding.diagnosis.kind}|{field}") for name in names}
+
+
+class Explorer:
+    """One search. ``defaults`` is what ``request`` gave with the user's own values."""
+
+    def __init__(self, space: ValueSpace, request: RunRequest, defaults: RunOutput) -> None:
+        self._space, self._request, self._defaults = space, request, defaults
+        self._faults, self._budget = request.faults or USUAL_FAULTS, request.budget
+        paths = sorted(space.choices, key=len)
+        self._changes = [space.parents(path) | {path: one} for path in paths for one in space.choices[path]]
+        shown = with_consequences(defaults.result.findings)
+        self._known = {cause for one in shown if one.severity.rank <= request.fail_on.rank for cause in _causes(one)}
+        self._results: dict[tuple[int, str], Result] = {}
+        self._shapes: dict[object, Setting] = {}
+        self._outcomes: dict[tuple[Setting, str], Outcome] = {}
+        self._tried: dict[Setting, Outcome] = {}
+        self._covered: set[tuple[int, ...]] = set()
+        self._blocked: list[Setting] = []
+        self._unjudged: dict[Setting, str] = {}
+        self._found: dict[str, Finding] = {}
+
+    def explore(self, progress: Callable[[str], None]) -> RunOutput:
+        """Return the output of the defaults with what other values show. Ctrl-C returns what is known so far."""
+        singles = (self._try(self._setting([one])) for one in range(len(self._changes))[: self._budget.examples])
+        pairs, result = self._combinations(), self._defaults.result
+        # Each turn gets a share of the time that is left, so that the later ones get some too.
+        turns = (singles, 1), (self._with_faults(), 0.5), (pairs, 0.6), (self._with_faults(), 1), (pairs, 1)
+        try:
+            for work, share in (one for one in turns if self._budget.left_s(AFTER_STORIES) > 0):
+                for _ in in_time(work, self._budget.part(share, AFTER_STORIES).timer()):
+                    progress(f"{len(self._tried)} settings tried in {len(self._results)} runs")
+        except KeyboardInterrupt as stop:
+            result = replace(result, examples=replace(result.examples, interrupted=True))
+            return self._defaults._replace(result=self._added_to(result), terminated=isinstance(stop, Terminated))
+        return self._defaults._replace(result=self._added_to(result))
+
+    def _installing(self) -> list[int]:
+        return [one for one in range(len(self._changes)) if self._tried.get(self._setting([one])) == {}]
+
+    def _combinations(self) -> Iterator[Outcome]:
+        some, chance = self._installing(), random.Random(self._request.seed)
+        few = len(some) <= FEW
+        for start in (one for size in range(2, FEW + 1 if few else 3) for one in combinations(some, size)):
+            while start not in self._covered and self._fit(start) and not self._budget.spent(len(self._tried), 0):
+                group = set(start)
+                for one in () if few else chance.sample(some, len(some)):
+                    if len(group) < WIDEST and self._fit({*group, one}):
+                        group.add(one)
+                outcome = self._try(self._setting(group))
+                if self._fit(group):  # otherwise a part of it fails, which may hide what the rest does
+                    self._covered.update([start, *combinations(sorted(group), 2)])
+                yield outcome
+
+    def _with_faults(self) -> Iterator[Outcome]:
+        """Run the faults on the settings that install, first on one for each set of templates and replicas."""
+        for one in dict.fromkeys((*self._shapes.values(), *self._tried)):
+            if self._tried.get(one) == {}:
+                yield self._try(one, self._faults)
+
+    def _setting(self, group: Iterable[int]) -> Setting:
+        return as_sets(self._space.changed(dict(pair for one in group for pair in self._changes[one].items())))
+
+    def _fit(self, group: Collection[int]) -> bool:
+        """Return whether some changes can be made together, and hold nothing that is known to fail."""
+        values = {pair for one in group for pair in self._changes[one].items()}
+        return len(values) == len(dict(values)) and not any(map(set(self._setting(group)).issuperset, self._blocked))
+
+    def _try(self, setting: Setting, faults: str = NO_FAULTS) -> Outcome:
+        self._tried.setdefault(setting, outcome := self._outcome(setting, faults))
+        for cause in outcome:
+            if cause not in self._found or not {*self._found[cause].sets} <= {*setting}:
+                smallest = self._shrink(cause, setting, faults)
+                self._blocked += [smallest] if smallest and faults == NO_FAULTS else []
+        return outcome
+
+    def _shrink(self, cause: str, setting: Setting, faults: str) -> Setting:
+        """Return the smallest part of a setting that has a cause. Each step is noted, in case it is the last."""
+        finding = self._outcomes[setting, faults][cause]
+        if finding and (cause not in self._found or len(setting) < len(self._found[cause].sets)):
+            self._found[cause] = replace(finding, sets=setting, replay="")
+        for fewer in without_chunks(setting):
+            if self._budget.left_s() > 0 and cause in self._outcome(fewer, faults):
+                return self._shrink(cause, fewer, faults)
+        return setting
+
+    def _outcome(self, setting: Setting, faults: str) -> Outcome:
+        if (key := (setting, faults)) not in self._outcomes:
+            try:
+                self._outcomes[key] = self._new(self._run(setting, faults).findings)
+            except ProgramFailed as error:
+                notes = findings_from_notes([template_error(error, self._space.chart)], ())
+                self._outcomes[key] = {REFUSED: None} if is_refusal(error) else self._new([notes[0].finding])
+            except InvalidScenario as error:
+                self._outcomes[key], self._unjudged[setting] = {}, error.message
+        return self._outcomes[key]
+
+    def _run(self, setting: Setting, faults: str) -> Result:
+        texts = (render := partial(self._space.render, setting))(None)
+        if (key := (hash(tuple(text.data for text in texts)), faults)) not in self._results:
+            request = self._request._replace(texts=texts, faults=faults, corpus=(), baseline=None, cache=None)
+            budget, upgrade = self._budget.single_faults(1), request.upgrade._replace(render=render)
+            self._results[key] = execute_verdict_only(request._replace(budget=budget, upgrade=upgrade), Listener())
+        result = self._results[key]
+        self._shapes.setdefault((*result.inputs, *((one.workload, one.replicas) for one in result.workloads)), setting)
+        if reasons := [one for one in result.reasons if one not in self._defaults.result.reasons]:
+            self._unjudged[setting] = reasons[0]
+        return result
+
+    def _new(self, findings: Iterable[Finding]) -> Outcome:
+        severe = (one for one in findings if one.severity.rank <= self._request.fail_on.rank)
+        return {min(new): one for one in severe if (new := _causes(one) - self._known)}
+
+    def _worded(self, cause: str, one: Finding) -> Finding:
+        """Return a finding with its --set line, and with a fingerprint that no finding of the defaults has."""
+        why = one.accepted or accepted(self._request.settings.accept, one.id, (cause,), one.affected)
+        worded = one.worded(lambda text: f"with `--set {shlex.quote(','.join(one.sets))}`: {text}")
+        return replace(worded, fingerprint=cause, earlier=(), formerly=(), accepted=why) if one.sets else one
+
+    def _added_to(self, result: Result) -> Result:
+        singles = [self._setting([one]) in self._tried for one in range(len(self._changes))]
+        pairs = [one in self._covered for one in combinations(self._installing(), 2) if self._fit(one)]
+        judged = {one for one, faults in self._outcomes if faults == self._faults and one not in self._unjudged}
+        faulted = [one in judged for one, failures in self._tried.items() if not failures]
+        parts = {"single changes": singles, "pairs": pairs, f"settings with --faults {self._faults}": faulted}
+        values = ValuesResult(
+            tried={name: (sum(some), len(some)) for name, some in parts.items()},
+            kept=self._space.kept,
+            refused=sorted({",".join(one) for one in self._blocked if REFUSED in self._outcomes[one, NO_FAULTS]}),
+            unjudged=[f"{','.join(one)} ({why})" for one, why in self._unjudged.items()],
+        )
+        findings = [*result.findings, *(self._worded(*pair) for pair in self._found.items())]
+        findings.sort(key=lambda one: (bool(one.accepted), one.severity.rank))
+        reasons = result.reasons + (() if all(singles) else ("not every value was tried: give a larger --budget",))
+        verdict = decide_verdict(findings, self._request.fail_on, bool(reasons))
+        before = self._request.baseline[1].findings if self._request.baseline else ()
+        again = [one for one in before if one.sets and one.sets in judged]
+        passed = [one.fingerprint for one in again if all(step.do in self._faults.split(",") for step in one.steps)]
+        corpus = result.corpus | {"passed": [*result.corpus["passed"], *passed]}
+        result = replace(result, findings=tuple(findings), reasons=reasons, values=values, corpus=corpus)
+        return with_baseline(self._request, replace(result, verdict=verdict.value, exit_code=int(verdict.exit_code)))
