@@ -58,7 +58,7 @@ def test_each_fault_is_reported_once_and_a_refusal_is_none(run):
         'eq $mode "error"': '{{ fail "no" }}',
         "$strict": '{{ tpl "{{ required `name` .Values.name }}" . }}',
         "$port": service(target=70000),
-        "true": service("always", target=70000),
+        "true": service("always-{{ randAlpha 8 | lower }}", target=70000),
     }
     schema = {"properties": {"mode": {"enum": ["a", "it's, odd", "error"]}, "old": {"not": {"const": True}}}}
     chart(
@@ -66,6 +66,7 @@ def test_each_fault_is_reported_once_and_a_refusal_is_none(run):
     )
     result = run("-ohtml,junit,sarif,md")
     assert errors(result) == [
+        ("", "KC250"),
         ("", "KC309"),
         ("mode=it's\\, odd", "KC308"),
         ("port=true", "KC309"),
@@ -84,6 +85,16 @@ def test_a_pair_is_found_among_many_switches_although_another_is_refused(run):
     result = run()
     assert errors(result) == [("b=true,f=true", "KC308")]
     assert result["values"]["tried"]["pairs"] == [19, 19]
+
+
+def test_a_switch_that_removes_a_workload_hides_no_pair(run):
+    chart(json.dumps(dict.fromkeys("abcdefg", False)), {"not $a": web("other"), "and (not $a) $b $f": NIL})
+    assert errors(run()) == [("b=true,f=true", "KC308")]
+
+
+def test_a_switch_that_needs_another_value_is_a_warning(run):
+    chart("{auth: false, user: null}", {"$auth": "# {{ .Values.user | b64enc }}"})
+    assert [one["severity"] for one in run(code=0)["findings"] if one["sets"]] == ["warning"]
 
 
 def test_a_blocked_drain_reproduces(run):

@@ -97,7 +97,7 @@ def behind_a_switch(folder):
 def cell(name, way):
     marks = [pytest.mark.needs(tool) for tool in {"chart": ["helm"], "kustomization": ["kubectl"]}.get(name, ())]
     marks += [pytest.mark.soak, pytest.mark.needs("etcd", "toxiproxy")] * (way == "etcd")
-    marks += [pytest.mark.needs("helm")] * (way == "values")
+    marks += [pytest.mark.soak, pytest.mark.needs("helm")] * (way == "values")
     core = not marks and way in ("machine", "deploy")
     return pytest.param(name, way, marks=[pytest.mark.core] if core else marks)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 import shlex
 from collections.abc import Callable, Collection, Iterable, Iterator
-from functools import partial
+from functools import cache, partial
 from itertools import combinations
 
 from msgspec.structs import replace
@@ -34,10 +34,11 @@ FEW, WIDEST = 6, 16
 """Of FEW changes, every combination is tried. Of more, each pair is, in settings of up to WIDEST changes."""
 
 
-def _causes(finding: Finding) -> set[str]:
+def _causes(finding: Finding, is_random: Callable[[str], bool]) -> set[str]:
     """Identify a finding in each of its objects. A fingerprint can stand for several objects, or several fields."""
     field = finding.diagnosis.field.rpartition(".")[2].partition("[")[0]  # its place in a list depends on other values
-    names = [name.rpartition("/")[2] for name in finding.affected] or [finding.fingerprint]
+    names = [name.rpartition("/")[2] for name in finding.affected]
+    names = [finding.file if is_random(name) else name for name in names] or [finding.fingerprint]
     return {fingerprint(finding.id, f"{name}|{finding.diagnosis.kind}|{field}") for name in names}
 
 
@@ -49,13 +50,13 @@ class Explorer:
         self._faults, self._budget = request.faults or USUAL_FAULTS, request.budget
         paths = sorted(space.choices, key=len)
         self._changes = [space.parents(path) | {path: one} for path in paths for one in space.choices[path]]
-        shown = with_consequences(defaults.result.findings)
-        self._known = {cause for one in shown if one.severity.rank <= request.fail_on.rank for cause in _causes(one)}
+        self._known: set[str] = set()
         self._results: dict[tuple[int, str], Result] = {}
         self._shapes: dict[object, Setting] = {}
         self._outcomes: dict[tuple[Setting, str], Outcome] = {}
         self._tried: dict[Setting, Outcome] = {}
         self._covered: set[tuple[int, ...]] = set()
+        self._removing: set[Setting] = set()
         self._blocked: list[Setting] = []
         self._unjudged: dict[Setting, str] = {}
         self._found: dict[str, Finding] = {}
@@ -67,6 +68,7 @@ class Explorer:
         # Each turn gets a share of the time that is left, so that the later ones get some too.
         turns = (singles, 1), (self._with_faults(), 0.5), (pairs, 0.6), (self._with_faults(), 1), (pairs, 1)
         try:
+            self._known.update(*(causes for causes, _ in self._severe((), with_consequences(result.findings))))
             for work, share in (one for one in turns if self._budget.left_s(AFTER_STORIES) > 0):
                 for _ in in_time(work, self._budget.part(share, AFTER_STORIES).timer()):
                     progress(f"{len(self._tried)} settings tried in {len(self._results)} runs")
@@ -76,20 +78,23 @@ class Explorer:
         return self._defaults._replace(result=self._added_to(result))
 
     def _installing(self) -> list[int]:
-        return [one for one in range(len(self._changes)) if self._tried.get(self._setting([one])) == {}]
+        settings = (self._setting([one]) for one in range(len(self._changes)))
+        return [index for index, one in enumerate(settings) if self._tried.get(one) == {} and one not in self._unjudged]
 
     def _combinations(self) -> Iterator[Outcome]:
         some, chance = self._installing(), random.Random(self._request.seed)
-        few = len(some) <= FEW
+        # A change that takes a workload away hides what others do to it, so only its own pairs count.
+        few, adding = len(some) <= FEW, [one for one in some if self._setting([one]) not in self._removing]
         for start in (one for size in range(2, FEW + 1 if few else 3) for one in combinations(some, size)):
             while start not in self._covered and self._fit(start) and not self._budget.spent(len(self._tried), 0):
                 group = set(start)
-                for one in () if few else chance.sample(some, len(some)):
+                for one in () if few else chance.sample(adding, len(adding)):
                     if len(group) < WIDEST and self._fit({*group, one}):
                         group.add(one)
                 outcome = self._try(self._setting(group))
                 if self._fit(group):  # otherwise a part of it fails, which may hide what the rest does
-                    self._covered.update([start, *combinations(sorted(group), 2)])
+                    pairs = combinations(sorted(group), 2)
+                    self._covered.update([start], filter(group.difference(adding).issubset, pairs))
                 yield outcome
 
     def _with_faults(self) -> Iterator[Outcome]:
@@ -127,10 +132,11 @@ class Explorer:
     def _outcome(self, setting: Setting, faults: str) -> Outcome:
         if (key := (setting, faults)) not in self._outcomes:
             try:
-                self._outcomes[key] = self._new(self._run(setting, faults).findings)
+                severe = self._severe(setting, self._run(setting, faults).findings)
+                self._outcomes[key] = {min(new): one for causes, one in severe if (new := causes - self._known)}
             except ProgramFailed as error:
-                notes = findings_from_notes([template_error(error, self._space.chart)], ())
-                self._outcomes[key] = {REFUSED: None} if is_refusal(error) else self._new([notes[0].finding])
+                broken = findings_from_notes([template_error(error, self._space.chart)], ())[0].finding
+                self._outcomes[key] = {REFUSED: None} if is_refusal(error) else {broken.fingerprint: broken}
             except InvalidScenario as error:
                 self._outcomes[key], self._unjudged[setting] = {}, error.message
         return self._outcomes[key]
@@ -143,13 +149,17 @@ class Explorer:
             self._results[key] = execute_verdict_only(request._replace(budget=budget, upgrade=upgrade), Listener())
         result = self._results[key]
         self._shapes.setdefault((*result.inputs, *((one.workload, one.replicas) for one in result.workloads)), setting)
+        if {one.workload for one in self._defaults.result.workloads} - {one.workload for one in result.workloads}:
+            self._removing.add(setting)
         if reasons := [one for one in result.reasons if one not in self._defaults.result.reasons]:
             self._unjudged[setting] = reasons[0]
         return result
 
-    def _new(self, findings: Iterable[Finding]) -> Outcome:
+    def _severe(self, setting: Setting, findings: Iterable[Finding]) -> list[tuple[set[str], Finding]]:
+        """Return the findings that count, with their causes. A name is random if a second rendering lacks it."""
+        again = cache(lambda: b"".join(text.data for text in self._space.render(setting)))
         severe = (one for one in findings if one.severity.rank <= self._request.fail_on.rank)
-        return {min(new): one for one in severe if (new := _causes(one) - self._known)}
+        return [(_causes(one, lambda name: name.encode() not in again()), one) for one in severe]
 
     def _worded(self, cause: str, one: Finding) -> Finding:
         """Return a finding with its --set line, and with a fingerprint that no finding of the defaults has."""

@@ -31,6 +31,8 @@ _NAMES = re.compile(r"\bnames:.*?\bkind: *[\"']?(\w+)", re.DOTALL)
 _GROUP = re.compile(r"\bgroup: *[\"']?([\w.-]+)")
 _VERSION = re.compile(r"\bname: *[\"']?(v\d+(?:(?:alpha|beta)\d+)?)\b")
 _REFUSAL = re.compile(r"execution error (at|in) \(|error calling (fail|required):|don't meet the specifications of the")
+_NEEDS_MORE = re.compile(r'invalid value; expected|expected \w+; got interface \{\}|no template "')
+"""A value or a template is absent. Charts often leave those to whoever turns a switch on."""
 _TEMPLATE = re.compile(r"[\w.-]+/((?:charts/[\w.-]+/)*templates/[\w./-]+):(\d*)[:\d]*")
 
 
@@ -44,7 +46,8 @@ def template_error(error: ProgramFailed, chart: Path) -> Note:
     *_, (name, line) = ("Chart.yaml", ""), *_TEMPLATE.findall(error.stderr)
     words = " ".join(re.sub(r'executing "[^"]*" |line \d+: ', "", _TEMPLATE.split(error.detail)[-1]).split())
     hint = "correct the template, or refuse these values with `fail`, `required` or values.schema.json"
-    return Note("KC308", "error", (chart / name).as_posix(), int(line or 0), f"helm can't render it: {words}", hint)
+    level = "warning" if _NEEDS_MORE.search(error.stderr) else "error"
+    return Note("KC308", level, (chart / name).as_posix(), int(line or 0), f"helm can't render it: {words}", hint)
 
 
 def defined_kinds(text: str) -> Iterator[str]:
