@@ -48,7 +48,7 @@ class AbsentSettings:
             mounted = {mount["name"] for _, one in pods.containers() for mount in mappings(one, "volumeMounts")}
             volumes = [one for one in mappings(pods.spec, "volumes") if one["name"] in mounted]
             if any(self._lacks(pods.space, need) for need in needs_of(pods._replace(spec={"volumes": volumes}))):
-                return "ContainerCreating"
+                return "PodInitializing" if c.init else "ContainerCreating"
         needs = needs_of(pods._replace(spec={"containers": [state.spec_of(c)]}))
         return "CreateContainerConfigError" if any(self._lacks(pods.space, need) for need in needs) else ""
 

@@ -32,6 +32,7 @@ def soon(node):
     [
         (READS, "delete", ERROR),
         (MOUNTS, "delete", "ContainerCreating"),
+        (MOUNTS | {"initContainers": [{"name": "init", "image": "app"}]}, "delete", "PodInitializing"),
         (KEY, "update", ERROR),
         (READS, "update", "Ready"),
         (OPTIONAL, "delete", "Ready"),
