@@ -113,3 +113,9 @@ def test_impossible_arguments(tmp_path, arguments):
     chart("a: false", {}, folder=tmp_path)
     with pytest.raises(InvalidArgument):
         chart_values(**{"chart": tmp_path, **arguments})
+
+
+@pytest.mark.needs("helm")
+def test_a_chart_sees_the_group_that_helm_alone_does_not_know(tmp_path):
+    chart("{}", {'.Capabilities.APIVersions.Has "apiregistration.k8s.io/v1"': BUDGET}, folder=tmp_path)
+    assert len(read_paths([str(tmp_path)])) == 2

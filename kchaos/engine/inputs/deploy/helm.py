@@ -150,10 +150,11 @@ def _template(
     for flag, value in release.sets:
         command += [flag, value]
         shown += [flag, hidden[value]]
-    # Without a cluster helm knows groups but no kinds: pkg/action/action.go of helm adds those at an install.
+    # Without a cluster helm knows most groups but no kinds: pkg/action/action.go of helm adds those at an install.
     crds = (kind for path in ready.crds for kind in defined_kinds(read(path).data.decode("utf-8", "replace")))
     kinds = builtin_kinds(features(nearest(options.kubernetes)))
-    served = release.api_versions or (*(f"{one.api_version}/{one.resource.kind}" for one in kinds), *crds)
+    built_in = (name for one in kinds for name in (one.api_version, f"{one.api_version}/{one.resource.kind}"))
+    served = release.api_versions or (*built_in, *crds)
     command += [f"--api-versions={one}" for one in dict.fromkeys((*served, *options.api_versions))]
     command += [] if release.hooks else ["--no-hooks"]
     command += ["--is-upgrade"] if options.upgrading is not None and options.upgrading.by_helm else []
