@@ -181,7 +181,8 @@ class Explorer:
         )
         findings = [*result.findings, *(self._worded(*pair) for pair in self._found.items())]
         findings.sort(key=lambda one: (bool(one.accepted), one.severity.rank))
-        reasons = result.reasons + (() if all(singles) else ("not every value was tried: give a larger --budget",))
+        short = () if all(singles) else ("not every value was tried: give a larger --budget",)
+        reasons = result.reasons + (("the search of the values did not end",) if result.examples.interrupted else short)
         verdict = decide_verdict(findings, self._request.fail_on, bool(reasons))
         before = self._request.baseline[1].findings if self._request.baseline else ()
         again = [one for one in before if one.sets and one.sets in judged]
