@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import re
 from collections.abc import Iterable
 
 _LISTED = 6
@@ -16,6 +17,30 @@ def similar(name: str, names: Iterable[str], count: int = 3, cutoff: float = 0.6
 def closest(name: str, names: Iterable[str], cutoff: float = 0.6) -> str:
     """Return the most similar name, or an empty string if none is similar enough."""
     return next(iter(similar(name, names, 1, cutoff)), "")
+
+
+def words_in(name: str) -> list[str]:
+    """Return the words of a name or key."""
+    return re.split("[-_.]", name)
+
+
+def meant_by(name: str, names: Iterable[str], cutoff: float = 0.75) -> str:
+    """Return the name of which this one seems to be a misspelling, or an empty string.
+
+    Words that both begin or end with do not count: the name of a release makes all its objects look alike.
+    """
+
+    def likeness(other: str) -> float:
+        ours, theirs = words_in(name), words_in(other)
+        for end in (0, -1):
+            while len(ours) > 1 and len(theirs) > 1 and ours[end] == theirs[end]:
+                del ours[end], theirs[end]
+        first, second = "-".join(ours), "-".join(theirs)
+        ratio = difflib.SequenceMatcher(None, first, second).ratio()
+        return max(ratio, cutoff) if sorted(first) == sorted(second) else ratio  # transposed letters
+
+    score, best = max(((likeness(other), other) for other in names), default=(0.0, ""))
+    return best if score >= cutoff else ""
 
 
 def did_you_mean(name: str, names: Iterable[str], otherwise: str | None = None) -> str:

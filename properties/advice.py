@@ -17,7 +17,7 @@ from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import namespace
 from kchaos.models.api.resources import plurals
-from kchaos.models.api.selectors import budget_selects
+from kchaos.models.api.selectors import budget_selects, compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import containers, pod_spec, starts_in_order
 from kchaos.models.autoscaling.autoscalers import autoscaler_of
@@ -267,6 +267,16 @@ def _spread_advice(names: set[str], before: Spread) -> Diagnosis:
     return remedy("all on one node") if before.nodes < 2 else NO_DIAGNOSIS
 
 
+def _could_spread(context: Context, obj: Obj, names: set[str], before: Spread) -> bool:
+    """Return whether the pods may use more of the zones or nodes that the faults take than they did."""
+    key, used = (ZONE, before.zones) if "zone-power-loss" in names else (HOST, before.nodes)
+    terms = get(pod_spec(obj), "affinity", "podAffinity", "requiredDuringSchedulingIgnoredDuringExecution", default=())
+    own = get(obj, "spec", "template", "metadata", "labels", default={})
+    if any(term["topologyKey"] in (key, HOST) and compile_selector(term.get("labelSelector"))(own) for term in terms):
+        return False
+    return len({get(node, "metadata", "labels", key) for node in _allowed_nodes(context, obj)}) > used
+
+
 def probe_advice(obj: Obj | None) -> Diagnosis:
     """Return the advice to add a readinessProbe, which may keep members that start in order from ever starting."""
     ordered = obj is not None and starts_in_order(obj) and obj["spec"].get("replicas", 1) > 1
@@ -292,6 +302,8 @@ def outage_advice(
     advice = _spread_advice(names, before) if names & faults_with(Trait.TAKES_NODE) else NO_DIAGNOSIS
     if advice and get(pod_spec(obj or {}), "affinity", "podAffinity", "requiredDuringSchedulingIgnoredDuringExecution"):
         advice = advice.then(", in place of the required podAffinity")
+    if advice and obj is not None:
+        advice = advice.by_placement(_could_spread(context, obj, names, before))
     if NODE_UPGRADE in names:
         budget = _two_drains_advice(context, workload)
         return budget.then("; ", advice) if budget and advice else budget or advice
@@ -318,13 +330,14 @@ def quorum_advice(context: Context, workload: str, faults: list[dict[str, Any]],
         return strategy_advice(context, obj) if obj["kind"] == "StatefulSet" else NO_DIAGNOSIS
     if names & faults_with(Trait.TAKES_NODE) and (place := pinned_to(context, obj, names)):
         return remedy("kept in one place", place=place).then(UNLESS_PINNED)
+    by_chance = _could_spread(context, obj, names, before)
     if "zone-power-loss" in names:
         if before.zones >= 3:
             return remedy("four members") if get(obj, "spec", "replicas") == 4 else NO_DIAGNOSIS
-        return remedy("members in few zones").then(_disks_stay(obj))
+        return remedy("members in few zones").by_placement(by_chance).then(_disks_stay(obj))
     want = int(get(obj, "spec", "replicas", default=1))
     return (
-        remedy("members on few nodes")
+        remedy("members on few nodes").by_placement(by_chance)
         if names & faults_with(Trait.TAKES_NODE) and before.nodes < want
         else NO_DIAGNOSIS
     )

@@ -5,7 +5,7 @@
 # a pod can't be scheduled
 hostPort conflict: ["a hostPort allows one pod per node: run no more replicas than nodes (one fewer for rollouts), or
     use a Service instead", CONTAINER.ports, spec.replicas]
-anti-affinity conflict: ["make the anti-affinity preferred, or have one more node than replicas (a rollout needs an
+anti-affinity conflict: ["make the anti-affinity preferred, or have one more {place} than replicas (a rollout needs an
     extra pod)", POD.affinity.podAntiAffinity]
 another's anti-affinity: ["the required anti-affinity of {holder} keeps it off the other nodes: make that preferred, or
     add a node", POD.affinity.podAntiAffinity]

@@ -15,7 +15,12 @@ CONTAINER = f"{POD}.containers[*]"
 REPLICAS = "spec.replicas"
 NODE_OPTIONS = {"node_options": "--nodes, --topology", "topology_option": "--topology"}
 """How users describe their nodes. With several clusters, these values are replaced."""
-_DEFAULTS = {**NODE_OPTIONS, "where": "in a Deployment, ", "revision_label": "pod-template-hash"}
+_DEFAULTS = {**NODE_OPTIONS, "where": "in a Deployment, ", "place": "node", "revision_label": "pod-template-hash"}
+_BY_PLACEMENT = (
+    *("one disk for all", "a database twice on one disk", "a disk on another node", "a disk of one pod"),
+    *("rollout with ReadWriteOnce", "its disk's zone is full", "no other node in its disk's zone", "preempted"),
+)
+"""What these causes lead to always depends on the nodes that the pods get."""
 
 
 @cache
@@ -28,6 +33,7 @@ def remedies() -> dict[str, Diagnosis]:
         placeholders = {name for _, name, _, _ in Formatter().parse(template)}
         values = {name: value for name, value in _DEFAULTS.items() if name in placeholders}
         rows[kind] = Diagnosis(kind, template, field, other_fields=tuple(others), values=values)
+        rows[kind] = rows[kind].by_placement(kind in _BY_PLACEMENT)
     return rows
 
 

@@ -48,7 +48,12 @@ def obstacle(context: Context, workload: str, refusal: str = "") -> Obstacle | N
         if (found := why_pod_unready(context, pod, workload)).diagnosis:
             words, diagnosis = f"{name} is not ready: {found.words}", found.diagnosis.at(workload)
             return Obstacle(f"{workload}: {found.cause}", words, diagnosis, evidence=found.evidence)
-    return refused(workload, refusal)
+    refuser = refused(workload, refusal)
+    if refuser and refuser.diagnosis.kind == Reason.QUOTA:  # whoever comes last finds the quota used up
+        beside = (pod for pod in _live_pods(context) if namespace(pod) == workload.split("/")[1])
+        is_shared = any(workload_of(context, pod) != workload for pod in beside)
+        return refuser._replace(diagnosis=refuser.diagnosis.by_placement(is_shared))
+    return refuser
 
 
 def refused(workload: str, message: str) -> Obstacle | None:

@@ -13,8 +13,8 @@ from typing import Any, NamedTuple
 
 from kchaos.models.api.ids import given_name, given_namespace, object_id
 from kchaos.models.api.pods import annotations_of, labels
-from kchaos.models.api.selectors import compile_selector
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.selectors import compile_selector, required_labels
+from kchaos.models.api.tree import Obj, get, mappings
 from kchaos.models.api.workloads import BATCH, pod_template
 
 COMPONENT = "app.kubernetes.io/component"
@@ -75,11 +75,16 @@ def meant(holder: Obj, selector: Obj, found: Sequence[Obj]) -> Catch:
     lasting = [one for one in found if one["kind"] not in BATCH]
     own = (
         [one for one in lasting if given_name(one) == given_name(holder)]
-        or [one for one in lasting if get(one, "spec", "selector") == selector]
+        or [one for one in lasting if _same_selector(get(one, "spec", "selector"), selector)]
         or lasting
     )
     own = [one for one in lasting if any(same_program(one, other) for other in own)]
     return Catch(own, [one for one in found if one not in own]) if own else Catch()
+
+
+def _same_selector(one: Obj | None, other: Obj) -> bool:
+    labels, terms = required_labels(other), (*mappings(one, "matchExpressions"), *mappings(other, "matchExpressions"))
+    return one == other or (required_labels(one) == labels != {} and all(term.get("key") in labels for term in terms))
 
 
 def _containers(workload: Obj) -> list[Obj]:

@@ -6,10 +6,9 @@ import re
 
 from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Effect
 from kchaos.check.property import Context
-from kchaos.hints import closest
+from kchaos.hints import meant_by
 from kchaos.models.api.ids import given_name, named
 from kchaos.models.api.pods import condition, ended, host_ports, namespace
-from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.daemonset_decide import node_fits
 from kchaos.models.controllers.volumes_decide import claims_of
@@ -17,6 +16,7 @@ from kchaos.properties.advice import HOST, own_taints, surges_onto_its_disk, wor
 from kchaos.properties.advice_texts import POD, remedies, remedy
 from kchaos.properties.common import workload_of
 from kchaos.properties.messages import NODE_FULL, OF_SCHEDULER, OF_VOLUMES, Reason, read_message, trim_scheduler_message
+from kchaos.properties.rivals import has_rivals, requires
 
 CLOSED_DOMAIN = "spread counts a closed node"
 _WHILE_NODE_DOWN = {
@@ -59,6 +59,9 @@ def placement_advice(context: Context, pod: Obj, message: str, lost: bool = Fals
         found = _meant_claim(context, namespace(pod), said.names["claim"])
     elif reason is Reason.HOST_PORT:
         found = _port_holder(context, pod)
+    elif reason is Reason.ANTI_AFFINITY:
+        keys = [term["topologyKey"] for term in get(pod, "spec", "affinity", "podAntiAffinity", _REQUIRED, default=())]
+        found = remedy(reason, place=next((key.rpartition("/")[2] for key in keys if key != HOST), "node"))
     elif reason is Reason.OTHERS_ANTI_AFFINITY:
         found = _repelled(context, pod)
     elif reason is Reason.SPREAD:  # the domain that it must go to is closed, or else full
@@ -72,6 +75,7 @@ def placement_advice(context: Context, pod: Obj, message: str, lost: bool = Fals
     if found.field == "spec.storageClassName" and (claims := claims_of(pod)):
         found = found.at(f"PersistentVolumeClaim/{claims[0]}")
     found = found.at(found.object or workload_of(context, pod))
+    found = found.by_placement(has_rivals(context, pod, said.reasons, allowed))
     return found.having(**said.names, reasons=[reason.value for reason in said.reasons]).leading_to(
         Effect.NOT_SCHEDULED
     )
@@ -106,11 +110,9 @@ def _closed_domain(pod: Obj, allowed: list[Obj]) -> Diagnosis:
 def _repelled(context: Context, pod: Obj) -> Diagnosis:
     """Return the workload whose required anti-affinity selects a pod."""
     for other in context.view.table("pods").values():
-        for term in get(other, "spec", "affinity", "podAntiAffinity", _REQUIRED, default=()):
-            near = "namespaceSelector" in term or namespace(pod) in (term.get("namespaces") or [namespace(other)])
-            if near and compile_selector(term.get("labelSelector"))(get(pod, "metadata", "labels", default={})):
-                holder = workload_of(context, other)
-                return remedy(Reason.OTHERS_ANTI_AFFINITY, holder=named(holder)).at(holder)
+        if requires(other, "podAntiAffinity", pod):
+            holder = workload_of(context, other)
+            return remedy(Reason.OTHERS_ANTI_AFFINITY, holder=named(holder)).at(holder)
     return NO_DIAGNOSIS
 
 
@@ -137,7 +139,7 @@ def _meant_claim(context: Context, space: str, name: str) -> Diagnosis:
     """Return advice if a claim has nearly that name. One that differs in its digits is a sibling."""
     claims = (one for one in context.view.table("persistentvolumeclaims").values() if namespace(one) == space)
     others = [given_name(one) for one in claims if re.sub(r"\d", "", given_name(one)) != re.sub(r"\d", "", name)]
-    meant = closest(name, others, cutoff=0.8)
+    meant = meant_by(name, others)
     return remedy("missing PVC", claim=name).after(meant and f"did you mean claimName: {meant}? Else ")
 
 

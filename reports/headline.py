@@ -61,9 +61,9 @@ class Entry(NamedTuple):
 
     @property
     def below(self) -> list[str]:
-        """Return a line for each consequence of the same cause, and one for what sets the field to change."""
+        """Return a line for each consequence of the same cause, and then the remarks."""
         lines = [] if self.single_pods else consequences(self.worst, self.others)
-        return [*lines, self.worst.set_by] if self.worst.set_by else lines
+        return [*lines, *self.worst.remarks()]
 
     @property
     def advice(self) -> list[str]:

@@ -121,6 +121,7 @@ def add_finding(
         *where,
         *consequences(finding),
         *([f"→ {finding.advice}"] if finding.advice else []),
+        *finding.remarks(),
         *finding.story,
         *more,
     ]

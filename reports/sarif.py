@@ -180,8 +180,7 @@ def _message(finding: Finding, result: Result) -> str:
     paragraphs += consequences(finding)
     if finding.advice:
         paragraphs.append(f"→ {finding.advice}")
-    if finding.set_by:
-        paragraphs.append(finding.set_by)
+    paragraphs += finding.remarks()
     if finding.story:
         more = len(finding.story) - STORY
         paragraphs.append("\n".join([*finding.story[:STORY], *([f"… {more} more"] if more > 0 else [])]))

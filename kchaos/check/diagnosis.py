@@ -48,6 +48,8 @@ class Diagnosis(msgspec.Struct, frozen=True):
     """Names and numbers that belong to this kind of cause."""
     consequences: tuple[Effect, ...] = ()
     """What the cause led to, in order, such as ``not scheduled`` and then ``not evicted``."""
+    depends_on_placement: bool = False
+    """Whether the finding may go, or hit another workload, if the pods are placed elsewhere or in another order."""
 
     def __bool__(self) -> bool:
         return bool(self.kind)
@@ -72,6 +74,10 @@ class Diagnosis(msgspec.Struct, frozen=True):
     def having(self, **values: Any) -> Diagnosis:
         """Return it with more values."""
         return replace(self, values=self.values | values)
+
+    def by_placement(self, depends: bool = True) -> Diagnosis:
+        """Return it marked as depending on placement, if it does."""
+        return replace(self, depends_on_placement=True) if depends else self
 
     def leading_to(self, *effects: Effect) -> Diagnosis:
         """Return it with more consequences."""

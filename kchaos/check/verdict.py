@@ -130,6 +130,11 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
         alone = self.example_summary and change(self.example_summary)
         return msgspec.structs.replace(self, summary=change(self.summary), example_summary=alone)
 
+    def remarks(self) -> list[str]:
+        """Return the lines that reports put below the summary."""
+        by_chance = "this depends on where and in which order pods are placed" * self.diagnosis.depends_on_placement
+        return [line for line in (by_chance, self.set_by) if line]
+
     def diagnosed(self, diagnosis: Diagnosis) -> Finding:
         """Return it with another diagnosis, and with the advice of that."""
         return msgspec.structs.replace(self, diagnosis=diagnosis, advice=diagnosis.advice)

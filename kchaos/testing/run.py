@@ -185,7 +185,8 @@ class ChaosRun:
 
 
 def _title(one: Finding) -> list[str]:
-    return [_line(one), *(f"  {line}" for line in consequences(one)), *([f"  → {one.advice}"] if one.advice else [])]
+    below = [*consequences(one), *([f"→ {one.advice}"] if one.advice else []), *one.remarks()]
+    return [_line(one), *(f"  {line}" for line in below)]
 
 
 def _line(one: Finding) -> str:

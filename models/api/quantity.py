@@ -34,6 +34,7 @@ _EXPONENT = re.compile(r"[eE]([-+]?[0-9]{1,18})")
 _DECIMAL = {"n": -9, "u": -6, "m": -3, "": 0, "k": 3, "M": 6, "G": 9, "T": 12, "P": 15, "E": 18}
 _DECIMAL_SUFFIX = {power: suffix for suffix, power in _DECIMAL.items()}
 _BINARY = ("", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei")
+_AMOUNTS = ("requests", "limits", "overhead", "sizeLimit", "divisor")
 _MAX_DIGITS = 1000
 """Amounts with more digits are refused, and larger exponents count as this one: they would take minutes to compute."""
 MALFORMED = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
@@ -176,3 +177,15 @@ def compare(one: Quantity, other: Quantity) -> int:
     """Return -1, 0 or 1."""
     a, b = exact(one), exact(other)
     return (a > b) - (a < b)
+
+
+def semantically_equal(one: object, other: object, are_amounts: bool = False) -> bool:
+    """Return whether two stored parts of a workload differ at most in notation, as ``1Gi`` and ``1073741824`` do."""
+    if one == other:
+        return True
+    if isinstance(one, dict) and isinstance(other, dict) and one.keys() == other.keys():
+        return all(semantically_equal(one[key], other[key], are_amounts or key in _AMOUNTS) for key in one)
+    if isinstance(one, list) and isinstance(other, list) and len(one) == len(other):
+        return all(map(semantically_equal, one, other))
+    texts = str(one), str(other)
+    return are_amounts and all(map(_FORM.fullmatch, texts)) and compare(*texts) == 0

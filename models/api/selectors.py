@@ -11,7 +11,7 @@ from functools import lru_cache
 import msgspec
 
 from kchaos.canonical import encode
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, as_mapping, get, mappings
 
 Labels = Mapping[str, str]
 Predicate = Callable[[Labels], bool]
@@ -44,6 +44,13 @@ def _compiled(text: bytes) -> Predicate:
 def from_map(labels: Labels) -> Predicate:
     """Compile the map selector of a Service or ReplicationController. An empty map selects nothing."""
     return _having(labels) if labels else _never
+
+
+def required_labels(selector: object) -> dict[str, str]:
+    """Return the labels for which a label selector allows only one value, in either way of writing that."""
+    terms = (term for term in mappings(selector, "matchExpressions") if term.get("operator") == "In")
+    single = (term for term in terms if isinstance(term.get("values"), list) and len(term["values"]) == 1)
+    return {str(term.get("key")): term["values"][0] for term in single} | as_mapping(get(selector, "matchLabels"))
 
 
 def budget_selects(budget: Obj, namespace: str, labels: Labels) -> bool:

@@ -19,6 +19,7 @@ from kchaos.models.api.pods import (
     terminating,
     uid,
 )
+from kchaos.models.api.quantity import semantically_equal
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.apiserver.store import key_of
@@ -167,7 +168,8 @@ class DeploymentController(Controller):
         wanted = deployment["spec"]["template"]
         for rs in sets:
             have = rs["spec"]["template"]
-            if have["spec"] == wanted["spec"] and _same_meta(have.get("metadata") or {}, wanted.get("metadata") or {}):
+            same_spec = semantically_equal(have["spec"], wanted["spec"])
+            if same_spec and _same_meta(have.get("metadata") or {}, wanted.get("metadata") or {}):
                 return rs
         return None
 

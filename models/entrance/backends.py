@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from kchaos.hints import closest
+from kchaos.hints import meant_by
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.entrance.routes import Port, Problem, Target
@@ -56,5 +56,5 @@ class Backends:
         known = [key.partition("/")[::2] for key in self.services]
         if other := next((where for where, one in known if one == name), ""):
             return f"it is in namespace {other}: put both in one namespace"
-        near = closest(name, [one for where, one in known if where == space], cutoff=0.8)
+        near = meant_by(name, [one for where, one in known if where == space], cutoff=0.8)
         return f"did you mean {near}?" if near else NOT_IN_FILES

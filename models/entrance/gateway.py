@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from kchaos.hints import closest
+from kchaos.hints import meant_by
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj
 from kchaos.models.entrance import gateway_schema as schema
@@ -149,7 +149,7 @@ class Gateways:
         other = next((space for space, name in known if name == parent.name and not parent.namespace), "")
         # "internal" beside "external" is no typo
         alike = [name for space, name in known if space == home and name[:1] == parent.name[:1]]
-        near = closest(parent.name, alike, cutoff=0.8)
+        near = meant_by(parent.name, alike, cutoff=0.8)
         if other or near:
             text = f"names {parent.kind} {parent.name}, which these files lack in namespace {home} (NoMatchingParent)"
             self._report(

@@ -122,11 +122,17 @@ def nodes_from_counts(
 def _devices(objects: Sequence[Obj]) -> dict[str, str]:
     """Return the extended resources that pods ask for, each with room for all of them and a rollout."""
     found: Counter[str] = Counter()
-    for count, spec in _pods(objects):
-        for container in mappings(spec, "containers"):
-            for name, amount in as_mapping(get(container, "resources", "limits")).items():
-                found[name] += 2 * count * int(amount) if "/" in name and str(amount).isdecimal() else 0
+    for count, spec in [*_pods(objects), *_pods(_scheduled_jobs(objects))]:
+        for container in (*mappings(spec, "containers"), *mappings(spec, "initContainers")):
+            for name in as_mapping(get(container, "resources", "limits")):
+                found[name] += 2 * count * math.ceil(_request({"containers": [container]}, name)) if "/" in name else 0
     return {name: str(amount) for name, amount in found.items() if amount}
+
+
+def _scheduled_jobs(objects: Sequence[Obj]) -> list[Obj]:
+    """Return one Job of each CronJob."""
+    cron_jobs = (obj for obj in objects if obj["kind"] == "CronJob")
+    return [obj | {"kind": "Job", "spec": get(obj, "spec", "jobTemplate", "spec")} for obj in cron_jobs]
 
 
 def _joined(nodes: Sequence[NodeSpec], more: Sequence[NodeSpec]) -> tuple[NodeSpec, ...]:

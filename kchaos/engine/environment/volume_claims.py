@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from kchaos.hints import closest
+from kchaos.hints import meant_by
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import pod_path, pod_spec
 from kchaos.models.controllers.volumes_decide import BETA_CLASS
@@ -58,4 +58,4 @@ def generated_claims(objects: Iterable[Obj]) -> re.Pattern[str]:
 def near_claim(name: str, others: Iterable[str]) -> str:
     """Return the name that was probably meant, or "". Names that differ only in digits are not typos."""
     plain = re.sub(r"\d", "", name)
-    return closest(name, [one for one in others if re.sub(r"\d", "", one) != plain], cutoff=0.8)
+    return meant_by(name, [one for one in others if re.sub(r"\d", "", one) != plain])

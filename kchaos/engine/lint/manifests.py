@@ -25,9 +25,9 @@ from kchaos.engine.lint.webhooks import (
     unknown_webhooks,
 )
 from kchaos.engine.simulation.boot import Boot
-from kchaos.hints import closest
+from kchaos.hints import closest, meant_by
 from kchaos.models.api.ids import given_name, given_namespace, object_id
-from kchaos.models.api.selectors import budget_selects, compile_selector, from_map
+from kchaos.models.api.selectors import budget_selects, compile_selector, from_map, required_labels
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.manifests.custom_resources import pod_creator, simulated_as
@@ -219,7 +219,7 @@ def _selectors(
         elsewhere = next(
             (f"{owner} in namespace {where or 'default'}" for where, labels, owner in templates if fits(labels)), ""
         )
-        pairs: dict[str, str] = selector if kind == "Service" else selector.get("matchLabels") or {}
+        pairs: dict[str, str] = selector if kind == "Service" else required_labels(selector)
         near, typo, compared = _near(pairs, space, templates, budgets if kind == "PodDisruptionBudget" else ())
         who = others.explain(space, pairs.values())
         if elsewhere:
@@ -293,8 +293,7 @@ def _near(
 
 
 def _alike(one: str, other: str) -> bool:
-    swapped = sorted(one) == sorted(other)  # transposed letters
-    return bool(one and other) and (swapped or difflib.SequenceMatcher(None, one, other).ratio() >= 0.75)
+    return bool(meant_by(one, [other]))
 
 
 def _scales_one_of(one: Manifest, workloads: Container[str]) -> bool:

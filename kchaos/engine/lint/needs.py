@@ -8,9 +8,10 @@ from itertools import islice
 
 from kchaos.check.diagnosis import Diagnosis, Evidence, advised
 from kchaos.check.property import Traits
+from kchaos.check.verdict import former
 from kchaos.engine.inputs.needs import ReadNeeds
 from kchaos.engine.lint.unanswered import unanswered
-from kchaos.hints import closest
+from kchaos.hints import meant_by
 from kchaos.models.api.ids import named, object_id
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.loaded import Loaded
@@ -58,7 +59,11 @@ def need_notes(loaded: Loaded, needs: ReadNeeds) -> Iterator[Note]:
     guesses = ([one] for one in waits if one.basis == "inferred" and services.behind.get(one.target) == (one.source,))
     for edges in (*rings((one for one in waits if one.basis != "inferred"), services.behind), *guesses):
         if any(edge.source in workloads for edge in edges):
-            yield _ring(edges)._replace(cause=ring(edge.source for edge in edges))
+            # The fingerprint must not change with the order of the documents.
+            start = min(range(len(edges)), key=lambda at: (edges[at].source not in workloads, edges[at].source))
+            formerly = (former(UNMET, edges[0].source, edges[0].source),) if start else ()
+            note = _ring([*edges[start:], *edges[:start]])
+            yield note._replace(cause=ring(edge.source for edge in edges), formerly=formerly)
 
 
 def _note(rule: str, level: str, edge: Edge, text: str, hint: str | Diagnosis) -> Note:
@@ -123,12 +128,7 @@ def _meant(name: str, space: str, services: Mapping[str, object]) -> str:
     """Return the host of a Service with that name in another namespace, or with a similar one in this."""
     keys = [ident.split("/")[1:] for ident in services]
     elsewhere = (f"{name}.{home}" for home, one in keys if one == name)
-    similar = closest(name, [one for home, one in keys if home == space], cutoff=0.85)
-    # The name of a release makes all its Services look alike.
-    shared = max(
-        (at + 1 for at, sign in enumerate(name) if sign == "-" and similar.startswith(name[: at + 1])), default=0
-    )
-    return next(elsewhere, "") or (similar if closest(name[shared:], [similar[shared:]], cutoff=0.8) else "")
+    return next(elsewhere, "") or meant_by(name, [one for home, one in keys if home == space], cutoff=0.82)
 
 
 def _of_another_release(name: str, space: str, port: int | None, uncalled: Mapping[str, list[int]]) -> str:

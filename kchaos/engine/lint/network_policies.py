@@ -6,13 +6,13 @@ exist outside the input, so nothing here is worse than a warning.
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.check.property import Traits
+from kchaos.hints import meant_by
 from kchaos.models.api.ids import given_namespace, object_id
-from kchaos.models.api.selectors import compile_selector, from_map
+from kchaos.models.api.selectors import compile_selector, from_map, required_labels
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import DOCS, Note, Rule
@@ -222,9 +222,7 @@ def _admitted(world: _World, service: Obj, peers: list[Obj]) -> Iterator[Note]:
         return
     if any(may_match_peer(peer, _subject(pods), space, world.spaces) for peer in peers for pods in world.pods):
         return
-    wanted = [
-        "=".join(pair) for peer in peers for pair in (get(peer, "podSelector", "matchLabels", default={}) or {}).items()
-    ]
+    wanted = ["=".join(pair) for peer in peers for pair in required_labels(peer.get("podSelector")).items()]
     near = _near(world, peers, space)
     text = (
         f"Service {name} admits only pods labelled {' or '.join(dict.fromkeys(wanted)) or 'as selected'} "
@@ -243,13 +241,10 @@ def _selects(policy: Obj, pods: Pods) -> bool:
 def _near(world: _World, peers: Sequence[Obj], space: str) -> str:
     """Return a hint if some pods would match a policy except for a typo in one label."""
     for peer in peers:
-        wanted = get(peer, "podSelector", "matchLabels", default={}) or {}
+        wanted = required_labels(peer.get("podSelector"))
         for pods in (one for one in world.pods if one.space == space):
             off = [key for key, value in wanted.items() if pods.labels.get(key) != value]
-            if (
-                len(off) == 1
-                and difflib.SequenceMatcher(None, wanted[off[0]], pods.labels.get(off[0], "")).ratio() >= ALIKE
-            ):
+            if len(off) == 1 and meant_by(wanted[off[0]], [pods.labels.get(off[0], "")], ALIKE):
                 return f"write {off[0]}: {pods.labels[off[0]]} instead of {off[0]}: {wanted[off[0]]}"
     return ""
 

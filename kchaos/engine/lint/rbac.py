@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from kchaos.hints import closest
+from kchaos.hints import meant_by
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj, get
@@ -90,7 +90,7 @@ def _missing_role(one: Manifest, files: Known) -> Iterator[Note]:
     if kind not in ROLES or not wanted or (kind, space, wanted) in files.roles:
         return
     known = [name for k, where, name in files.roles if k == kind and where == space]
-    near = closest(wanted, known, cutoff=0.8)
+    near = meant_by(wanted, known, cutoff=0.8)
     other = "ClusterRole" if kind == "Role" else "Role"
     elsewhere = next((where for k, where, name in files.roles if k == kind and name == wanted), "")
     if near:
@@ -125,7 +125,7 @@ def _subjects(bindings: Iterable[Manifest], files: Known) -> list[Note]:
             ):
                 continue
             elsewhere = next((where for where, other in files.accounts if other == name), "")
-            near = closest(name, [n for where, n in files.accounts if where == space], cutoff=0.8)
+            near = meant_by(name, [n for where, n in files.accounts if where == space], cutoff=0.8)
             if elsewhere:
                 hint = (
                     f"it is in namespace {elsewhere}: run with -n {space} if you install it there, "

@@ -11,7 +11,7 @@ from kchaos.canonical import encode
 from kchaos.engine.environment.volume_claims import generated_claims, near_claim
 from kchaos.engine.lint.creators import Creators
 from kchaos.engine.lint.ports import port_notes
-from kchaos.hints import closest
+from kchaos.hints import closest, meant_by, words_in
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get, mappings
@@ -162,8 +162,8 @@ def _key(one: Pods, need: Need, found: Obj, writers: Creators) -> Iterator[Note]
         f"{one.display_name} needs the key {need.key} of {need.kind} {need.name}, which has no such key: "
         f"its pods can't start"
     )
-    near = closest(need.key, keys, cutoff=0.6)
-    near = "" if _differ_by_a_word(*(re.sub("[_.]", "-", key) for key in (near, need.key))) else near
+    own = {*words_in(need.key)}  # with a word more or less, it is another key
+    near = meant_by(need.key, [key for key in keys if not (own < {*words_in(key)} or own > {*words_in(key)})], 0.6)
     if not keys or writers.may_fill(need, one):
         level, hint = "info", ""
     elif near:
@@ -190,8 +190,8 @@ def _missing_note(
     field = need.path
     what = f"{need.kind} {need.name}"
     names = [*existing.get((need.kind, gap.space), {})]
-    near = closest(need.name, names, cutoff=0.8)
-    typo = bool(near) and abs(len(near) - len(need.name)) <= 2 and not _differ_by_a_word(near, need.name)
+    near = meant_by(need.name, names)
+    typo = bool(near) and abs(len(near) - len(need.name)) <= 2
     creator = creators.naming(need, gap.users) or ("" if typo else creators.permitted(need, gap.users))
     creator = creator or unseen
     if creator or (need.kind == "Secret" and _TOKEN.search(need.name)):
@@ -221,12 +221,6 @@ def _missing_note(
     note = note.caused_by(MISSPELT if near else "" if elsewhere else NOT_IN_INPUT, fact=fact)
     # Files that have others of its kind are likelier to have forgotten it.
     return note._replace(cause=ASSUMED) if hint == _CONTEXT_HINT and (not names or need.kind == "Secret") else note
-
-
-def _differ_by_a_word(one: str, other: str) -> bool:
-    """Return whether two names are alike only in the words that they share, as the names of one chart are."""
-    own = ["-".join(w for w in a.split("-") if w not in b.split("-")) for a, b in ((one, other), (other, one))]
-    return not closest(own[0], own[1:], cutoff=0.6)
 
 
 RULES = (

@@ -8,6 +8,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from kchaos.models.api.defaults_pod import without
 from kchaos.models.api.gotext import quote
+from kchaos.models.api.quantity import semantically_equal
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.field import (
@@ -278,7 +279,7 @@ def check_job_update(errors: Errors, new: Obj, old: Obj) -> None:
     else:
         unchanged(errors, spec.get("completions"), before.get("completions"), "spec.completions")
     unchanged(errors, spec.get("selector"), before.get("selector"), "spec.selector")
-    if (template := spec.get("template") or {}) != (before.get("template") or {}):
+    if not semantically_equal(template := spec.get("template") or {}, before.get("template") or {}):
         _template_update(errors, template, old)
     structs = {"podFailurePolicy": "batch/v1.PodFailurePolicy", "successPolicy": "batch/v1.SuccessPolicy"}
     for name in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):

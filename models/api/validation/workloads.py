@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
+from kchaos.models.api.quantity import semantically_equal
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation.field import Errors, forbidden, invalid, only, required, unsupported
@@ -270,7 +271,7 @@ def check_statefulset_update(errors: Errors, new: Obj, old: Obj) -> None:
     check_statefulset(errors, new, updating=True)
     one = {key: value for key, value in (new.get("spec") or {}).items() if key not in _STATEFULSET_MUTABLE}
     two = {key: value for key, value in (old.get("spec") or {}).items() if key not in _STATEFULSET_MUTABLE}
-    if one != two:
+    if not semantically_equal(one, two):
         errors += only("!1.37", forbidden("spec", _STATEFULSET))
         for name in ("selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"):
             unchanged(found := Errors(), one.get(name, ""), two.get(name, ""), f"spec.{name}")

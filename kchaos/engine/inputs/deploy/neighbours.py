@@ -11,6 +11,7 @@ from kchaos.engine.inputs.deploy.documents import WORKLOADS, Declared, is_file, 
 from kchaos.engine.inputs.deploy.find import Part
 from kchaos.engine.inputs.deploy.render import own_texts
 from kchaos.engine.inputs.deploy.repository import Repository
+from kchaos.models.api.selectors import required_labels
 from kchaos.models.api.tree import as_mapping, get
 from kchaos.models.manifests.source import Text
 
@@ -102,7 +103,7 @@ def _selects(one: Declared, workload: Declared) -> bool:
     if "scaleTargetRef" in one.spec:
         return word(one.spec, "scaleTargetRef", "name") == workload.name
     selector = one.spec.get("selector")
-    wanted = as_mapping(selector if one.kind == "Service" else get(selector, "matchLabels"))
+    wanted = as_mapping(selector) if one.kind == "Service" else required_labels(selector)
     labels = _labels(workload)
     return bool(selector or (selector == {} and one.kind != "Service")) and all(
         labels.get(key) == value for key, value in wanted.items()
