@@ -45,6 +45,7 @@ SLOW_TOOLS = ("browser", "docker", "etcd", "images", "toxiproxy")
 SLOW_PATHS = (
     *("clients/", "dashboard/", "harness/dask/", "operators/", "plugin/", "up/"),
     *("differential/", "engine/campaign/races/", "engine/modes/", "field/", "fix/", "models/recipes/", "mutants/"),
+    "laws/",
     *("commands/test_signals_and_pipes.py", "commands/test_snapshot.py", "engine/test_snapshots.py"),
     *("docs/test_site.py", "docs/test_trust.py", "models/faults/test_node_upgrade.py", "security/machine/"),
 )

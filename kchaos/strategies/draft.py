@@ -10,6 +10,7 @@ import copy
 from collections.abc import Sequence
 from typing import Any, TypeVar
 
+from kchaos.models.api.selectors import required_labels
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import BATCH, pod_spec, pod_template
 
@@ -40,7 +41,7 @@ def new_workload(kind: str, name: str, replicas: int, namespace: str | None = No
 
 def pod_labels(workload: Obj) -> dict[str, str]:
     """Return the labels that select a workload's pods."""
-    labels = get(workload, "spec", "selector", "matchLabels") or get(pod_template(workload), "metadata", "labels")
+    labels = required_labels(get(workload, "spec", "selector")) or get(pod_template(workload), "metadata", "labels")
     return dict(labels or {"job-name": workload["metadata"]["name"]})
 
 

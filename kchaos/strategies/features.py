@@ -323,10 +323,10 @@ def _replicas(draft: Draft) -> None:
 
 
 def _labels(draft: Draft) -> None:
-    key = draft.pick(["tier", *get(draft.spec, "selector", "matchLabels", default={})])
+    key = draft.pick(["tier", *pod_labels(draft.workload)])
     draft.spec["template"]["metadata"]["labels"][key] = "next"
-    if key in pod_labels(draft.workload) or draft.pick([False, True]):
-        draft.spec["selector"]["matchLabels"] = pod_labels(draft.workload) | {key: "next"}
+    if key in str(draft.spec["selector"]) or draft.pick([False, True]):
+        draft.spec["selector"] = {"matchLabels": pod_labels(draft.workload) | {key: "next"}}
 
 
 def _ports(draft: Draft) -> None:

@@ -10,7 +10,7 @@ from inspect import signature
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, Phase, settings
 
 from kchaos.testing.cluster import SimulatedCluster
 
@@ -46,7 +46,8 @@ def fresh_for_each_example(item: pytest.Function, cluster: SimulatedCluster) -> 
         checks = [*given.suppress_health_check, *([] if shares_others else [HealthCheck.function_scoped_fixture])]
         # Booting takes longer than Hypothesis's default deadline, but only the first time.
         deadline = None if given.deadline == settings.get_profile("default").deadline else given.deadline
-        relaxed = settings(given, suppress_health_check=checks, deadline=deadline)
+        phases = [phase for phase in given.phases if phase is not Phase.explain]  # it traces hundreds of runs
+        relaxed = settings(given, suppress_health_check=checks, deadline=deadline, phases=phases)
         patch.setattr(test, "_hypothesis_internal_use_settings", relaxed)
         patch.setattr(test.hypothesis, "inner_test", example)
         yield

@@ -17,6 +17,7 @@ from kchaos.models.network.overlay import NETWORK, base_tables, new_lease, peers
 from kchaos.models.network.policy import compile_policies
 from kchaos.models.network.tables import Fabric, Outside, Port
 from kchaos.models.network.walk import Client
+from kchaos.strategies.features import policy_rules
 
 Obj = dict[str, Any]
 USER = "192.168.9.9"
@@ -111,25 +112,8 @@ def _policy(rng: random.Random, index: int) -> Obj:
         {"ipBlock": {"cidr": "10.244.0.0/16", "except": [f"10.244.{rng.randrange(3)}.0/24"]}},
         {"ipBlock": {"cidr": "192.168.0.0/16"}},
     ]
-    ports: list[Obj] = [
-        {"port": 8080},
-        {"port": "web"},
-        {"port": 8000, "endPort": 8079},
-        {"protocol": "UDP", "port": 8080},
-        {},
-    ]
-    direction = rng.choice(["Ingress", "Ingress", "Egress"])
-    rules = []
-    for _ in range(rng.randint(0, 2)):
-        rule: Obj = {"from" if direction == "Ingress" else "to": rng.sample(peers, rng.randint(1, 2))}
-        if rng.random() < 0.6:
-            rule["ports"] = [rng.choice(ports)]
-        rules.append(rule)
-    spec = {
-        "podSelector": rng.choice([{}, {"matchLabels": {"app": "a"}}]),
-        "policyTypes": [direction],
-        direction.lower(): rules,
-    }
+    rules = policy_rules(rng.choice, peers, {"name": "web", "containerPort": 8080})
+    spec = {"podSelector": rng.choice([{}, {"matchLabels": {"app": "a"}}]), **rules}
     return {"metadata": {"name": f"np{index}", "namespace": "shop"}, "spec": spec}
 
 

@@ -1,0 +1,1 @@
+"""Laws that the answers of `kchaos run` obey, for drawn applications and for the outage samples."""
