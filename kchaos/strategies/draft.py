@@ -8,13 +8,12 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from kchaos.models.api.selectors import required_labels
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import BATCH, pod_spec, pod_template
 
-T = TypeVar("T")
 PORT = 8080
 KINDS = ("Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob")
 
@@ -66,7 +65,7 @@ class Draft:
         self.workloads = [obj for obj in objects if obj["kind"] in KINDS and self._is_beside(obj)]
         """The workloads of its namespace, including itself."""
 
-    def pick(self, safe: Sequence[T], risky: Sequence[T] = ()) -> T:
+    def pick(self, safe: Sequence[Any], risky: Sequence[Any] = ()) -> Any:
         """Choose with the next die, and shrink to the first choice. A healthy application takes only safe ones."""
         choices = safe if self.healthy else [*safe, *risky]
         return choices[next(self._dice) % len(choices)]
@@ -83,8 +82,8 @@ class Draft:
 
     def port_reference(self) -> int | str:
         """Choose between the number and the name of its port."""
-        forms: list[int | str] = [self.port()[key] for key in ("containerPort", "name") if self.port().get(key)]
-        return self.pick(forms)
+        chosen: int | str = self.pick([self.port()[key] for key in ("containerPort", "name") if self.port().get(key)])
+        return chosen
 
     def find(self, kind: str, name: str) -> Obj | None:
         """Return an object of its namespace."""

@@ -52,16 +52,18 @@ def chart_values(
         raise InvalidArgument(f"choices is {choices!r}: write a dict from keys to lists or strategies")
     try:
         folder = files.find(*_strings("chart", [chart]))
-        helm = HelmOptions(tuple(str(files.find(one)) for one in _strings("values", values)), _strings("sets", sets))
+        helm = HelmOptions(tuple(str(files.find(file)) for file in _strings("values", values)), _strings("sets", sets))
         space = ValueSpace(folder, helm, _strings("only", only), _strings("exclude", exclude))
     except InvalidScenario as error:
         raise InvalidArgument(str(error)) from error
-    drawn = {path: st.sampled_from(some) for path, some in space.choices.items()}
+    drawn = {path: st.sampled_from(options) for path, options in space.choices.items()}
     free = {key_name(path): path for path in space.free}
-    for name, some in (choices or {}).items():
-        if name not in free or not (isinstance(some, st.SearchStrategy) or (isinstance(some, list | tuple) and some)):
-            raise InvalidArgument(f"choices has {name}: {some!r}; it needs a free key, and some values or a strategy")
-        drawn[free[name]] = some if isinstance(some, st.SearchStrategy) else st.sampled_from(some)
+    for name, options in (choices or {}).items():
+        if name not in free or not (
+            isinstance(options, st.SearchStrategy) or (isinstance(options, list | tuple) and options)
+        ):
+            raise InvalidArgument(f"choices has {name}: {options!r}; it needs a free key, and values or a strategy")
+        drawn[free[name]] = options if isinstance(options, st.SearchStrategy) else st.sampled_from(options)
     if not drawn:
         raise InvalidArgument(f"{chart} has no switch, replica count or enum left to draw: give `choices`")
 
@@ -83,14 +85,14 @@ def chart_values(
                 raise InvalidArgument(f"--set can't give {key_name(path)} the value {value!r} with its type")
             found.update(put(found, value, *path))
         assume(not refused(as_sets(changed)))
-        found.sets, found.kept = helm.sets + as_sets(changed), [one for one in space.kept if free[one] not in drawn]
+        found.sets, found.kept = helm.sets + as_sets(changed), [key for key in space.kept if free[key] not in drawn]
         return found
 
     return settings()
 
 
 def _strings(name: str, given: object) -> tuple[str, ...]:
-    some = given if isinstance(given, list | tuple) else [given]
-    if not all(isinstance(one, str | PathLike) for one in some):
+    items = given if isinstance(given, list | tuple) else [given]
+    if not all(isinstance(item, str | PathLike) for item in items):
         raise InvalidArgument(f"{name} takes only strings, but has {given!r}")
-    return tuple(map(fspath, some))
+    return tuple(map(fspath, items))

@@ -97,6 +97,11 @@ def test_a_switch_that_needs_another_value_is_a_warning(run):
     assert [one["severity"] for one in run(code=0)["findings"] if one["sets"]] == ["warning"]
 
 
+def test_a_value_that_spoils_the_only_object(run):
+    chart("replicas: 2", {}, {"properties": {"replicas": {"enum": [2, "many"]}}})
+    assert errors(run()) == [("replicas=many", "KC305")]
+
+
 def test_a_blocked_drain_reproduces(run):
     chart("{replicas: 2, pdb: false}", {"$pdb": BUDGET}, {"properties": {"replicas": {"maximum": 2}}})
     result = run("--faults=drain --budget=9")

@@ -92,14 +92,14 @@ def _key(question: RunRequest, options: RunOptions) -> str:
         or options.explore_values
         or question.clusters is not None
         or question.budget.seconds is not None
-        or (nodes.topology is not None and not nodes.topology.is_file())
+        or (options.topology is not None and not options.topology.is_file())
         or not all(text.made_from for text in charts_in(question.texts))
     ):
         return ""
     fields = question._asdict() | {  # a recipe in the settings has nodes of YAML, which give its lines
         "settings": msgspec.to_builtins(question.settings, enc_hook=lambda node: [node.start_mark.line, node.value]),
         "cluster_nodes": nodes._replace(topology=None),
-        "topology": nodes.topology and [str(nodes.topology), nodes.topology.read_bytes()],
+        "topology": options.topology and [str(options.topology), options.topology.read_bytes()],
         "budget": question.budget._replace(began=None),
         "upgrade": question.upgrade._replace(old=None, render=None),
         "renders": question.upgrade.render is not None,

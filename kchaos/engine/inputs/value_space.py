@@ -40,7 +40,7 @@ class ValueSpace:
     def __init__(self, chart: Path, helm: HelmOptions, only: Sequence[str] = (), exclude: Sequence[str] = ()) -> None:
         if not is_file(chart / "Chart.yaml"):
             raise InvalidScenario(f"{chart} is not the folder of a chart", hint="give a folder with a Chart.yaml")
-        for name in (one for one in helm.values if not is_file(one)):
+        for name in (name for name in helm.values if not is_file(name)):
             raise InvalidScenario(f"the values {name} are not a file", hint="save them as one: they are read often")
         self.chart, self._helm = chart, helm
         self._schemas: dict[KeyPath, Tree] = {}
@@ -48,15 +48,19 @@ class ValueSpace:
         with TemporaryDirectory(prefix="helm") as work:
             folder = charts.complete(chart, top_of(chart), Path(work), helm.fetch, defaults=True).folder
             paths = charts.files_of(folder, top_of(chart) if folder == chart else folder)
-            files = {one.relative_to(folder).as_posix(): read(one).data for one in paths if one.name.endswith(_READ)}
+            files = {
+                path.relative_to(folder).as_posix(): read(path).data for path in paths if path.name.endswith(_READ)
+            }
         self.defaults = self._read_chart(files, ())
         every = {path: self._others(path) for path in (*dict(_leaves(self.defaults)), *self._schemas)}
-        for pattern in (one for one in (*only, *exclude) if not any(_matches(path, [one]) for path in every)):
+        for pattern in (
+            pattern for pattern in (*only, *exclude) if not any(_matches(path, [pattern]) for path in every)
+        ):
             hint = did_you_mean(pattern, [*map(key_name, every)], "write a key as for --set")
             raise InvalidScenario(f"the chart has no value {pattern}", hint=hint)
         fixed = given_paths(helm.sets)
-        fixed += [path for name in helm.values for path, one in _leaves(mapping_in(Path(name))) if one != {}]
-        free = (path for path in every if not any(path[: len(one)] == one for one in fixed))
+        fixed += [path for name in helm.values for path, value in _leaves(mapping_in(Path(name))) if value != {}]
+        free = (path for path in every if not any(path[: len(prefix)] == prefix for prefix in fixed))
         self.free = {path: every[path] for path in free if not _matches(path, exclude)}
         chosen = {path: others for path, others in self.free.items() if not only or _matches(path, only)}
         self.choices = {path: others for path, others in chosen.items() if others}
@@ -74,7 +78,11 @@ class ValueSpace:
         for above in (path[:length] for length in range(len(path))):
             own = [(*above, name) for name in _SWITCHES if (*above, name) in self.free]
             found += [self._conditions.get(above, ()), *own[:1]]
-        return {one: True for one in found if one != path and any(type(v) is bool for v in self.free.get(one, ()))}
+        return {
+            switch: True
+            for switch in found
+            if switch != path and any(type(v) is bool for v in self.free.get(switch, ()))
+        }
 
     def changed(self, values: Mapping[KeyPath, Any]) -> dict[KeyPath, Any]:
         """Return the values that differ from the defaults."""
@@ -83,17 +91,17 @@ class ValueSpace:
     def _read_chart(self, files: Mapping[str, bytes], at: KeyPath) -> Tree:
         """Note the schemas and conditions of a chart, and return its defaults with those of its subcharts."""
         values, schema = _tree(files, "values.yaml"), _tree(files, "values.schema.json")
-        wanted = [one for name in _READ[:2] for one in mappings(_tree(files, name), "dependencies")]
+        wanted = [entry for name in _READ[:2] for entry in mappings(_tree(files, name), "dependencies")]
         for inner in _subcharts(files) if len(at) < charts.MAX_DEPTH else ():
             name = word(_tree(inner, "Chart.yaml"), "name")
-            for entry in [one for one in wanted if word(one, "name") == name] or [{}] * bool(name):
+            for entry in [entry for entry in wanted if word(entry, "name") == name] or [{}] * bool(name):
                 key = word(entry, "alias") or name
                 values[key] = merge(self._read_chart(inner, (*at, key)), as_mapping(values.get(key)))
                 if shared := as_mapping(values[key].pop("global", None)):
                     values["global"] = merge(shared, as_mapping(values.get("global")))
-                switches = [one.strip().split(".") for one in word(entry, "condition").split(",")]
+                switches = [switch.strip().split(".") for switch in word(entry, "condition").split(",")]
                 switches += [["tags", str(tag)] for tag in items(entry, "tags")]
-                if first := next((one for one in switches if isinstance(get(values, *one), bool)), None):
+                if first := next((switch for switch in switches if isinstance(get(values, *switch), bool)), None):
                     self._conditions[(*at, key)] = (*at, *first)
         self._read_schema(schema, schema, values, at, _BELOW_DEFAULTS)
         return values
@@ -114,20 +122,20 @@ class ValueSpace:
         if handed_on or "$ref" in schema or "const" in schema:
             return ()
         if "enum" in schema:
-            found = (one for one in items(schema, "enum") if can_be_set(one))
+            found = (value for value in items(schema, "enum") if can_be_set(value))
         elif isinstance(default, bool) or "boolean" in types:
             found = (True, False)
         elif _REPLICAS.fullmatch(path[-1]) and (type(default) is int or "integer" in types):
             found = _counts(schema, get(self.defaults, *path[:-1], "maxReplicas"))
-        return tuple(one for one in found if one != default)
+        return tuple(value for value in found if value != default)
 
 
 def _counts(schema: Tree, max_replicas: Any) -> list[int]:
     """Return the three lowest numbers of replicas above zero that the bounds allow."""
-    limit = {key: one for key, one in {**schema, "max": max_replicas}.items() if type(one) in (int, float)}.get
+    limit = {key: value for key, value in {**schema, "max": max_replicas}.items() if type(value) in (int, float)}.get
     least = max(1, limit("minimum", 1), limit("exclusiveMinimum", 0) + 1)
     most = min(limit("maximum", 100), limit("exclusiveMaximum", 100) - 1, limit("max", 100))
-    return [one for one in range(100) if least <= one <= most and one % (limit("multipleOf") or 1) == 0][:3]
+    return [count for count in range(100) if least <= count <= most and count % (limit("multipleOf") or 1) == 0][:3]
 
 
 def _resolved(node: Any, root: Tree, seen: tuple[str, ...] = ()) -> Tree:
@@ -135,12 +143,16 @@ def _resolved(node: Any, root: Tree, seen: tuple[str, ...] = ()) -> Tree:
     schema, parts = dict(as_mapping(node)), mappings(node, "allOf")
     if (ref := word(schema, "$ref")).startswith("#") and ref not in seen:
         steps = unquote(schema.pop("$ref")).split("/")[1:]
-        parts.append(get(root, *(one.replace("~1", "/").replace("~0", "~") for one in steps)))
-    options = [_resolved(one, root, seen) for key in ("anyOf", "oneOf") for one in mappings(node, key)]
-    if members := [each for one in options for each in ([one["const"]] if "const" in one else items(one, "enum"))]:
+        parts.append(get(root, *(step.replace("~1", "/").replace("~0", "~") for step in steps)))
+    options = [_resolved(option, root, seen) for key in ("anyOf", "oneOf") for option in mappings(node, key)]
+    if members := [
+        each for option in options for each in ([option["const"]] if "const" in option else items(option, "enum"))
+    ]:
         options = [{"enum": members}]
-    parts = [_resolved(one, root, (*seen, ref)) for one in parts]
-    return as_mapping(reduce(merge, [*[one for one in options if one.get("type") != "null"][:1], *parts, schema]))
+    parts = [_resolved(part, root, (*seen, ref)) for part in parts]
+    return as_mapping(
+        reduce(merge, [*[option for option in options if option.get("type") != "null"][:1], *parts, schema])
+    )
 
 
 def _tree(files: Mapping[str, bytes], name: str) -> Tree:
@@ -150,7 +162,7 @@ def _tree(files: Mapping[str, bytes], name: str) -> Tree:
 def _subcharts(files: Mapping[str, bytes]) -> Iterator[dict[str, bytes]]:
     for name, data in files.items():
         if found := re.fullmatch(r"(charts/[^/]+/)Chart\.yaml", name):
-            yield {key.removeprefix(found[1]): one for key, one in files.items() if key.startswith(found[1])}
+            yield {key.removeprefix(found[1]): text for key, text in files.items() if key.startswith(found[1])}
         elif re.fullmatch(r"charts/[^/]+\.tgz", name):
             yield dict(_unpacked(data))
 
@@ -158,9 +170,9 @@ def _subcharts(files: Mapping[str, bytes]) -> Iterator[dict[str, bytes]]:
 def _unpacked(data: bytes) -> Iterator[tuple[str, bytes]]:
     """Yield the files of a packaged chart. If it is broken or too large, helm says so."""
     with suppress(tarfile.TarError, EOFError, zlib.error), tarfile.open(None, "r|gz", io.BytesIO(data)) as packed:
-        for one in takewhile(lambda one: one.offset + one.size <= charts.MAX_PACKED, packed):
-            if one.isfile() and one.name.endswith(_READ) and (file := packed.extractfile(one)):
-                yield one.name.partition("/")[2], file.read()
+        for member in takewhile(lambda member: member.offset + member.size <= charts.MAX_PACKED, packed):
+            if member.isfile() and member.name.endswith(_READ) and (file := packed.extractfile(member)):
+                yield member.name.partition("/")[2], file.read()
 
 
 def _leaves(tree: Tree, at: KeyPath = ()) -> Iterator[tuple[KeyPath, Any]]:
@@ -169,4 +181,4 @@ def _leaves(tree: Tree, at: KeyPath = ()) -> Iterator[tuple[KeyPath, Any]]:
 
 
 def _matches(path: KeyPath, patterns: Iterable[str]) -> bool:
-    return any(fnmatchcase(f"{key_name(path)}.", f"{one}.*") for one in patterns)
+    return any(fnmatchcase(f"{key_name(path)}.", f"{pattern}.*") for pattern in patterns)

@@ -17,6 +17,7 @@ from kchaos.engine.inputs.deploy.helm import is_refusal, template_error
 from kchaos.engine.inputs.deploy.programs import ProgramFailed
 from kchaos.engine.inputs.value_space import ValueSpace
 from kchaos.engine.pipeline import AFTER_STORIES, execute_verdict_only, with_baseline
+from kchaos.engine.preparation import NothingToRun
 from kchaos.engine.request import Listener, RunOutput, RunRequest
 from kchaos.engine.results.baseline import decide_verdict
 from kchaos.engine.results.result import Result, ValuesResult
@@ -49,7 +50,7 @@ class Explorer:
         self._space, self._request, self._defaults = space, request, defaults
         self._faults, self._budget = request.faults or USUAL_FAULTS, request.budget
         paths = sorted(space.choices, key=len)
-        self._changes = [space.parents(path) | {path: one} for path in paths for one in space.choices[path]]
+        self._changes = [space.parents(path) | {path: value} for path in paths for value in space.choices[path]]
         self._known: set[str] = set()
         self._results: dict[tuple[int, str], Result] = {}
         self._shapes: dict[object, Setting] = {}
@@ -63,13 +64,13 @@ class Explorer:
 
     def explore(self, progress: Callable[[str], None]) -> RunOutput:
         """Return the output of the defaults with what other values show. Ctrl-C returns what is known so far."""
-        singles = (self._try(self._setting([one])) for one in range(len(self._changes))[: self._budget.examples])
+        singles = (self._try(self._setting([index])) for index in range(len(self._changes))[: self._budget.examples])
         pairs, result = self._combinations(), self._defaults.result
         # Each turn gets a share of the time that is left, so that the later ones get some too.
         turns = (singles, 1), (self._with_faults(), 0.5), (pairs, 0.6), (self._with_faults(), 1), (pairs, 1)
         try:
             self._known.update(*(causes for causes, _ in self._severe((), with_consequences(result.findings))))
-            for work, share in (one for one in turns if self._budget.left_s(AFTER_STORIES) > 0):
+            for work, share in (turn for turn in turns if self._budget.left_s(AFTER_STORIES) > 0):
                 for _ in in_time(work, self._budget.part(share, AFTER_STORIES).timer()):
                     progress(f"{len(self._tried)} settings tried in {len(self._results)} runs")
         except KeyboardInterrupt as stop:
@@ -78,19 +79,23 @@ class Explorer:
         return self._defaults._replace(result=self._added_to(result))
 
     def _installing(self) -> list[int]:
-        settings = (self._setting([one]) for one in range(len(self._changes)))
-        return [index for index, one in enumerate(settings) if self._tried.get(one) == {} and one not in self._unjudged]
+        settings = (self._setting([index]) for index in range(len(self._changes)))
+        return [
+            index
+            for index, setting in enumerate(settings)
+            if self._tried.get(setting) == {} and setting not in self._unjudged
+        ]
 
     def _combinations(self) -> Iterator[Outcome]:
-        some, chance = self._installing(), random.Random(self._request.seed)
+        usable, chance = self._installing(), random.Random(self._request.seed)
         # A change that takes a workload away hides what others do to it, so only its own pairs count.
-        few, adding = len(some) <= FEW, [one for one in some if self._setting([one]) not in self._removing]
-        for start in (one for size in range(2, FEW + 1 if few else 3) for one in combinations(some, size)):
+        few, adding = len(usable) <= FEW, [index for index in usable if self._setting([index]) not in self._removing]
+        for start in (indexes for size in range(2, FEW + 1 if few else 3) for indexes in combinations(usable, size)):
             while start not in self._covered and self._fit(start) and not self._budget.spent(len(self._tried), 0):
                 group = set(start)
-                for one in () if few else chance.sample(adding, len(adding)):
-                    if len(group) < WIDEST and self._fit({*group, one}):
-                        group.add(one)
+                for index in () if few else chance.sample(adding, len(adding)):
+                    if len(group) < WIDEST and self._fit({*group, index}):
+                        group.add(index)
                 outcome = self._try(self._setting(group))
                 if self._fit(group):  # otherwise a part of it fails, which may hide what the rest does
                     pairs = combinations(sorted(group), 2)
@@ -99,16 +104,16 @@ class Explorer:
 
     def _with_faults(self) -> Iterator[Outcome]:
         """Run the faults on the settings that install, first on one for each set of templates and replicas."""
-        for one in dict.fromkeys((*self._shapes.values(), *self._tried)):
-            if self._tried.get(one) == {}:
-                yield self._try(one, self._faults)
+        for setting in dict.fromkeys((*self._shapes.values(), *self._tried)):
+            if self._tried.get(setting) == {}:
+                yield self._try(setting, self._faults)
 
     def _setting(self, group: Iterable[int]) -> Setting:
-        return as_sets(self._space.changed(dict(pair for one in group for pair in self._changes[one].items())))
+        return as_sets(self._space.changed(dict(pair for index in group for pair in self._changes[index].items())))
 
     def _fit(self, group: Collection[int]) -> bool:
         """Return whether some changes can be made together, and hold nothing that is known to fail."""
-        values = {pair for one in group for pair in self._changes[one].items()}
+        values = {pair for index in group for pair in self._changes[index].items()}
         return len(values) == len(dict(values)) and not any(map(set(self._setting(group)).issuperset, self._blocked))
 
     def _try(self, setting: Setting, faults: str = NO_FAULTS) -> Outcome:
@@ -132,14 +137,21 @@ class Explorer:
     def _outcome(self, setting: Setting, faults: str) -> Outcome:
         if (key := (setting, faults)) not in self._outcomes:
             try:
-                severe = self._severe(setting, self._run(setting, faults).findings)
-                self._outcomes[key] = {min(new): one for causes, one in severe if (new := causes - self._known)}
+                severe = self._severe(setting, self._findings(setting, faults))
+                self._outcomes[key] = {min(new): finding for causes, finding in severe if (new := causes - self._known)}
             except ProgramFailed as error:
                 broken = findings_from_notes([template_error(error, self._space.chart)], ())[0].finding
                 self._outcomes[key] = {REFUSED: None} if is_refusal(error) else {broken.fingerprint: broken}
             except InvalidScenario as error:
                 self._outcomes[key], self._unjudged[setting] = {}, error.message
         return self._outcomes[key]
+
+    def _findings(self, setting: Setting, faults: str) -> Iterable[Finding]:
+        try:
+            return self._run(setting, faults).findings
+        except NothingToRun as error:  # every object is switched off, or invalid
+            self._unjudged[setting] = error.message
+            return [finding for finding, _ in findings_from_notes(error.notes, self._request.settings.accept)]
 
     def _run(self, setting: Setting, faults: str) -> Result:
         texts = (render := partial(self._space.render, setting))(None)
@@ -148,45 +160,53 @@ class Explorer:
             budget, upgrade = self._budget.single_faults(1), request.upgrade._replace(render=render)
             self._results[key] = execute_verdict_only(request._replace(budget=budget, upgrade=upgrade), Listener())
         result = self._results[key]
-        self._shapes.setdefault((*result.inputs, *((one.workload, one.replicas) for one in result.workloads)), setting)
-        if {one.workload for one in self._defaults.result.workloads} - {one.workload for one in result.workloads}:
+        self._shapes.setdefault((*result.inputs, *((row.workload, row.replicas) for row in result.workloads)), setting)
+        if {row.workload for row in self._defaults.result.workloads} - {row.workload for row in result.workloads}:
             self._removing.add(setting)
-        if reasons := [one for one in result.reasons if one not in self._defaults.result.reasons]:
+        if reasons := [reason for reason in result.reasons if reason not in self._defaults.result.reasons]:
             self._unjudged[setting] = reasons[0]
         return result
 
     def _severe(self, setting: Setting, findings: Iterable[Finding]) -> list[tuple[set[str], Finding]]:
         """Return the findings that count, with their causes. A name is random if a second rendering lacks it."""
         again = cache(lambda: b"".join(text.data for text in self._space.render(setting)))
-        severe = (one for one in findings if one.severity.rank <= self._request.fail_on.rank)
-        return [(_causes(one, lambda name: name.encode() not in again()), one) for one in severe]
+        severe = (finding for finding in findings if finding.severity.rank <= self._request.fail_on.rank)
+        return [(_causes(finding, lambda name: name.encode() not in again()), finding) for finding in severe]
 
-    def _worded(self, cause: str, one: Finding) -> Finding:
+    def _worded(self, cause: str, finding: Finding) -> Finding:
         """Return a finding with its --set line, and with a fingerprint that no finding of the defaults has."""
-        why = one.accepted or accepted(self._request.settings.accept, one.id, (cause,), one.affected)
-        worded = one.worded(lambda text: f"with `--set {shlex.quote(','.join(one.sets))}`: {text}")
-        return replace(worded, fingerprint=cause, earlier=(), formerly=(), accepted=why) if one.sets else one
+        why = finding.accepted or accepted(self._request.settings.accept, finding.id, (cause,), finding.affected)
+        worded = finding.worded(lambda text: f"with `--set {shlex.quote(','.join(finding.sets))}`: {text}")
+        return replace(worded, fingerprint=cause, earlier=(), formerly=(), accepted=why) if finding.sets else finding
 
     def _added_to(self, result: Result) -> Result:
-        singles = [self._setting([one]) in self._tried for one in range(len(self._changes))]
-        pairs = [one in self._covered for one in combinations(self._installing(), 2) if self._fit(one)]
-        judged = {one for one, faults in self._outcomes if faults == self._faults and one not in self._unjudged}
-        faulted = [one in judged for one, failures in self._tried.items() if not failures]
+        singles = [self._setting([index]) in self._tried for index in range(len(self._changes))]
+        pairs = [pair in self._covered for pair in combinations(self._installing(), 2) if self._fit(pair)]
+        judged = {
+            setting for setting, faults in self._outcomes if faults == self._faults and setting not in self._unjudged
+        }
+        faulted = [setting in judged for setting, failures in self._tried.items() if not failures]
         parts = {"single changes": singles, "pairs": pairs, f"settings with --faults {self._faults}": faulted}
         values = ValuesResult(
-            tried={name: (sum(some), len(some)) for name, some in parts.items()},
+            tried={name: (sum(flags), len(flags)) for name, flags in parts.items()},
             kept=self._space.kept,
-            refused=sorted({",".join(one) for one in self._blocked if REFUSED in self._outcomes[one, NO_FAULTS]}),
-            unjudged=[f"{','.join(one)} ({why})" for one, why in self._unjudged.items()],
+            refused=sorted(
+                {",".join(setting) for setting in self._blocked if REFUSED in self._outcomes[setting, NO_FAULTS]}
+            ),
+            unjudged=[f"{','.join(setting)} ({why})" for setting, why in self._unjudged.items()],
         )
         findings = [*result.findings, *(self._worded(*pair) for pair in self._found.items())]
-        findings.sort(key=lambda one: (bool(one.accepted), one.severity.rank))
+        findings.sort(key=lambda finding: (bool(finding.accepted), finding.severity.rank))
         short = () if all(singles) else ("not every value was tried: give a larger --budget",)
         reasons = result.reasons + (("the search of the values did not end",) if result.examples.interrupted else short)
         verdict = decide_verdict(findings, self._request.fail_on, bool(reasons))
         before = self._request.baseline[1].findings if self._request.baseline else ()
-        again = [one for one in before if one.sets and one.sets in judged]
-        passed = [one.fingerprint for one in again if all(step.do in self._faults.split(",") for step in one.steps)]
+        again = [finding for finding in before if finding.sets and finding.sets in judged]
+        passed = [
+            finding.fingerprint
+            for finding in again
+            if all(step.do in self._faults.split(",") for step in finding.steps)
+        ]
         corpus = result.corpus | {"passed": [*result.corpus["passed"], *passed]}
         result = replace(result, findings=tuple(findings), reasons=reasons, values=values, corpus=corpus)
         return with_baseline(self._request, replace(result, verdict=verdict.value, exit_code=int(verdict.exit_code)))
