@@ -50,6 +50,8 @@ nav:
       - applications/pytest.md
       - applications/state-machines.md
       - applications/queries.md
+      - applications/strategies.md
+      - applications/chart-values.md
   - A cluster for tests:
       - cluster/README.md
       - cluster/api.md
@@ -100,6 +102,7 @@ nav:
       - trust/real-cluster.md
       - trust/outages.md
       - trust/healthy.md
+      - trust/laws.md
       - trust/sample-answers.md
       - trust/operators.md
       - trust/mutants.md
@@ -138,3 +141,4 @@ nav:
           - adr/0030-cache.md
           - adr/0031-diagnosis.md
           - adr/0032-tests-that-drive-a-cluster.md
+          - adr/0033-drawn-applications.md

@@ -57,7 +57,8 @@ class Case:
 @st.composite
 def drawn_cases(draw, upgrades=True, topologies=True, **options):
     topology = draw(st.none() | st.none() | kst.topologies()) if topologies else None
-    objects, nodes = draw(kst.applications(topology=topology, **options)), [topology] if topology else ()
+    namespace, nodes = draw(st.sampled_from([None, "acme"])), [topology] if topology else ()
+    objects = draw(kst.applications(topology=topology, namespace=namespace, **options))
     if upgrades and draw(st.sampled_from([False, False, True])):
         return Case(draw(kst.edits(objects)), "none", objects, draw(st.sampled_from([*DEPLOYERS, ""])), nodes)
     return Case(objects, draw(FAULTS), topology=nodes)
