@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import replace
 
 from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Evidence
 from kchaos.check.property import NO_TRAITS, Traits
+from kchaos.check.verdict import former
 
 if TYPE_CHECKING:
     from kchaos.models.manifests.loaded import Loaded
@@ -150,3 +151,12 @@ class Note(NamedTuple):
     def __str__(self) -> str:
         where = f"{self.file}:{self.line}" if self.line else self.file
         return f"{where}: {self.message}" + (f" ({self.hint})" if self.hint else "")
+
+
+def representative(notes: Sequence[Note]) -> Note:
+    """Return the note that stands for several about one mistake, whatever the order of the documents.
+
+    Baselines and ``accept`` may know the mistake by the first of them.
+    """
+    chosen, first = min(notes, key=lambda note: note.object), notes[0]
+    return chosen if chosen is first else chosen._replace(formerly=(former(first.rule, first.object, first.object),))

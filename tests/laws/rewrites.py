@@ -52,7 +52,7 @@ def _dicts(tree):
 
 
 def _built_in(objects):
-    return [obj for obj in objects if re.match(r"(\w+/|\w+\.k8s\.io/)?v1", obj["apiVersion"])]
+    return [obj for obj in objects if re.match(r"(?!apiextensions)(\w+/|\w+\.k8s\.io/)?v1", obj["apiVersion"])]
 
 
 def _fill(mapping, **defaults):

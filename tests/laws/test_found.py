@@ -10,7 +10,7 @@ from kchaos.models.api.tree import drop
 from kchaos.models.api.workloads import pod_spec
 from kchaos.properties.messages import Reason, read_message
 from kchaos.reports.formats import FORMATS
-from kchaos.strategies.draft import KINDS, new_workload
+from kchaos.strategies.draft import KINDS, new_object, new_workload
 from tests.engine.campaign.wide_applications import near, service, workload
 from tests.laws import laws
 from tests.laws.cases import Case, answer, diagnoses
@@ -93,6 +93,18 @@ def test_a_ring_has_one_fingerprint_in_any_order():
     first, second = (answer(Case(objects)).findings[0] for objects in (ring, ring[::-1]))
     assert (first.id, first.fingerprint) == ("KC338", second.fingerprint)
     assert [key.split()[1] for key in second.formerly] == ["Deployment/default/web"], "baselines must keep it"
+    entry = {"id": "KC338", "object": "Deployment/default/web", "reason": "known", "date": "2026-12-01"}
+    assert answer(Case(ring[::-1], settings=[{"accept": [entry]}])).findings[0].accepted
+
+
+def test_bindings_of_one_missing_account_in_any_order():
+    role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"}
+    fields = {"roleRef": role, "subjects": [{"kind": "ServiceAccount", "name": "gone"}]}
+    case = Case(
+        [workload("web"), *(new_object(f"{role['apiGroup']}/v1", "RoleBinding", name, **fields) for name in "ab")]
+    )
+    assert [finding.id for finding in answer(case).findings] == ["KC324"]
+    laws.equivalent_input(case, ["reversed_documents"])
 
 
 def test_anti_affinity_between_zones_needs_a_zone():

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Property, Severity, Violation, severity_of
-from kchaos.check.verdict import FaultStep, Finding, fingerprint, fingerprints_of
+from kchaos.check.verdict import FaultStep, Finding, fingerprint, fingerprints_of, former
 from kchaos.engine.campaign.best_runs import rank
 from kchaos.engine.campaign.examples import Example, label_of
 from kchaos.engine.campaign.rounds import CampaignRun
@@ -227,6 +227,8 @@ def accepted(
     for one in formerly:
         by_fingerprint = [replace(entry, id="") for entry in accepts if entry.fingerprint]
         reasons = reasons or _reasons(by_fingerprint, ident, one, affected)
+        if one == former(ident, name := one.partition(" ")[2], name):  # the same finding, at another object
+            reasons = reasons or _reasons(accepts, ident, one, (name,))
     return "; ".join(dict.fromkeys(reasons))
 
 

@@ -8,14 +8,13 @@ from itertools import islice
 
 from kchaos.check.diagnosis import Diagnosis, Evidence, advised
 from kchaos.check.property import Traits
-from kchaos.check.verdict import former
 from kchaos.engine.inputs.needs import ReadNeeds
 from kchaos.engine.lint.unanswered import unanswered
 from kchaos.hints import meant_by
 from kchaos.models.api.ids import named, object_id
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.loaded import Loaded
-from kchaos.models.manifests.notes import ASSUMED, Note, Rule
+from kchaos.models.manifests.notes import ASSUMED, Note, Rule, representative
 from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.needs.graph import Edge, rings
 from kchaos.models.needs.plan import title
@@ -59,11 +58,9 @@ def need_notes(loaded: Loaded, needs: ReadNeeds) -> Iterator[Note]:
     guesses = ([one] for one in waits if one.basis == "inferred" and services.behind.get(one.target) == (one.source,))
     for edges in (*rings((one for one in waits if one.basis != "inferred"), services.behind), *guesses):
         if any(edge.source in workloads for edge in edges):
-            # The fingerprint must not change with the order of the documents.
-            start = min(range(len(edges)), key=lambda at: (edges[at].source not in workloads, edges[at].source))
-            formerly = (former(UNMET, edges[0].source, edges[0].source),) if start else ()
-            note = _ring([*edges[start:], *edges[:start]])
-            yield note._replace(cause=ring(edge.source for edge in edges), formerly=formerly)
+            starts = (index for index, edge in enumerate(edges) if not index or edge.source in workloads)
+            note = representative([_ring([*edges[start:], *edges[:start]]) for start in starts])
+            yield note._replace(cause=ring(edge.source for edge in edges))
 
 
 def _note(rule: str, level: str, edge: Edge, text: str, hint: str | Diagnosis) -> Note:

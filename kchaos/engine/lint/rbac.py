@@ -15,7 +15,7 @@ from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import pod_spec
 from kchaos.models.manifests.load import Manifest
-from kchaos.models.manifests.notes import DOCS, Note, Rule
+from kchaos.models.manifests.notes import DOCS, Note, Rule, representative
 from kchaos.models.security.bootstrap import bootstrap_objects
 
 RULE = "KC324"
@@ -68,7 +68,7 @@ def roles(manifests: Sequence[Manifest], context: Iterable[Obj]) -> Iterator[Not
         [note for one in bindings for note in _missing_role(one, files)],
         "bindings name roles that are not in these files",
     )
-    yield from _summarised(_subjects(bindings, files), "bindings name service accounts that are not in these files")
+    yield from _summarised([*_subjects(bindings, files)], "bindings name service accounts that are not in these files")
     yield from _summarised(
         [note for one in rbac_objects if one.obj["kind"] in ROLES for note in _rules(one)], "rules grant nothing"
     )
@@ -108,10 +108,9 @@ def _missing_role(one: Manifest, files: Known) -> Iterator[Note]:
     yield one.note(RULE, "warning", "roleRef.name", text, hint)
 
 
-def _subjects(bindings: Iterable[Manifest], files: Known) -> list[Note]:
+def _subjects(bindings: Iterable[Manifest], files: Known) -> Iterator[Note]:
     """Report missing service accounts. Those that are all in the same other namespace count as one mistake."""
-    out: dict[tuple[str, str], Note] = {}
-    more: dict[tuple[str, str], int] = {}
+    groups: dict[tuple[str, str], list[Note]] = {}
     for one in bindings:
         if get(one.obj, "metadata", "labels", "app.kubernetes.io/part-of") == "flux":
             continue  # `flux install` binds its optional controllers too
@@ -137,19 +136,17 @@ def _subjects(bindings: Iterable[Manifest], files: Known) -> list[Note]:
                 hint = "if it exists in your cluster, give it with --context; else add it"
             else:
                 continue  # an account of another application
-            key = (space, elsewhere or name)
-            more[key] = more.get(key, -1) + 1
             text = (
                 f"{one.obj['kind']} {given_name(one.obj)} binds the ServiceAccount {name} of namespace {space}, "
                 f"which is not in these files:"
                 " nobody gets these permissions"
             )
             field = "namespace" if elsewhere else "name"
-            out.setdefault(key, one.note(RULE, "warning", f"subjects[{index}].{field}", text, hint))
-    return [
-        note._replace(message=note.message + (f" (and {more[key]} more)" if more[key] else ""))
-        for key, note in out.items()
-    ]
+            note = one.note(RULE, "warning", f"subjects[{index}].{field}", text, hint)
+            groups.setdefault((space, elsewhere or name), []).append(note)
+    for notes in groups.values():
+        note = representative(notes)
+        yield note._replace(message=note.message + (f" (and {len(notes) - 1} more)" if notes[1:] else ""))
 
 
 def _rules(one: Manifest) -> Iterator[Note]:
