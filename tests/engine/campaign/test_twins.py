@@ -112,7 +112,7 @@ def test_nodes_with_the_same_pods(objects, fault, twins):
     ("objects", "faults"),
     [
         (guarded(6), ["rollout", "pod-kill"]),
-        ([workload("web", replicas=3), service("web")], ["drain", "zone-power-loss"]),
+        ([workload("web", replicas=6), service("web")], ["drain", "zone-power-loss"]),
     ],
     ids=["workloads", "nodes"],
 )
