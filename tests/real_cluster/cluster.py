@@ -26,12 +26,12 @@ def needs(version: str) -> tuple[str, ...]:
     return (*machine, *runtime, *(f"{version}/{program}" for program in PROGRAMS))
 
 
-def until(condition: Callable[[], object], what: str, timeout_s: float = 120) -> None:
+def until(condition: Callable[[], object], what: str, timeout_s: float = 120, every_s: float = 0.25) -> None:
     end = time.monotonic() + timeout_s
     while not condition():
         if time.monotonic() > end:
             raise TimeoutError(f"waited {timeout_s:g} s for {what}")
-        time.sleep(0.25)
+        time.sleep(every_s)
 
 
 def holds(obj: Obj, condition: str) -> bool:

@@ -17,12 +17,12 @@ PATHS = {"container-kill": "crash", "oom-kill": "grow"}
 
 
 def play(cluster: RealCluster, round_: Round) -> dict[str, Verdicts]:
-    plays = [_Play(cluster, round_, name, situation) for name, situation in round_.situations.items()]
+    plays = [Play(cluster, round_, name, situation) for name, situation in round_.situations.items()]
     with ThreadPoolExecutor(len(plays)) as pool:
         if round_.fault:
-            list(pool.map(_Play.begin, plays))
+            list(pool.map(Play.begin, plays))
             _node_fault(cluster, round_)
-        return dict(zip(round_.situations, pool.map(_Play.judge if round_.fault else _Play.alone, plays), strict=True))
+        return dict(zip(round_.situations, pool.map(Play.judge if round_.fault else Play.alone, plays), strict=True))
 
 
 def _node_fault(cluster: RealCluster, round_: Round) -> None:
@@ -41,7 +41,7 @@ def _node_fault(cluster: RealCluster, round_: Round) -> None:
         time.sleep(round_.after_s)
 
 
-class _Play:
+class Play:
     def __init__(self, cluster: RealCluster, round_: Round, name: str, situation: Situation) -> None:
         self.cluster, self.round, self.name, self.situation = cluster, round_, name, situation
         self.pods = f"/api/v1/namespaces/{name}/pods"
@@ -108,6 +108,8 @@ class _Play:
     def _inject(self, fault: str) -> None:
         pod = self.before["items"][0]["metadata"]["name"]
         kubectl = partial(self.cluster.kubectl, "-n", self.name)
+        if self.situation.removes:
+            kubectl("delete", "configmap", self.situation.removes)
         if fault == "rollout":
             kubectl("rollout", "restart", f"{self.situation.kind}/web")
         elif fault == "pod-kill":

@@ -13,6 +13,8 @@ from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.tree import Obj
+from kchaos.models.cluster.simulated import Cluster
 from kchaos.testing.cluster import Refused, SimulatedCluster
 from tests.real_cluster.files import NODES
 from tests.real_cluster.situations import NODE, Round, Situation, Verdicts, verdicts
@@ -40,17 +42,25 @@ def play(round_: Round, situation: Situation, folder: Path) -> Verdicts:
             cluster.eventually(lambda: cluster.ready(workload) == situation.replicas)
             before, since = cluster.pods(workload), len(cluster.history.entries)
             assert not round_.fault or NODE in [pod["spec"]["nodeName"] for pod in before]
+            if situation.removes:
+                cluster.delete(f"ConfigMap/default/{situation.removes}")
             cluster.inject(fault, NODES[NODE] if fault.startswith("zone") else NODE if round_.fault else workload)
         cluster.advance(round_.for_s)
         if round_.after_s:
             cluster.heal()
             cluster.advance(round_.after_s)
-        cluster._running.session.cluster.finish_traffic()  # else a loss is recorded only when it ends
-        entries = cluster.history.entries[since:]
-        writes = [entry for entry in entries if isinstance(entry, Write) and entry.resource == "pods"]
-        traffic = [entry.data for entry in entries if isinstance(entry, Mark) and entry.what == "traffic"]
-        lost = sum(sum(mark["lost"].values()) * mark["rate"] * (mark["end"] - mark["start"]) for mark in traffic)
-        return verdicts(before, [(write.type, write.obj) for write in writes], lost, cluster.get("Job/default/web"))
+        changes, lost = changes_and_losses(cluster._running.session.cluster, since)
+        return verdicts(before, changes, lost, cluster.get("Job/default/web"))
+
+
+def changes_and_losses(cluster: Cluster, since: int) -> tuple[list[tuple[str, Obj]], float]:
+    """Return the watch events of pods since an entry of the history, and the requests that the Service web has lost."""
+    cluster.finish_traffic()  # else a loss is recorded only when it ends
+    entries = cluster.recorder.entries[since:]
+    changes = [(entry.type, entry.obj) for entry in entries if isinstance(entry, Write) and entry.resource == "pods"]
+    marks = [entry.data for entry in entries if isinstance(entry, Mark) and entry.what == "traffic"]
+    traffic = [mark for mark in marks if mark["service"] == "default/web"]
+    return changes, sum(sum(mark["lost"].values()) * mark["rate"] * (mark["end"] - mark["start"]) for mark in traffic)
 
 
 def _with_needs(round_: Round, situation: Situation, db: Situation) -> Verdicts:

@@ -31,8 +31,6 @@ class Situation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     real: Verdicts = {}
     """The verdicts that are compared: those of ``verdicts``, ``accepted``, and ``deployed`` for helm."""
-    differs: str = ""
-    """Why kchaos is known to answer otherwise."""
     kind: str = "Deployment"
     replicas: int = 1
     spec: Obj = {}
@@ -45,6 +43,8 @@ class Situation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     service: str = ""
     headless: bool = False
     objects: list[Obj] = []
+    removes: str = ""
+    """A ConfigMap that is deleted before the fault."""
     hook: Hook | None = None
     assume: Obj = {}
     """Defaults of kchaos.yaml. The stand-in program gets them as variables."""

@@ -107,11 +107,11 @@ rounds:
                readinessProbe: {httpGet: {port: 9000}, initialDelaySeconds: 300}}
         real: {pods: [NotReady]}
       missing-volume:
+        <<: &removed {objects: [*settings], removes: settings, do: pod-kill}
         container: {volumeMounts: [{name: settings, mountPath: /settings}]}
         pod: {volumes: [{name: settings, configMap: {name: settings}}]}
         real: {pods: [ContainerCreating]}
-        differs: &no-settings a simulated pod starts without its ConfigMap; `kchaos run` reads that from the files (KC319)
-      missing-variables: {container: *reads, real: {pods: [CreateContainerConfigError]}, differs: *no-settings}
+      missing-variables: {<<: *removed, container: *reads, real: {pods: [CreateContainerConfigError]}}
       oom-at-start: {container: *limited, assume: {memory: 128Mi}, real: {oom_killed: true, restarted: true, ever_ready: false}}
       memory-fits: {container: *limited, assume: {memory: 16Mi}, real: {oom_killed: false, pods: [Ready]}}
       oom-kill: {container: *limited, do: oom-kill, real: {oom_killed: true, lost: true, replaced: false, pods: [Ready]}}

@@ -32,8 +32,6 @@ def situation_case(name: str, round_: Round, situation: Situation) -> object:
     marks = [] if round_ is ROUNDS[IN_CI] else [pytest.mark.soak]
     if situation.do.startswith("helm"):
         marks.append(pytest.mark.needs("helm"))
-    if situation.differs:
-        marks.append(pytest.mark.xfail(reason=situation.differs, raises=AssertionError, strict=True))
     return pytest.param(round_, situation, id=name, marks=marks)
 
 

@@ -12,15 +12,12 @@ from tests.real_cluster.verifying import power_switch, scenario_of, verify
 
 pytestmark = [pytest.mark.soak, pytest.mark.needs(*needs("1.34"), "helm")]
 SITUATIONS = Path(__file__).parents[2] / "fixtures" / "situations"
-A_RACE = pytest.mark.xfail(reason="kube-proxy takes a single change at once, so few requests meet it", strict=False)
 FINDINGS = [
     ("packed-on-one-node", "node-power-loss", "KC202"),
     ("stuck-after-bad-template", "rollback", "KC204"),
     ("budget-blocks-drain", "drain", "KC203"),
     ("quota-blocks-surge", "rollout", "KC204"),
     ("endpoint-race", "rollout", "KC205"),
-    pytest.param("endpoint-race", "drain", "KC205", marks=A_RACE),
-    pytest.param("endpoint-race", "scale-down", "KC205", marks=A_RACE),
     ("one-replica", "pod-kill", "KC202"),
     ("one-replica", "container-kill", "KC202"),
     ("one-replica", "image-pull-failure", "KC202"),

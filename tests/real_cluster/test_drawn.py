@@ -1,0 +1,52 @@
+"""A real API server accepts what the strategies draw, and drawn cases end on real kubelets as kchaos predicts."""
+
+from __future__ import annotations
+
+import json
+import random
+from pathlib import Path
+
+import msgspec
+import pytest
+from hypothesis import strategies as st
+
+from kchaos import strategies
+from kchaos.models.api.resources import by_kind
+from tests.real_cluster.cluster import RealCluster, needs
+from tests.real_cluster.drawn import Case, examples, predictions
+from tests.real_cluster.drawn_real import play
+
+RECORDED = msgspec.json.Decoder(Case).decode_lines(Path(__file__).with_name("drawn.jsonl").read_bytes())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("case", RECORDED, ids=lambda case: case.name)
+def test_kchaos_predicts_a_recorded_outcome(case: Case) -> None:
+    assert case.real in predictions(case), list(predictions(case))
+
+
+@pytest.mark.soak
+@pytest.mark.needs(*needs("1.34"))
+def test_kchaos_predicts_49_of_50_fresh_cases() -> None:
+    differing = [case for seed in random.sample(range(10**6), 2) for case in play(seed)[1]]
+    assert len(differing) <= 1, msgspec.json.encode(differing)
+
+
+@st.composite
+def everything(draw: st.DrawFn) -> list:
+    placed = strategies.applications(topology=draw(strategies.topologies()))
+    application, workload = draw(placed | strategies.applications(healthy=True)), draw(strategies.workloads())
+    parts = [draw(part(workload)) for part in (strategies.services, strategies.budgets, strategies.network_policies)]
+    return [*application, *draw(strategies.edits(application)), workload, *parts, *draw(strategies.rbac_objects())]
+
+
+@pytest.mark.needs(*needs("1.34"))
+@pytest.mark.parametrize(("count", "fresh"), [(100, False), pytest.param(2000, True, marks=pytest.mark.soak)])
+def test_the_api_server_accepts_what_is_drawn(real_cluster: RealCluster, count: int, fresh: bool) -> None:
+    drawn = examples(everything(), random.randrange(10**6) if fresh else 0, count)
+    for obj in {json.dumps(obj): obj for objects in drawn for obj in objects}.values():
+        resource = by_kind(obj["apiVersion"], obj["kind"])
+        group = "/api/v1" if obj["apiVersion"] == "v1" else f"/apis/{obj['apiVersion']}"
+        path = f"{group}{'/namespaces/default' * resource.namespaced}/{resource.plural}"
+        answer = real_cluster.api.post(f"{path}?dryRun=All&fieldValidation=Strict", json=obj)
+        assert answer.is_success, (answer.text, obj)
