@@ -94,7 +94,7 @@ def test_two_searches_try_the_same(race: tuple[RunRequest, RunOutput]) -> None:
     assert change_of(*race, 40) == change_of(*race, 40)
 
 
-@pytest.mark.parametrize("budget", [1, 2, 6])
+@pytest.mark.parametrize("budget", [1, 2, 5])
 def test_the_budget_holds(budget: int, race: tuple[RunRequest, RunOutput]) -> None:
     """What could not be confirmed within it is not suggested."""
     change = change_of(*race, budget)
