@@ -29,7 +29,7 @@ from kchaos.models.faults.catalog import faults_with
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s, shutdown_delay_s
 from kchaos.models.node.pod_state import IN_THE_WAY
-from kchaos.models.scheduler.anti_affinity import anti_affinity_selectors, uses_host_port
+from kchaos.models.scheduler.anti_affinity import anti_affinity_selectors, ports_on_host
 from kchaos.models.scheduler.nodefilters import tolerates
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice_texts import CONTAINER, POD, REPLICAS, remedy
@@ -162,7 +162,7 @@ def all_drained(context: Context, workload: str) -> bool:
 def can_surge(context: Context, obj: Obj) -> bool:
     """Return whether there is a node for an extra pod, given that a hostPort or anti-affinity allows one per node."""
     spec, labels = pod_spec(obj), get(obj, "spec", "template", "metadata", "labels", default={})
-    alone = uses_host_port(spec) or any(test(labels) for test in anti_affinity_selectors(spec))
+    alone = ports_on_host(spec) or any(test(labels) for test in anti_affinity_selectors(spec))
     return not alone or not (found := _allowed_nodes(context, obj)) or len(found) > int(obj["spec"].get("replicas", 1))
 
 

@@ -7,10 +7,10 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import HOSTNAME
 
 
-def uses_host_port(spec: Obj) -> bool:
-    """Return whether a pod uses a port of its node: a hostPort, or any declared port with hostNetwork."""
-    host = spec.get("hostNetwork")
-    return any(host or port.get("hostPort") for one in spec.get("containers") or () for port in one.get("ports") or ())
+def ports_on_host(spec: Obj) -> set[int]:
+    """Return the ports of its node that a pod uses: each hostPort, or every declared port with hostNetwork."""
+    key = "containerPort" if spec.get("hostNetwork") else "hostPort"
+    return {port[key] for one in spec.get("containers") or () for port in one.get("ports") or () if port.get(key)}
 
 
 def anti_affinity_selectors(spec: Obj) -> list[Predicate]:

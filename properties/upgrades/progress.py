@@ -312,8 +312,7 @@ class Interruptions(_Stalls):
                 summary = f"none of its pods served for {seconds:.0f} s during {during}"
                 advice = "add a PodDisruptionBudget, and spread its pods over nodes"
                 advice += "; roll with maxUnavailable: 0" * workload.startswith("Deployment/")
-                found = self.violation(
-                    t, workload, summary, advised("unguarded rollout", advice), False, outage_s=round(seconds, 1)
-                )
+                diagnosis = advised("unguarded rollout", advice).by_placement()  # only one node is tried
+                found = self.violation(t, workload, summary, diagnosis, False, outage_s=round(seconds, 1))
                 found = because(self.preempted(workload), found)
                 yield found if self.planned else replace(found, severity=Severity.INFO)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import tempfile
 from dataclasses import dataclass, fields
 from pathlib import Path
@@ -168,7 +169,7 @@ def missing(result, other, severities=("error", "warning"), rename=str):
     causes = {}
     if {*map(rename, starved(result))} != starved(other):
         # Other pods run, so other things can happen to them. The findings about the files still have to agree.
-        of_files = tuple(one for one in with_consequences(result.findings) if one.id.startswith("KC3"))
+        of_files = [one for one in with_consequences(result.findings) if re.match("KC3(?!28|29)", one.id)]
         result = msgspec.structs.replace(
             result, findings=[msgspec.structs.replace(one, consequences=()) for one in of_files]
         )

@@ -107,6 +107,11 @@ def test_bindings_of_one_missing_account_in_any_order():
     laws.equivalent_input(case, ["reversed_documents"])
 
 
+def test_default_nodes_have_room_for_workloads_with_the_same_host_port():
+    port = {"ports": [{"containerPort": 8080, "hostPort": 8080}]}
+    laws.healthy(Case([workload(name, main=port, replicas=3) for name in ("web", "api", "cart")]))
+
+
 def test_anti_affinity_between_zones_needs_a_zone():
     assert "one more zone than replicas" in answer(planted("more pods than zones")).findings[0].advice
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from kchaos.models.api.tree import Obj
-from kchaos.models.scheduler.anti_affinity import anti_affinity_selectors, uses_host_port
+from kchaos.models.scheduler.anti_affinity import anti_affinity_selectors, ports_on_host
 
 
 def separate_nodes_needed(pods: Sequence[tuple[int, Obj, Obj]]) -> int:
@@ -17,17 +17,18 @@ def separate_nodes_needed(pods: Sequence[tuple[int, Obj, Obj]]) -> int:
 
 
 def _group(meta: Obj, spec: Obj, count: int, pods: Sequence[tuple[int, Obj, Obj]]) -> int:
-    """Return how many nodes a workload needs together with the workloads that it avoids."""
-    tests, ports = anti_affinity_selectors(spec), uses_host_port(spec)
+    """Return how many nodes a workload needs together with the workloads that it avoids, or that have its ports."""
+    tests, ports = anti_affinity_selectors(spec), ports_on_host(spec)
     if not tests and not ports:
         return 0
     space = meta.get("namespace", "")
     avoided = [
         other
         for other in pods
-        if other[1].get("namespace", "") == space and any(test(other[1].get("labels") or {}) for test in tests)
+        if (other[1].get("namespace", "") == space and any(test(other[1].get("labels") or {}) for test in tests))
+        or ports & ports_on_host(other[2])
     ]
-    if not avoided and not ports:
+    if not avoided:
         return 0
     others = sum(other[0] for other in avoided if other[1] is not meta)
     return count + others + 1
