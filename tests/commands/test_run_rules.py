@@ -193,7 +193,9 @@ def test_under_load_only_the_further_failed_requests_are_harm(cli, tmp_path):
 def test_what_only_healing_loses_is_no_harm_and_a_broken_rule_is_called_so(cli, tmp_path):
     app = APP.replace("NAME", "web").replace("SYSTEM", "linux").replace("spec:\n  sel", "spec:\n  replicas: 2\n  sel")
     probed = app.replace('"web:1"', '"web:1", readinessProbe: {tcpSocket: {port: 80}}')
-    (tmp_path / "app.yaml").write_text(probed, encoding="utf-8")
+    # With a second Service, kube-proxy has more than a lone change to write when a pod stops.
+    second = "{apiVersion: v1, kind: Service, metadata: {name: b}, spec: {selector: {app: web}, ports: [{port: 80}]}}"
+    (tmp_path / "app.yaml").write_text(f"{probed}\n---\n{second}", encoding="utf-8")
     rules = "groups: [{name: a, rules: [{alert: A, expr: up == 0}, {alert: B, expr: 'up[5m]'}]}]"
     (tmp_path / "rules.yaml").write_text(rules, encoding="utf-8")
     options = "app.yaml --rules rules.yaml --faults scale-up --budget 2 --corpus none -j 1"

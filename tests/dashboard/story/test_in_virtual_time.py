@@ -67,7 +67,7 @@ def texts(narrator):
 def test_the_ways_lose_what_the_traffic_of_a_run_loses(session, fault):
     cluster = session.cluster
     session.inject(fault)
-    cluster.run_for(0.5)
+    cluster.run_for(0.01 if fault.do == "container-kill" else 0.5)  # kube-proxy soon drops a lone pod
     pods = cluster.control.store.table("pods")
     sender = next(
         key for key, pod in pods.items() if pod["spec"]["nodeName"] == "node-1" and cluster.is_serving(key, "node-1")
