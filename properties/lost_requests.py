@@ -97,6 +97,8 @@ class _LostRequests(WithPreemptions):
             own = [one for one in backing if one not in foreign and not (foreign and one.startswith("Job/"))]
             cause = self._cause(service, own)
             advice = lost_requests_advice(self.context, own, service)
+            # kube-proxy is late only if it has several changes to write, such as for other pods of that node.
+            advice = advice.by_placement(self.faults[0]["name"] == "drain")
             if foreign and (
                 not advice or self._ran_job or any(one["args"].get("target") in foreign for one in self.faults)
             ):

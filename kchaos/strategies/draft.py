@@ -39,14 +39,24 @@ def new_workload(kind: str, name: str, replicas: int, namespace: str | None = No
 
 
 def pod_labels(workload: Obj) -> dict[str, str]:
-    """Return the labels that select a workload's pods."""
+    """Return the labels that select a workload's pods. A CronJob without any is given one."""
     labels = required_labels(get(workload, "spec", "selector")) or get(pod_template(workload), "metadata", "labels")
+    if not labels and workload["kind"] == "CronJob":  # each of its Jobs has another name
+        template = pod_template(workload)
+        template["metadata"] = get(template, "metadata", default={}) | {"labels": {"app": base_name(workload)}}
+        return pod_labels(workload)
     return dict(labels or {"job-name": workload["metadata"]["name"]})
 
 
-def put_named(holder: Obj, field: str, item: Obj) -> None:
-    """Add an item to a list, in place of any item with its name."""
-    holder[field] = [*(old for old in holder.get(field) or () if old.get("name") != item["name"]), item]
+def base_name(workload: Obj) -> str:
+    """Return a workload's name in a form that every kind of object may have."""
+    name: str = workload["metadata"]["name"].replace(".", "-")
+    return (name if name[0].isalpha() else f"app-{name}")[:53].rstrip("-")
+
+
+def put_named(holder: Obj, field: str, item: Obj, key: str = "name") -> None:
+    """Add an item to a list, in place of any item with the same value of ``key``."""
+    holder[field] = [*(old for old in holder.get(field) or () if old.get(key) != item[key]), item]
 
 
 class Draft:
@@ -57,7 +67,7 @@ class Draft:
     ) -> None:
         self.objects, self.workload, self.healthy, self.nodes = objects, workload, healthy, nodes
         self._dice = iter(dice)
-        self.kind, self.name = workload["kind"], workload["metadata"]["name"]
+        self.kind, self.name = workload["kind"], base_name(workload)
         self.namespace = workload["metadata"].get("namespace")
         self.spec, self.pod = workload["spec"], pod_spec(workload)
         self.container = self.pod["containers"][0]
@@ -103,10 +113,11 @@ class Draft:
         """Mount a volume. It has no source if a claim template provides it."""
         if source is not None:
             put_named(self.pod, "volumes", {"name": name, **source})
-        put_named(self.container, "volumeMounts", {"name": name, "mountPath": f"/mnt/{name}"})
+        put_named(self.container, "volumeMounts", {"name": name, "mountPath": f"/mnt/{name}"}, "mountPath")
 
     def _is_beside(self, obj: Obj) -> bool:
-        return obj["kind"] in _CLUSTER_SCOPED or obj["metadata"].get("namespace") == self.namespace
+        same = (obj["metadata"].get("namespace") or "default") == (self.namespace or "default")
+        return same or obj["kind"] in _CLUSTER_SCOPED
 
 
 _CLUSTER_SCOPED = ("PriorityClass", "ClusterRole", "ClusterRoleBinding")

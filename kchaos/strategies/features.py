@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.models.api.quantity import exact
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, get, leaves, merge
 from kchaos.models.api.workloads import BATCH, ROLLED, pod_spec
 from kchaos.models.controllers.volumes_decide import HOSTNAME, ZONE
-from kchaos.strategies.draft import KINDS, Draft, pod_labels, put_named
+from kchaos.strategies.draft import KINDS, Draft, base_name, pod_labels, put_named
 
 DICE = 6
 """No feature picks more often."""
@@ -80,7 +80,9 @@ def _nodes(draft: Draft) -> None:
 def _resources(draft: Draft) -> None:
     requests = {"cpu": draft.pick(["100m", "500m", "1"], ["1500m", "3"]), "memory": draft.pick(["128Mi", "1Gi"])}
     limits = draft.pick([{}, {"memory": "2Gi"}, dict(requests)])
-    draft.container["resources"] = {"requests": requests} | ({"limits": limits} if limits else {})
+    unlimited = merge(draft.container.get("resources"), {"limits": {"cpu": None, "memory": None}})
+    resources = merge(unlimited, {"requests": requests, "limits": limits})
+    draft.container["resources"] = {side: amounts for side, amounts in resources.items() if amounts}
 
 
 def _devices(draft: Draft) -> None:
@@ -102,9 +104,11 @@ def _probes(draft: Draft) -> None:
 def _shutdown(draft: Draft) -> None:
     sleep_s, grace_s = draft.pick([(5, 30), (10, 45), (1, 2)], [(5, 5), (0, 0)])
     for container in (*draft.pod["containers"], *get(draft.pod, "initContainers", default=())):
-        container.pop("lifecycle", None)  # no container may sleep beyond the grace period
+        get(container, "lifecycle", default={}).pop("preStop", None)  # none may sleep beyond the grace period
     if sleep_s:
-        draft.container["lifecycle"] = {"preStop": {"sleep": {"seconds": sleep_s}}}
+        draft.container["lifecycle"] = merge(
+            draft.container.get("lifecycle"), {"preStop": {"sleep": {"seconds": sleep_s}}}
+        )
     draft.pod["terminationGracePeriodSeconds"] = grace_s
 
 
@@ -112,7 +116,10 @@ def _sidecars(draft: Draft) -> None:
     name = draft.pick(["setup", "sidecar", "second"])
     restarts = {"restartPolicy": "Always"} if name == "sidecar" else {}
     container = {"name": name, "image": draft.container["image"], **restarts}
-    put_named(draft.pod, "containers" if name == "second" else "initContainers", container)
+    if all(
+        other["name"] != name for other in (*draft.pod["containers"], *get(draft.pod, "initContainers", default=()))
+    ):
+        put_named(draft.pod, "containers" if name == "second" else "initContainers", container)
 
 
 def _host_ports(draft: Draft) -> None:
@@ -139,7 +146,11 @@ def _claims(draft: Draft) -> None:
 
 
 def _priority(draft: Draft) -> None:
-    classes = {"high": {"value": 1000}, "low": {"value": -5}, "patient": {"value": 500, "preemptionPolicy": "Never"}}
+    classes: Obj = {
+        "high": {"value": 1000},
+        "low": {"value": -5},
+        "patient": {"value": 500, "preemptionPolicy": "Never"},
+    }
     name = draft.pod["priorityClassName"] = draft.pick(list(classes))
     draft.add("scheduling.k8s.io/v1", "PriorityClass", name, **classes[name])
 
@@ -164,6 +175,7 @@ def _services(draft: Draft) -> None:
     form = draft.pick(safe, [*local, {"publishNotReadyAddresses": True}])
     number = draft.port()["containerPort"] if "clusterIP" in form else 80  # a headless Service maps no port
     port = {"port": number, "targetPort": draft.port_reference()}
+    port |= {"protocol": protocol} if (protocol := draft.port().get("protocol")) else {}
     draft.add("v1", "Service", spec={"selector": pod_labels(draft.workload), "ports": [port], **form})
     if draft.kind == "StatefulSet" and "clusterIP" in form:
         draft.spec.setdefault("serviceName", draft.name)
@@ -171,7 +183,7 @@ def _services(draft: Draft) -> None:
 
 def _service_port(draft: Draft, workload: Obj) -> int:
     """Return the port of a workload's Service, which is added if there is none."""
-    name = workload["metadata"]["name"]
+    name = base_name(workload)
     if not get(draft.find("Service", name), "spec", "ports"):
         _services(Draft(draft.objects, workload, [0] * DICE))
     return int(get(draft.find("Service", name), "spec", "ports")[0]["port"])
@@ -190,7 +202,7 @@ def _dependencies(draft: Draft) -> None:
     if not (servers := [obj for obj in known if obj["kind"] in ROLLED and obj is not draft.workload]):
         return
     server = draft.pick(servers)
-    host, port = server["metadata"]["name"], _service_port(draft, server)
+    host, port = base_name(server), _service_port(draft, server)
     form = draft.pick(["address", "wait"], ["readinessProbe", "livenessProbe"] if draft.kind in ROLLED else [])
     if form == "address":
         put_named(draft.container, "env", {"name": "UPSTREAM_URL", "value": f"http://{host}:{port}"})
@@ -214,7 +226,7 @@ def _autoscalers(draft: Draft) -> None:
     if not get(draft.container, "resources", "requests", "cpu"):
         _resources(draft)
     least = draft.pick([max(1, draft.replicas)], [1])
-    target = {"apiVersion": "apps/v1", "kind": draft.kind, "name": draft.name}
+    target = {"apiVersion": "apps/v1", "kind": draft.kind, "name": draft.workload["metadata"]["name"]}
     spec = {"scaleTargetRef": target, "minReplicas": least, "maxReplicas": least + 2}
     draft.add("autoscaling/v2", "HorizontalPodAutoscaler", spec=spec)
 
@@ -223,7 +235,7 @@ def policy_rules(pick: Callable[[Sequence[Any]], Any], peers: Sequence[Obj], por
     """Return the type and the rules of a NetworkPolicy, which match or narrowly miss a container's port."""
     number, direction = port["containerPort"], pick(["Ingress", "Ingress", "Egress"])
     below = {"port": max(1, number - 80), "endPort": max(1, number - 1)}
-    ports = [{"port": number}, {"port": port.get("name", number)}, below, {"protocol": "UDP", "port": number}, {}]
+    ports = [{"port": number}, {"port": port.get("name") or number}, below, {"protocol": "UDP", "port": number}, {}]
     limit = pick([{}, {}, {}, *({"ports": [entry]} for entry in ports)])
     side, first, second = "from" if direction == "Ingress" else "to", pick(peers), pick(peers)
     narrow = {side: [first], **limit}
@@ -250,7 +262,8 @@ def _rbac(draft: Draft) -> None:
     group, resource = draft.pick(usual, [("", "secrets"), ("", "pods/exec"), (_RBAC, "rolebindings"), ("*", "*")])
     verbs = draft.pick([["get"], ["get", "list", "watch"], ["update", "patch"]], [["create"], ["delete"], ["*"]])
     names = draft.pick([{}, {}, {"resourceNames": [draft.name]}])
-    account = draft.pod["serviceAccountName"] = draft.pod.get("serviceAccountName") or draft.name
+    account = draft.pod.get("serviceAccountName") or draft.pod.get("serviceAccount") or draft.name
+    draft.pod["serviceAccountName"] = account
     subject = {"kind": "ServiceAccount", "name": account, "namespace": draft.namespace or "default"}
     if not draft.find("ServiceAccount", account):
         draft.add("v1", "ServiceAccount", account)
@@ -288,7 +301,7 @@ OWN_FIELDS = {
     "sidecars": Feature(_sidecars, weight=2),
     "volumes": Feature(_volumes, weight=2),
     "nodes": Feature(_nodes),
-    "devices": Feature(_devices),
+    "devices": Feature(_devices, can_be_healthy=False),
     "host-ports": Feature(_host_ports, ROLLED, can_be_healthy=False),
     "batch": Feature(_batch, BATCH, 3),
 }
@@ -331,12 +344,15 @@ def _labels(draft: Draft) -> None:
 
 def _ports(draft: Draft) -> None:
     port = draft.port()
-    moved = {key: port[key] % 65535 + 1 for key in ("containerPort", "hostPort") if port.get(key)}
+    taken = [value for _, value in leaves(draft.pod)]
+    free = next(number for number in range(9000, 65536) if number not in taken)
+    moved = {key: free for key in ("containerPort", "hostPort") if port.get(key)}
     port.update(draft.pick([moved, {"name": "renamed"}]))
 
 
 def _names(draft: Draft) -> None:
-    draft.workload["metadata"]["name"] = f"{draft.name[:40]}-next"
+    if not draft.find(draft.kind, name := f"{draft.name[:40]}-next"):
+        draft.workload["metadata"]["name"] = name
 
 
 def _removals(draft: Draft) -> None:

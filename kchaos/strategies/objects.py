@@ -12,7 +12,7 @@ from hypothesis.errors import InvalidArgument
 
 from kchaos.hints import did_you_mean
 from kchaos.models.api.tree import Obj, get, mappings
-from kchaos.models.api.workloads import containers
+from kchaos.models.api.workloads import containers, pod_template
 from kchaos.strategies.documents import Document, Documents
 from kchaos.strategies.draft import KINDS, PORT, Draft, new_workload
 from kchaos.strategies.features import DICE, EDITS, FEATURES, OWN_FIELDS, SAFEGUARDS, Feature
@@ -190,6 +190,9 @@ def _objects_for(feature: str, workload: Obj | None, peers: Sequence[Obj] = ()) 
     given = _copy([_checked_workload(obj) for obj in (workload, *peers)])
     if len({obj["metadata"].get("namespace") for obj in given}) > 1:
         raise InvalidArgument("the peers must be in the namespace of the workload")
+    unlabelled = (obj for obj in given if obj["kind"] == "CronJob" and not get(pod_template(obj), "metadata", "labels"))
+    if feature != "rbac" and any(unlabelled):
+        raise InvalidArgument("nothing can select the pods of a CronJob without labels: add one to its pod template")
     container = containers(given[0])[0]
     container["ports"] = container.get("ports") or [{"containerPort": PORT}]  # a name would refer to nothing
 

@@ -14,6 +14,7 @@ from hypothesis.vendor.pretty import pretty
 from kchaos import strategies as kst
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import pod_spec
+from kchaos.strategies.draft import Draft
 from tests.laws.cases import Case, answer
 from tests.support import ROOT
 
@@ -63,6 +64,42 @@ def test_each_feature_changes_something(feature):
     assert smallest(kst.applications(features=[feature], **options), lambda objects: objects != plain)
 
 
+ODD = """
+    kind: List
+    items:
+    - apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: shop.v1, namespace: default}
+      spec:
+        selector: {matchExpressions: [{key: app, operator: In, values: [shop]}]}
+        template:
+          metadata: {labels: {app: shop}}
+          spec:
+            hostNetwork: true
+            volumes: [{name: own, emptyDir: {}}]
+            containers:
+            - name: sidecar
+              image: example/shop
+              ports:
+              - {containerPort: 8999, hostPort: 8999, protocol: UDP}
+              - {containerPort: 9000, hostPort: 9000, protocol: UDP}
+              volumeMounts: [{name: own, mountPath: /mnt/files}]
+              resources: {limits: {cpu: 50m, example.com/gpu: 1}}
+              lifecycle: {postStart: {exec: {command: [warm]}}}
+    - {apiVersion: v1, kind: Service, metadata: {name: shop-v1}, spec: {ports: [{port: 53}]}}
+"""
+
+
+@pytest.mark.parametrize("die", [0, 1])
+def test_all_edits_of_an_unusual_workload_keep_it_valid_and_whole(die):
+    objects = kst.from_yaml(ODD)
+    for name, feature in kst.EDITS.items():
+        if "Deployment" in feature.kinds and name not in ("names", "removals"):
+            feature.apply(Draft(objects, objects[0], [die] * 6))
+    assert not rules(objects) & INVALID and "example.com/gpu" in str(objects) and "postStart" in str(objects)
+    assert [obj["spec"]["ports"][0]["protocol"] for obj in objects if obj["kind"] == "Service"] == ["UDP"]
+
+
 def test_it_shrinks_to_the_fields_that_matter():
     def interacts(objects):
         return any(get(obj, "spec", "strategy") and pod_spec(obj).get("affinity") for obj in objects)
@@ -73,7 +110,11 @@ def test_it_shrinks_to_the_fields_that_matter():
 
 
 @FEW
-@given(kst.applications() | kst.topologies() | st.just(kst.Document(script='a\\n"""\n\n  b\n')))
+@given(
+    kst.applications()
+    | kst.topologies()
+    | st.just(kst.Document(script='a\\n"""\n\n  b\n', texts=["y", "1e3", "089", "0o17"]))
+)
 def test_what_hypothesis_prints_can_be_pasted(value):
     assert eval(pretty([value]), {"from_yaml": kst.from_yaml}) == [value]
 
