@@ -151,7 +151,7 @@ class InputNotes:
         if request.cluster is not None:
             from kchaos.engine.lint import snapshots  # most runs need not load it
 
-            self._first, self._later = snapshots.fitting(self._first), snapshots.fitting(self._later)
+            self._first, self._later = snapshots.fitting(self._first, booted), snapshots.fitting(self._later, booted)
             self._later += snapshots.snapshot_notes(request.cluster, system, booted)
         self._own = partial(request.own_notes, booted=booted)
         self.at_once = self._own([*self._first, *self._later])

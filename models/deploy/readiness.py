@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
 from collections.abc import Callable, Iterator
 
 from kchaos.models.api.pods import is_true, namespace, phase, ready
@@ -28,7 +29,8 @@ def needed_id(obj: Obj, need: Need) -> str:
 
 def keys_of(obj: Obj | None) -> Obj:
     """Return the entries of a ConfigMap or Secret."""
-    return {key: value for part in ("data", "binaryData", "stringData") for key, value in _part(obj, part).items()}
+    encoded = {key: b64encode(str(text).encode()).decode() for key, text in _part(obj, "stringData").items()}
+    return {**_part(obj, "data"), **_part(obj, "binaryData"), **encoded}
 
 
 def _part(obj: Obj | None, name: str) -> Obj:

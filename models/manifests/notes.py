@@ -133,6 +133,8 @@ class Note(NamedTuple):
     """The name of the rendered text, which stands for ``file`` in the fingerprint."""
     diagnosis: Diagnosis = NO_DIAGNOSIS
     evidence: tuple[Evidence, ...] = ()
+    root: str = ""
+    """Stands for ``object`` in the fingerprint, which keeps it apart from the rule's other notes on that object."""
 
     @property
     def fact(self) -> str:
@@ -159,4 +161,6 @@ def representative(notes: Sequence[Note]) -> Note:
     Baselines and ``accept`` may know the mistake by the first of them.
     """
     chosen, first = min(notes, key=lambda note: note.object), notes[0]
-    return chosen if chosen is first else chosen._replace(formerly=(former(first.rule, first.object, first.object),))
+    if chosen is first and not chosen.root:
+        return chosen
+    return chosen._replace(formerly=(former(first.rule, first.object, first.object),))

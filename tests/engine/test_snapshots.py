@@ -432,3 +432,4 @@ def test_new_pods_do_not_start_without_a_config_map_that_the_cluster_is_known_to
     dump.deployment("web", ["n1", "n2"], container={"envFrom": [{"configMapRef": {"name": "gone"}}]})
     result = result_of(parse("dump", dump.text().encode())._replace(by_kubectl=not read), "drain,rollout")
     assert any("create ConfigMap shop/gone" in one.advice for one in findings(result, "KC204")) == read
+    assert any("which does not exist" in one.summary for one in findings(result, "KC319")) == read

@@ -13,7 +13,7 @@ from kchaos.reports.formats import FORMATS
 from kchaos.strategies.draft import KINDS, new_object, new_workload
 from tests.engine.campaign.wide_applications import near, service, workload
 from tests.laws import laws
-from tests.laws.cases import Case, answer, diagnoses
+from tests.laws.cases import Case, answer, diagnoses, sample_case
 from tests.laws.defects import planted
 from tests.laws.rewrites import NAMES, REWRITES
 from tests.properties.advice_setups import claim
@@ -95,6 +95,12 @@ def test_a_ring_has_one_fingerprint_in_any_order():
     assert [key.split()[1] for key in second.formerly] == ["Deployment/default/web"], "baselines must keep it"
     entry = {"id": "KC338", "object": "Deployment/default/web", "reason": "known", "date": "2026-12-01"}
     assert answer(Case(ring[::-1], settings=[{"accept": [entry]}])).findings[0].accepted
+    local = Case([*ring[:3], service("web", internalTrafficPolicy="Local")])
+    laws.equivalent_input(local, names=["zzz", "aaa"])  # a warning about one member does not hide the ring
+
+
+def test_a_password_that_moves_from_string_data_to_data_is_the_same():
+    laws.upgrade_to_itself(sample_case("claim-name-wrong-case"), "kubectl", ["encoded_secrets"])
 
 
 def test_bindings_of_one_missing_account_in_any_order():

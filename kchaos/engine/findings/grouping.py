@@ -157,13 +157,13 @@ def findings_from_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> lis
     for note in notes:
         if note.level == "info":
             continue
-        groups.setdefault((note.rule, note.object or f"{note.input or note.file}:{note.message}"), []).append(note)
+        root = note.root or note.object or f"{note.input or note.file}:{note.message}"
+        groups.setdefault((note.rule, root), []).append(note)
     for (rule, root), members in groups.items():
-        note = members[0]
+        note = next((member for member in members if member.level == "error"), members[0])
         more = f" (and {len(members) - 1} more)" if len(members) > 1 else ""
-        worst = next((member for member in members if member.level == "error"), note)
-        evidence = tuple(dict.fromkeys((Evidence.FILES, *traits_of(rule).evidence, *worst.evidence)))
-        severity = severity_of(Severity.ERROR if worst.level == "error" else Severity.WARNING, evidence)
+        evidence = tuple(dict.fromkeys((Evidence.FILES, *traits_of(rule).evidence, *note.evidence)))
+        severity = severity_of(Severity.ERROR if note.level == "error" else Severity.WARNING, evidence)
         if all(m.level == "unknown" for m in members):
             severity = Severity.INFO
         current = fingerprint(rule, root)

@@ -158,7 +158,9 @@ def _ring(edges: Sequence[Edge]) -> Note:
     else:
         steps = "; ".join(f"{named(edge.source)} waits for {named(edge.target)}" for edge in edges)
         text = f"once all their pods are gone, as at the first install, none becomes ready: {steps}"
-        return _note(UNMET, "error", first, text, remedy("waits in a ring"))
+        return _note(UNMET, "error", first, text, remedy("waits in a ring"))._replace(
+            root=ring(edge.source for edge in edges)
+        )
     return _note(UNMET, "error", first, text, hint)
 
 

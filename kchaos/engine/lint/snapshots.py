@@ -38,11 +38,13 @@ _WORDS = {
 }
 
 
-def fitting(notes: Sequence[Note]) -> list[Note]:
+def fitting(notes: Sequence[Note], booted: Boot) -> list[Note]:
     """Return the notes that hold for a real cluster too. What the server has accepted and kchaos has not is unknown."""
     out = []
     for one in notes:
-        if one.file != NAME and (one.input or one.file):
+        if booted.standing is not None and one.object in booted.standing.absent:  # it is not assumed to exist
+            out.append(one._replace(message=one.fact))
+        elif one.file != NAME and (one.input or one.file):
             out.append(one)
         elif one.rule in ("KC303", "KC305", "KC309"):
             out.append(one._replace(rule=WHOLE, level="unknown", hint="kchaos leaves it out; please report that"))
