@@ -148,6 +148,7 @@ class _Stalls(DuringUpgrade):
         if (blocked := obstacle(self.context, ident, refusal)) is not None:
             rolls = ident in before.objects and obj["kind"] in ROLLED and not blocked.leads
             advice = rollout_advice(obj, blocked.diagnosis, refusal) if rolls else blocked.diagnosis
+            advice = advice.by_placement(blocked.diagnosis.depends_on_placement)  # rollouts compete for the room
             return _Stall(f"{why}, because {blocked.words}", advice, blocked.cause, evidence=blocked.evidence)
         if obj["kind"] == CLAIM:
             advice = advised(

@@ -16,7 +16,7 @@ from tests.laws import laws
 from tests.laws.cases import Case, answer, diagnoses, sample_case
 from tests.laws.defects import planted
 from tests.laws.rewrites import NAMES, REWRITES
-from tests.properties.advice_setups import claim
+from tests.properties.advice_setups import claim, quota
 
 
 def search_the_message_for_conflict(monkeypatch):
@@ -116,6 +116,12 @@ def test_bindings_of_one_missing_account_in_any_order():
 def test_default_nodes_have_room_for_workloads_with_the_same_host_port():
     port = {"ports": [{"containerPort": 8080, "hostPort": 8080}]}
     laws.healthy(Case([workload(name, main=port, replicas=3) for name in ("web", "api", "cart")]))
+
+
+def test_an_upgrade_under_a_shared_quota_depends_on_the_order():
+    others = [workload("api"), quota(pods="4")]
+    result = answer(Case([workload("web", main={"image": "example/web:2"}), *others], old=[workload("web"), *others]))
+    assert [(one.id, one.diagnosis.depends_on_placement) for one in result.findings[:1]] == [("KC252", True)]
 
 
 def test_anti_affinity_between_zones_needs_a_zone():

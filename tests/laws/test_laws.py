@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from kchaos import strategies as kst
+from kchaos.models.api.tree import mappings
+from kchaos.models.api.workloads import containers
 from tests.laws import laws
 from tests.laws.cases import DEPLOYERS, LAYOUTS, SAMPLES, drawn_cases, sample_case
 from tests.laws.defects import DEFECTS, planted
@@ -62,6 +66,12 @@ def test_an_upgrade_to_itself(case, deployer, rewrites):
     if any(obj["kind"] in ("StatefulSet", "DaemonSet") for obj in case.objects):
         # Their revisions are compared as bytes, and the API server keeps 1Gi apart from 1073741824.
         rewrites = [name for name in rewrites if not name.startswith("quantities")]
+    # Every apply resets written replicas, which does harm once an autoscaler has raised them for a stated load.
+    if any(obj["kind"] == "HorizontalPodAutoscaler" for obj in case.objects):
+        case = replace(case, settings=())
+    variables = [[item["name"] for item in mappings(box, "env")] for obj in case.objects for box in containers(obj)]
+    if any(len(set(names)) < len(names) for names in variables):  # a server-side apply refuses that every time
+        deployer = "kubectl"
     laws.upgrade_to_itself(case, deployer, rewrites)
 
 
