@@ -126,7 +126,9 @@ def explicit_defaults(objects, case):
             if not case.old and spec.setdefault("strategy", {}).setdefault("type", "RollingUpdate") != "Recreate":
                 _fill(spec["strategy"].setdefault("rollingUpdate", {}), maxSurge="25%", maxUnavailable="25%")
         elif kind == "StatefulSet":
-            _fill(spec, podManagementPolicy="OrderedReady", updateStrategy={"type": "RollingUpdate"})
+            # With the type alone, the API server adds no partition, and the controller picks revisions differently.
+            _fill(spec, updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"partition": 0}})
+            _fill(spec, podManagementPolicy="OrderedReady")
             _fill(spec, persistentVolumeClaimRetentionPolicy={"whenDeleted": "Retain", "whenScaled": "Retain"})
         elif kind == "DaemonSet":
             _fill(spec, updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1, "maxSurge": 0}})
