@@ -19,6 +19,7 @@ NO_PROPERTIES = {
     "drain_advice",
     "foreign_pods",
     "unschedulable",
+    "rivals",
     "common",
     "darkness",
     "disruption",
