@@ -33,7 +33,7 @@ CASES = {
     "ring": (
         [waits("web", "db"), WEB, waits("db", "web", 80), service("db")],
         [waits("web", "db"), WEB, workload("db", **env(WEB_URL="http://web")), service("db")],
-        ("error KC338", "Deployment web waits for Service db; Deployment db waits for Service web"),
+        ("error KC338", "Deployment db waits for Service web; Deployment web waits for Service db"),
     ),
     "own Service": (
         [OWN, WEB],
