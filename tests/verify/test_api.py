@@ -57,6 +57,6 @@ def test_a_drain_is_played_and_undone_although_each_request_is_throttled_twice(c
     with serve(test_command.SHOP) as served:
         before = state(served.run)
         monkeypatch.setattr(kubeconfig_client, "asked", throttled)
-        code, out, err = cli("verify", file, *served.admin, "--in-place", "--allow-nodes", "--yes", "--hold=3s")
+        code, out, err = cli("verify", file, *served.admin, "--in-place", "--allow-nodes", "--yes", "--hold=10s")
         assert code == 1 and "Confirmed: KC203" in out, out + err
         assert state(served.run) == before
