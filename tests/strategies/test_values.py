@@ -10,7 +10,8 @@ from hypothesis.errors import InvalidArgument
 
 from kchaos.engine.inputs.files import HelmOptions, read_paths
 from kchaos.engine.inputs.value_space import ValueSpace
-from kchaos.strategies import chart_values
+from kchaos.engine.modes.statemachine.calls import encode_value
+from kchaos.strategies import ChartValues, Document, chart_values
 from tests.commands.test_run_values import BUDGET, chart
 from tests.engine.inputs.deploy.servers import write
 from tests.engine.upgrade.support import CHART
@@ -119,3 +120,9 @@ def test_impossible_arguments(tmp_path, arguments):
 def test_a_chart_sees_the_group_that_helm_alone_does_not_know(tmp_path):
     chart("{}", {'.Capabilities.APIVersions.Has "apiregistration.k8s.io/v1"': BUDGET}, folder=tmp_path)
     assert len(read_paths([str(tmp_path)])) == 2
+
+
+def test_a_machine_does_not_save_values_without_their_sets():
+    values = ChartValues(a=True)
+    values.sets = ("a=true",)
+    assert [encode_value(value, st.none(), {}, ()).kind for value in (values, Document(a=1))] == ["other", "instance"]

@@ -193,6 +193,8 @@ def encode_value(value: Any, strategy: SearchStrategy[Any], results: Results, ob
 
 
 def _restores(saved: Value, value: object) -> bool:
+    if isinstance(value, list | dict) and getattr(value, "__dict__", None):  # only its items would be saved
+        return False
     return type(again := _plain_value(saved)) is type(value) and again == value
 
 
