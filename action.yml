@@ -7,8 +7,14 @@ inputs:
   args:
     description: More options of `kchaos run`, separated by white space. Quotes have no meaning.
     default: ""
+  pull-request:
+    description: Whether settings and Python come from the base, and only what the change can affect is run.
+    default: "false"
+  trust-label:
+    description: With pull-request, adding this label to a request lets its current commit use its own settings.
+    default: kchaos-trust-settings
   comment:
-    description: Whether to comment on the pull request.
+    description: Whether to comment on the pull request. With `news`, a change with nothing new gets no comment.
     default: "true"
   key:
     description: Each key keeps a comment of its own, for several jobs.
@@ -20,7 +26,7 @@ runs:
   using: composite
   steps:
     - id: python
-      uses: actions/setup-python@v5
+      uses: actions/setup-python@v6
       with:
         python-version: "3.12"
         update-environment: false
@@ -29,16 +35,31 @@ runs:
       env:
         PYTHON: ${{ steps.python.outputs.python-path }}
       run: |
-        "$PYTHON" -m venv "$RUNNER_TEMP/kchaos"
-        cd "$GITHUB_ACTION_PATH"
-        "$RUNNER_TEMP/kchaos/bin/python" -m pip install --quiet -c constraints.txt '.[cel]'
+        cd "$GITHUB_ACTION_PATH" # in the request's folder, Python would take its venv.py
+        export LD_LIBRARY_PATH="${PYTHON%/*}/../lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}" # outside GitHub's own runners
+        "$PYTHON" -I -m venv "$RUNNER_TEMP/kchaos"
+        "$RUNNER_TEMP/kchaos/bin/python" -I -m pip install --quiet -c constraints.txt '.[cel]'
     - name: Run kchaos
       id: run
       shell: bash
       env:
         PATHS: ${{ inputs.paths }}
         ARGS: ${{ inputs.args }}
+        PYTHON: ${{ steps.python.outputs.python-path }}
+        PULL_REQUEST: ${{ inputs.pull-request }}
+        TRUST_LABEL: ${{ inputs.trust-label }}
+        EVENT: ${{ github.event.action }}
+        LABEL: ${{ github.event.label.name }}
+        COMMIT: ${{ github.event.pull_request.head.sha }}
       run: |
+        export LD_LIBRARY_PATH="${PYTHON%/*}/../lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
+        gate=
+        if [ -n "$GITHUB_BASE_REF" ] && [ "$PULL_REQUEST" = true ]; then
+          gate=--pull-request
+          if [ "$EVENT" = labeled ] && [ "$LABEL" = "$TRUST_LABEL" ]; then gate="$gate --trust-settings $COMMIT"; fi
+        elif [ -n "$GITHUB_BASE_REF" ]; then
+          echo "::notice::This request is checked with its own settings and Python. Set pull-request: true to use the base's."
+        fi
         base="origin/$GITHUB_BASE_REF"
         if [ -n "$GITHUB_BASE_REF" ] && [ "$(git rev-parse --is-shallow-repository)" = true ]; then
           both=(--quiet --no-tags origin "+refs/heads/$GITHUB_BASE_REF:refs/remotes/$base" "$(git rev-parse HEAD)")
@@ -46,10 +67,11 @@ runs:
             git fetch --unshallow "${both[@]}" ||
             echo "::warning::kchaos could not fetch the base; check out with fetch-depth: 0"
         fi
+        if [ -n "$gate" ]; then git ls-files -z kchaos-out | xargs -0 rm -f; fi # no report may be the request's own
         rm -f kchaos-out/report.md
         set -f # split the inputs into words, and leave globs to kchaos
         code=0
-        "$RUNNER_TEMP/kchaos/bin/kchaos" run $PATHS ${GITHUB_BASE_REF:+--from "git:$base..."} $ARGS \
+        "$RUNNER_TEMP/kchaos/bin/kchaos" run $PATHS ${GITHUB_BASE_REF:+--from "git:$base..."} $gate $ARGS \
           -o html,junit,json,sarif,md --out kchaos-out || code=$?
         if [ ! -s kchaos-out/report.md ]; then # an earlier pass must not stay in the comment
           mkdir -p kchaos-out
@@ -63,10 +85,14 @@ runs:
         CODE: ${{ steps.run.outputs.code }}
         COMMENT: ${{ inputs.comment }}
         KEY: ${{ inputs.key }}
+        PYTHON: ${{ steps.python.outputs.python-path }}
         GITHUB_TOKEN: ${{ inputs.token }}
       run: |
+        export LD_LIBRARY_PATH="${PYTHON%/*}/../lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
+        news=
+        if [ "$COMMENT" = news ]; then COMMENT=true news=--only-news; fi
         if [ -n "$GITHUB_BASE_REF" ] && [ "$COMMENT" = true ]; then
-          said=$("$RUNNER_TEMP/kchaos/bin/kchaos" comment kchaos-out/report.md --key "$KEY" 2>&1) ||
+          said=$("$RUNNER_TEMP/kchaos/bin/kchaos" comment kchaos-out/report.md --key "$KEY" $news 2>&1) ||
             said="::warning::No comment, so see the job's summary: ${said#error: }"
           echo "$said"
         fi

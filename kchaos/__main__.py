@@ -6,6 +6,7 @@ import codecs
 import gc
 import io
 import sys
+from pathlib import Path
 
 INTERRUPTED, TERMINATED = 130, 143
 """The exit codes that a shell reports after Ctrl-C and SIGTERM."""
@@ -71,6 +72,8 @@ def main() -> None:
     """Load the command line, run it and exit."""
     try:
         configure_streams()
+        if "--pull-request" in sys.argv:  # `python -m` would import our libraries from the files under review
+            sys.path[:] = [entry for entry in sys.path if Path(entry).resolve() != Path.cwd()]
         from kchaos.harness.system.signals import handling_signals
 
         with handling_signals():  # Python's own handler loses a Ctrl-C in importlib's callbacks

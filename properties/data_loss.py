@@ -243,6 +243,6 @@ PROPERTIES = (
         "A database keeps its data when its pods are replaced.",
         K8S + "concepts/storage/volumes/#background",
         _DataLoss,
-        traits=Traits(permanent=True),
+        traits=Traits(permanent=True, at_restart=True),
     ),
 )

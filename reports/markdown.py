@@ -9,6 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
@@ -16,7 +18,7 @@ from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import alerts, change, load, snapshots, upgrade
+from kchaos.reports import alerts, change, load, snapshots
 from kchaos.reports.etcd import cluster_summary
 from kchaos.reports.headline import (
     entries,
@@ -54,8 +56,9 @@ _BREAKS = (("@", "@\u200b"), ("://", ":\u200b//"), ("www.", "www\u200b."), ("WWW
 
 def markdown(result: Result) -> str:
     """Return the document, under ``LIMIT`` characters."""
+    if result.upgrade is not None:
+        return _on_change(result, result.upgrade)
     parts = [
-        *upgrade_lines(result.upgrade, result.findings),
         f"### {ICONS[tone(result)]} {_sentence(headline(result))}",
         "",
         *_nested(result.values.lines() if result.values else []),
@@ -82,9 +85,31 @@ def markdown(result: Result) -> str:
     parts += _clusters(result, LIMIT - len("\n".join(parts)) - 4 * SENTENCE)
     parts += _load(result, LIMIT - len("\n".join(parts)) - 4 * SENTENCE)
     parts += _alerts(result, LIMIT - len("\n".join(parts)) - 4 * SENTENCE)
-    parts += upgrade_remarks(result.upgrade)
-    footer = [f"{_sentence(what_ran(result))}.\n", *([f"Command: {code(result.command)}\n"] if result.command else [])]
-    first = next((f for f in findings if f.story), None)
+    return _ended(result, parts, _footer(result))
+
+
+def _on_change(result: Result, found: UpgradeResult) -> str:
+    from kchaos.reports import comment  # it builds on this module
+
+    bugs, asked = [one for one in result.findings if one.please_report], result.alerts or result.snapshot
+    if not (comment.has_news(result.verdict, found, result.findings) or bugs or asked or result.examples.interrupted):
+        return comment.one_line(found)
+    title = headline(replace(result, reasons=()))  # they follow
+    parts = comment.news(result.verdict, title, found, result.findings, result.reasons)
+    parts += [*_nested(snapshots.lines(result)[: 3 * LISTED]), *_baseline(result), *_please_report(bugs)]
+    parts += change_section(result.change, min(DIFF, LIMIT - len("\n".join(parts)) - 5 * SENTENCE))
+    for section in (_load, _alerts):
+        parts += section(result, LIMIT - len("\n".join(parts)) - 5 * SENTENCE)
+    return _ended(result, parts, comment.notes(found, _footer(result)))
+
+
+def _footer(result: Result) -> list[str]:
+    return [f"{_sentence(what_ran(result))}.\n", *([f"Command: {code(result.command)}\n"] if result.command else [])]
+
+
+def _ended(result: Result, parts: list[str], footer: list[str]) -> str:
+    """Return the document, with as much of the first story as there is room for."""
+    first = next((f for f in open_findings(result) if f.story), None)
     if first is not None:
         # Reserve room for the story's title and its replay command.
         parts += _story(first, result, LIMIT - len("\n".join(parts + footer)) - 2 * SENTENCE)
@@ -98,17 +123,6 @@ def _nested(lines: Sequence[str]) -> list[str]:
         for line, text in zip(lines, map(str.lstrip, lines), strict=True)
     ]
     return [*items, ""] if items else []
-
-
-def upgrade_lines(found: UpgradeResult | None, findings: Sequence[Finding]) -> list[str]:
-    """Return the three lines that the report of an upgrade begins with."""
-    lines = upgrade.three_lines(found, findings) if found is not None else []
-    return [*(f"- **{title}:** {_sentence(words)}" for title, words in lines), ""] if lines else []
-
-
-def upgrade_remarks(found: UpgradeResult | None) -> list[str]:
-    """Return what was assumed about an upgrade, and what was not run."""
-    return [f"Note: {prose(line)}.\n" for line in upgrade.remarks(found)[:REASONS]] if found is not None else []
 
 
 def change_section(fix: ChangeResult | None, room: int) -> list[str]:
@@ -212,20 +226,22 @@ def _please_report(findings: list[Finding]) -> list[str]:
     return [f"**Please report**: {prose(PLEASE_REPORT)}.", "", *lines, *more, ""]
 
 
-def findings_table(findings: list[Finding]) -> list[str]:
-    """Return the lines of a table with a row for each cause, of at most :data:`TABLE` characters."""
+def findings_table(findings: list[Finding], room: int = TABLE) -> list[str]:
+    """Return the lines of a table with a row for each cause, of at most ``room`` characters."""
     if not findings:
         return []
     rows = ["| | Rule | Where | What breaks, and what to change |", "|---|---|---|---|"]
     size = shown = 0
     for entry in entries(findings):
         one, others = entry
-        where = f"{one.file}:{one.line}" if one.line else one.file or one.owner
+        where = one.changed_at or (f"{one.file}:{one.line}" if one.line else one.file or one.owner)
         lines = [(f"{prose(object_label(one))}: " if one.object else "") + _sentence(entry.summary)]
+        if one.changed_at and one.file and not one.changed_at.startswith(one.file):
+            lines[0] += f" (see {cell(f'{one.file}:{one.line}'.removesuffix(':0'))})"
         lines += [*map(_sentence, entry.below), *(f"→ {_sentence(advice)}" for advice in entry.advice)]
         row = f"| {one.severity.value} | {prose(one.id)} | {cell(where) if where else ''} | {'<br>'.join(lines)} |"
         size += len(row) + 1
-        if size > TABLE:
+        if size > room:
             return [*rows, "", f"… and {len(findings) - shown} more findings, no worse than these.", ""]
         rows.append(row)
         shown += 1 + len(others)

@@ -17,6 +17,7 @@ from kchaos.engine.findings.order import commonness
 from kchaos.engine.results.repository import outages_only
 from kchaos.engine.results.result import NO_REQUESTS, Result
 from kchaos.engine.results.upgrade import UpgradeResult
+from kchaos.engine.upgrade.declared import WEAKENS_CHECK
 from kchaos.harness.replay_command import replay_command
 from kchaos.harness.words import unsaid
 from kchaos.models.manifests.controls import replace_controls
@@ -42,6 +43,7 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     if result.applications and not verbose:  # without a table, only outages count
         result = msgspec.structs.replace(result, workloads=outages_only(result))
     result = msgspec.convert(_escaped(msgspec.to_builtins(result)), Result)
+    _say(console, [f"note: {line}" for line in result.upgrade.caveats] if result.upgrade and not quiet else (), "bold")
     console.print(Text(summary.headline(result), style=f"bold {STYLE[summary.tone(result)]}"), soft_wrap=True)
     if quiet:
         return
@@ -56,10 +58,18 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
         _reasons(result, console)
         brief = result.upgrade is not None and not verbose
         _findings(
-            msgspec.structs.replace(result, findings=tuple(f for f in result.findings if not (brief and f.known))),
+            msgspec.structs.replace(
+                result, findings=tuple(f for f in result.findings if f.triggered or not (brief and f.known))
+            ),
             console,
         )
-        known = list(dict.fromkeys(f"{one.id} {summary.object_label(one)}" for one in result.findings if one.known))
+        known = list(
+            dict.fromkeys(
+                f"{one.id} {summary.object_label(one) or one.file}"
+                for one in result.findings
+                if one.known and not one.triggered
+            )
+        )
         if brief and known:
             _say(console, [f"known   the old version had these too: {summary.first_few(known)} (-v shows them)"], "dim")
         if result.change is not None:
@@ -116,7 +126,7 @@ def _unknowns(result: Result) -> list[list[Finding]]:
     for one in result.findings:
         if (
             one.figures.get("unknown")
-            and not one.accepted
+            and not (one.accepted or (one.known and result.upgrade))
             and not (result.unfetched and one.diagnosis.kind == UNFETCHED)
         ):
             groups.setdefault(one.advice or one.summary, []).append(one)
@@ -134,11 +144,13 @@ def _reasons(result: Result, console: Console) -> None:
 def _applications(result: Result, console: Console, verbose: bool) -> None:
     """Print what fails in full, the other warnings by rule, and what is unknown by what helps."""
     most, level = None if verbose else LISTED, Severity(result.fail_on)
-    full = tuple(one for one in result.findings if verbose or one.fails(level))
+    full = tuple(
+        one for one in result.findings if verbose or one.fails(level) or one.triggered or one.id == WEAKENS_CHECK
+    )
     _findings(msgspec.structs.replace(result, findings=full), console, len(full) if verbose else ROWS)
     rules: dict[object, list[Finding]] = {}
     for one in summary.open_findings(result):
-        if not (verbose or one.fails(level)):
+        if one not in full:
             rules.setdefault((one.id, commonness(one)), []).append(one)
     for label, groups in (("warning", list(rules.values())), ("unknown", _unknowns(result))):
         if groups:
@@ -150,7 +162,9 @@ def _applications(result: Result, console: Console, verbose: bool) -> None:
                 _say(console, [f"        {len(others)} more of {one.id} in {names}"], "dim")
         if most and groups[most:]:
             console.print(f"  … {len(groups) - most} more with -v", style="dim")
-    told = {one.application for one in result.findings if one.figures.get("unknown") and not one.accepted}
+    told = {
+        one.application for one in result.findings if one.figures.get("unknown") and not (one.accepted or one.known)
+    }
     reasons = [f"unknown {one}" for one in result.reasons if one.partition(": ")[0] not in told]
     _say(console, reasons, "magenta", None if verbose else 5)
     _say(console, [summary.unfetched(result.unfetched, result.command)], "magenta")
@@ -263,7 +277,11 @@ def _entry(entry: summary.Entry, label: str = "") -> Text:
     out.append(_place(finding), style="dim")
     for line in (*entry.below, *(f"→ {advice}" for advice in entry.advice)):
         out.append(f"\n        {line}")
-    if finding.known:
+    if finding.changed_at and not finding.changed_at.startswith(finding.file):
+        out.append(f"\n        changed at {finding.changed_at}", style="dim")
+    if finding.triggered:
+        out.append("\n        known, but this change replaces its pods and can set it off", style="yellow")
+    elif finding.known:
         out.append("\n        known: in the baseline or the old version", style="green")
     if finding.accepted:
         out.append(f"\n        accepted: {finding.accepted}", style="green")

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.upgrade import UpgradeResult
+from kchaos.engine.rules import rule_of
 from kchaos.models.api.ids import named
 from kchaos.models.api.workloads import ROLLED
 from kchaos.reports.headline import entries, first_few, object_label, plural
@@ -14,14 +16,37 @@ from kchaos.reports.headline import entries, first_few, object_label, plural
 
 def three_lines(upgrade: UpgradeResult, findings: Sequence[Finding]) -> list[tuple[str, str]]:
     """Return each line after its title."""
-    return [("Changes", _changes(upgrade)), ("Costs", _costs(upgrade)), ("Breaks", _breaks(findings))]
+    return [*summary(upgrade), ("Breaks", _breaks(findings))]
 
 
-def _changes(upgrade: UpgradeResult) -> str:
-    groups = {"changed": upgrade.changed, "new": upgrade.added, "left out": upgrade.removed}
-    parts = [f"{first_few([*map(named, sorted(ids, key=_is_minor))])} {what}" for what, ids in groups.items() if ids]
+def summary(upgrade: UpgradeResult) -> list[tuple[str, str]]:
+    """Return what changes and, if there is something to say, what that costs and fixes."""
     by = f", by {' and '.join(upgrade.deployers)}" if upgrade.deployers else ""
-    return f"{'; '.join(parts) or 'nothing'} (from {upgrade.old}{by})"
+    what = changes(upgrade) or "no object that could be read"
+    lines = {"Changes": f"{what} (from {upgrade.old}{by})", "Costs": _costs(upgrade), "Fixes": fixes(upgrade)}
+    return [(title, words) for title, words in lines.items() if words]
+
+
+def changes(upgrade: UpgradeResult) -> str:
+    """Name the objects that differ, if any do."""
+    groups = {"changed": upgrade.changed, "new": upgrade.added, "left out": upgrade.removed}
+    names = {what: [*dict.fromkeys(map(named, sorted(ids, key=_is_minor)))] for what, ids in groups.items() if ids}
+    return "; ".join(f"{first_few(some)} {what}" for what, some in names.items())
+
+
+def fixes(upgrade: UpgradeResult) -> str:
+    """Name the findings that are gone, if any are."""
+    pairs = (line.split(" ", 1) for line in upgrade.fixed)
+    return first_few([*dict.fromkeys(f"{' '.join(_rule(ident))} in {_subject(name)}" for ident, name in pairs)])
+
+
+def _rule(ident: str) -> tuple[str, ...]:
+    return (ident, rule.name) if (rule := rule_of(ident)) else (ident,)
+
+
+def _subject(name: str) -> str:
+    """Return an object's id as words. The name of a file stays."""
+    return named(name) if re.fullmatch(r"[A-Z]\w+/[^/]*/[^/]+(?<!\.yaml)(?<!\.yml)", name) else name
 
 
 def _is_minor(ident: str) -> bool:
@@ -29,11 +54,13 @@ def _is_minor(ident: str) -> bool:
 
 
 def _costs(upgrade: UpgradeResult) -> str:
-    if not upgrade.examples:
-        return "nothing, as no old version runs"
+    if not (upgrade.examples and changes(upgrade)):
+        return ""
+    lost, known = round(upgrade.lost_requests), round(upgrade.known_lost_requests)
+    usual = f"; known: any rollout of the old version loses {'as many' if known >= lost else known}" if known else ""
     return (
         f"{plural(upgrade.restarted_pods, 'pod')} restarted, {upgrade.seconds:.0f} s, "
-        f"{plural(round(upgrade.lost_requests), 'request')} lost (simulated)"
+        f"{plural(lost, 'request')} lost (simulated{usual})"
     )
 
 
@@ -47,5 +74,9 @@ def _breaks(findings: Sequence[Finding]) -> str:
 
 def remarks(upgrade: UpgradeResult) -> list[str]:
     """Return what was assumed, and what was not run."""
-    same = f"not run, because their objects are the same: {first_few(upgrade.unchanged)}"
-    return [*upgrade.remarks, *([same] if upgrade.unchanged else [])]
+    lists = {
+        "not judged, because they were unknown before and are untouched": [*map(_subject, upgrade.unknown_before)],
+        "changed, but no application includes them": upgrade.skipped_files,
+        "not run, because their objects are the same": upgrade.unchanged,
+    }
+    return [*(f"{why}: {first_few(names)}" for why, names in lists.items() if names), *upgrade.remarks]

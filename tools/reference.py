@@ -19,7 +19,10 @@ import yaml
 from kchaos.check.property import Property
 from kchaos.cli import cli
 from kchaos.engine.inputs.settings.read import schema
-from kchaos.engine.results.result import Result
+from kchaos.engine.results.history import HistoryResult
+from kchaos.engine.results.repository import RepositoryResult
+from kchaos.engine.results.result import EMPTY, Result
+from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.engine.rules import GROUPS, all_rules
 from kchaos.etcd.checkers.run_format import MARKS
 from kchaos.etcd.faults.catalog import catalog as etcd_catalog
@@ -33,6 +36,7 @@ from kchaos.models.faults.etcd import own_kinds
 from kchaos.models.node.topology import Topology
 from kchaos.nemesis.fault import Kind
 from kchaos.operators.result.document import OperatorResult
+from kchaos.reports import untouched
 from kchaos.scenario import Scenario
 from kchaos.sim.noise import Deviations, Seeded
 
@@ -202,7 +206,7 @@ def _settings() -> Iterator[str]:
 def _result() -> Iterator[str]:
     yield "# result.json reference"
     yield "`kchaos run --json` prints this document, and `-o json` saves it."
-    yield from _records(Result)
+    yield from _records(Result, HistoryResult)
 
 
 def _run() -> Iterator[str]:
@@ -346,6 +350,15 @@ def _page(blocks: Iterable[str]) -> str:
     return "\n".join(lines) + "\n"
 
 
+def empty_results() -> bytes:
+    """Return the documents of a change that touches nothing deployed, without what differs between installations."""
+    upgrade = UpgradeResult(old="")
+    run = msgspec.structs.replace(EMPTY, kchaos="", python="", upgrade=upgrade)
+    repository = RepositoryResult(kchaos="", verdict="pass", exit_code=0, command="", applications=(), upgrade=upgrade)
+    return msgspec.json.encode({"run": run, "repository": repository}) + b"\n"
+
+
 if __name__ == "__main__":
+    untouched.EMPTY.write_bytes(empty_results())
     for file, content in pages().items():
         (FOLDER / file).write_text(content, encoding="utf-8")

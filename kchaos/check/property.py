@@ -52,6 +52,10 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     """The rules whose violation on the same object explains a violation of this one."""
     includes: str = ""
     """The rule whose finding this one includes. Accepting that one also accepts this one."""
+    at_restart: bool = False
+    """Any change that replaces the pods of its object sets it off."""
+    at_new_image: bool = False
+    """A new image may set it off, which matters if the old pods are gone by then."""
     of_the_model: bool = False
     """No manifest can break it, but only Kubernetes or its model."""
 

@@ -106,6 +106,10 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
     """Why kchaos.yaml accepts the finding; empty if it does not."""
     known: bool = False
     """Whether it is in the baseline, or the version of ``--from`` had it too, and so does not affect the verdict."""
+    triggered: bool = False
+    """With ``--from``: whether it is known, but this very upgrade can set it off."""
+    changed_at: str = ""
+    """With ``--from``: the changed line that most likely led to it, as ``file:line``; only the file if that is gone."""
     please_report: bool = False
     """Whether it is a bug in kchaos rather than in the application. If so, it does not affect the verdict."""
     cause: str = ""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
-from kchaos.check.property import Property
+from kchaos.check.property import Property, Severity
 from kchaos.check.verdict import Verdict, known_from
 from kchaos.engine.campaign.examples import Example, Variants
 from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
@@ -22,7 +22,6 @@ from kchaos.engine.findings.early import EarlyFindings
 from kchaos.engine.findings.grouping import (
     FindingWithExample,
     findings_from_examples,
-    findings_from_notes,
     unknowns,
 )
 from kchaos.engine.findings.made_up import hedged
@@ -35,7 +34,7 @@ from kchaos.engine.findings.weights import weights
 from kchaos.engine.lint.manifests import not_modelled
 from kchaos.engine.preparation import InputNotes, prepare
 from kchaos.engine.request import Listener, PartialResult, Prepared, RunOutput, RunRequest
-from kchaos.engine.results.baseline import apply_baseline, decide_verdict, with_known
+from kchaos.engine.results.baseline import apply_baseline, decide_verdict
 from kchaos.engine.results.corpus import CorpusEntry, cases, entries_from_result, replay_summary
 from kchaos.engine.results.entrances import needs_result
 from kchaos.engine.results.inputs import about_inputs
@@ -49,7 +48,10 @@ from kchaos.engine.results.unknown import unknown_reasons
 from kchaos.engine.results.user_properties import undecided_in, user_property_results
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.judging import built_in
-from kchaos.engine.upgrade.rehearsal import Rehearsed, known_in_old, rehearse
+from kchaos.engine.upgrade.changed_lines import at_changed_lines
+from kchaos.engine.upgrade.known import Compared, compare
+from kchaos.engine.upgrade.regressions import is_about
+from kchaos.engine.upgrade.rehearsal import Rehearsed, rehearse
 from kchaos.errors import InvalidScenario
 from kchaos.harness.shrink import TRIES
 from kchaos.harness.system.signals import Terminated
@@ -89,6 +91,7 @@ class CampaignOutput(NamedTuple):
     rehearsed: Rehearsed = Rehearsed()
     ways: Sequence[Way] = ()
     """For a real cluster whose upgrade does not finish."""
+    compared: Compared = Compared()
 
 
 def execute(request: RunRequest, listener: Listener | None = None) -> RunOutput:
@@ -109,7 +112,9 @@ def execute_verdict_only(request: RunRequest, listener: Listener | None = None) 
 
 def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, CampaignOutput, Variants]:
     """Boot the input and run the campaign within its budget."""
-    prepared = prepare(request, listener, request.part is not None or any(text.unknown for text in request.texts))
+    has_old = request.upgrade.old is not None and bool(request.upgrade.old.texts)
+    even_empty = has_old or request.part is not None or any(text.unknown for text in request.texts)
+    prepared = prepare(request, listener, even_empty)
     system, booted = prepared.system, prepared.booted
     variants = Variants(system, booted, request.seed, request.cache)
     plan, drawn = plan_campaign(request, system, booted)
@@ -142,7 +147,14 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
         *early.of_notes(rehearsed.notes),
         *early.add([FindingWithExample(one, None) for one in rehearsed.findings]),
     ]:
-        listener.found(finding)
+        (listener.found if finding.severity is Severity.ERROR and finding.examples else tell)(finding)
+    if request.upgrade.narrow and plan.level1 and not request.triggers:
+        plan, drawn = (
+            sweep(system, booted, None, request.seed, rehearsed.reach.covers),
+            drawn if system.properties else None,
+        )
+        corpus, replayed, drawn = ([], [], None) if rehearsed.reach.is_restart else (corpus, replayed, drawn)
+        listener.planned(len(plan.level1), planned(plan, budget, drawn) + len(replayed))
 
     def ran(one: Example) -> None:
         listener.ran(one)
@@ -151,7 +163,8 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
 
     def found(done: CampaignRun) -> CampaignOutput:
         corpus = replay_summary(replayed, skipped, done.examples)
-        return CampaignOutput(done, [*notes.after(done), *rehearsed.notes], corpus, began, weighed, rehearsed)
+        own = (note for note in notes.after(done) if not any(is_about(note, gap) for gap in rehearsed.explained))
+        return CampaignOutput(done, [*own, *rehearsed.notes], corpus, began, weighed, rehearsed)
 
     done = campaign(
         system,
@@ -224,8 +237,20 @@ def _conclude(
     request: RunRequest, prepared: Prepared, found: CampaignOutput, variants: Variants, listener: Listener
 ) -> RunOutput:
     done = found.done
-    shown, result = build_result(request, prepared, found)
     stopped: KeyboardInterrupt | None = None
+    try:
+        if not done.interrupted:
+            found = found._replace(compared=compare(request, prepared, found.rehearsed, done, found.notes))
+    except KeyboardInterrupt as stop:
+        stopped = stop
+    shown, result = build_result(request, prepared, found)
+    if request.upgrade.narrow:  # nobody reads the stories of what is no news
+        shown = [
+            one
+            if one.finding.fails(Severity.WARNING) or one.finding.triggered or one.finding.please_report
+            else one._replace(example=None)
+            for one in shown
+        ]
     try:
         listener.searched()
         if done.interrupted or time.monotonic() - found.began >= WORTH_KEEPING_S:
@@ -242,11 +267,6 @@ def _conclude(
         one.fingerprint: replay._replace(scenario=named(replay.scenario, one)) for one, replay in of_the_way
     }
     try:
-        if stopped is None and not done.interrupted and result.upgrade is not None:
-            known = known_in_old(request, found.rehearsed, findings, done.examples)
-            result = with_known(
-                msgspec.structs.replace(result, upgrade=msgspec.structs.replace(result.upgrade, known=tuple(known)))
-            )
         rates = prepared.system.settings.get("rates", {})
         result = msgspec.structs.replace(result, timelines=timelines(result.findings, replays, rates))
         result = msgspec.structs.replace(result, load_of_findings=load_of_findings(stories.findings, stories.replays))
@@ -264,6 +284,9 @@ def _conclude(
         result = msgspec.structs.replace(result, examples=msgspec.structs.replace(result.examples, interrupted=True))
     manifests = {one.id: one for one in prepared.loaded.manifests}
     findings = of_resources(result.findings, manifests, request.settings.accept)
+    if request.upgrade.old is not None:
+        old = found.rehearsed.old and found.rehearsed.old.loaded
+        findings = tuple(at_changed_lines(findings, request.upgrade.old.lines, old, prepared.loaded))
     result = with_baseline(request, msgspec.structs.replace(result, findings=findings))
     return RunOutput(
         result,
@@ -290,21 +313,25 @@ def build_result(
     manifests = {one.id: one for one in loaded.manifests}
     accepts, own = request.settings.accept, [*system.properties, *more]
     earlier = known_from(request.baseline[1].findings) if request.baseline is not None else ()
+    compared, old = found.compared, None if request.upgrade.fail_on_known else found.rehearsed.old
+    of_examples = findings_from_examples(compared.news_first(done), manifests, accepts, [*usual, *own], found.weights)
     shown = [
-        *findings_from_examples(done, manifests, accepts, [*usual, *own], found.weights),
-        *findings_from_notes(notes, accepts),
-        *(FindingWithExample(one, None) for one in found.rehearsed.findings),
+        *map(compared.marked, of_examples),
+        *compared.of_notes(notes, accepts),
+        *(compared.marked(FindingWithExample(one, None)) for one in found.rehearsed.findings),
     ]
     findings = naming_refused_budgets(
         (hedged(one.finding, manifests, nodes.by_default) for one in shown), loaded, booted
     )
     shown = order(by_cause([one._replace(finding=new) for one, new in zip(shown, findings, strict=True)]), earlier)
     findings = of_resources((one.finding for one in shown), manifests, accepts)
-    unknown, reasons = unknown_reasons(loaded, booted, done, notes, findings, request.shard, request.triggers)
+    unknown, reasons = unknown_reasons(
+        loaded, booted, done, notes, findings, request.shard, request.triggers, old and old.booted
+    )
     if request.only_reads(booted):
         reasons = unknowns(findings)
         unknown = bool(reasons)
-    if undecided := [*undecided_in(findings), *found.rehearsed.unfinished]:
+    if undecided := [*undecided_in(findings), *found.rehearsed.unfinished, *compared.unread]:
         unknown, reasons = True, [*reasons, *undecided]
     verdict = decide_verdict(findings, request.fail_on, unknown or not done.complete)
     result = Result(
@@ -335,7 +362,7 @@ def build_result(
         corpus=found.corpus,
         matrix=matrix(done.examples, {kind.name: kind.klass for kind in kinds}, [*own, *usual]),
         members=system.members,
-        upgrade=found.rehearsed.result,
+        upgrade=found.rehearsed.result and compared.added_to(found.rehearsed.result, findings),
         properties=user_property_results(system.properties, done.examples),
     )
     if request.cluster is None:

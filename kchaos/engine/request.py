@@ -48,6 +48,16 @@ class Part(NamedTuple):
     """Receives the notes on settings that name what it lacks, since another application may have that."""
 
 
+class ChangedLine(NamedTuple):
+    """A line that a change has added, edited or removed. Its words may be secret, so they are never shown."""
+
+    file: str
+    line: int
+    document: tuple[int, int]
+    """The first and last line of the YAML document around it."""
+    words: tuple[str, ...]
+
+
 class OldVersion(NamedTuple):
     """The version that is upgraded from. It has no texts if the application is new."""
 
@@ -56,6 +66,12 @@ class OldVersion(NamedTuple):
     shown: Callable[[str], str] = str
     """Returns a text with the paths of the old files replaced by those of the new ones."""
     remarks: Sequence[str] = ()
+    caveats: Sequence[str] = ()
+    """What a reader must know before the verdict."""
+    render: Callable[[Upgrading], list[Text]] | None = None
+    moved: Sequence[tuple[str, str, str]] = ()
+    """Kind, namespace (if stated) and name of its objects that another application has now."""
+    lines: Sequence[ChangedLine] = ()
 
 
 class UpgradeOptions(NamedTuple):
@@ -69,6 +85,8 @@ class UpgradeOptions(NamedTuple):
     prune: bool = False
     wait: bool = False
     fail_on_known: bool = False
+    narrow: bool = False
+    """Whether only those faults are tried whose outcome the change can affect."""
 
 
 class RunRequest(NamedTuple):

@@ -19,6 +19,7 @@ _OF_SOME_RUNS = ("engine.lint.snapshots", "engine.modes.clusters.inputs.policy_c
 _OF_EVERY_RUN = (
     "models.manifests.notes",
     "engine.upgrade.drawn",
+    "engine.upgrade.declared",
     *(name for name in _LINT if name not in _OF_SOME_RUNS),
 )
 GROUPS = {

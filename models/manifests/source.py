@@ -32,6 +32,16 @@ class Deployed(NamedTuple):
         return self.tool in ("flux", "argo-cd", "helmfile")
 
 
+class Mistake(NamedTuple):
+    """Why the user's own tools could not render something either."""
+
+    why: str
+    file: str = ""
+    line: int = 0
+    lacks_values: bool = False
+    """Whether values that a pipeline passes to helm may be all that is missing."""
+
+
 class Text(NamedTuple):
     """One input: its display name and bytes, or in ``skipped`` the reason why it was not read."""
 
@@ -67,3 +77,7 @@ class Text(NamedTuple):
     """The kinds and names of the objects to read, if not all."""
     made_from: str = ""
     """A hash of the whole chart and its values, which may render otherwise for an upgrade. Only with a cache."""
+    depends_on: str = ""
+    """If it is unknown: a hash of what it would have been rendered from."""
+    mistake: Mistake | None = None
+    """If it is unknown because the files are wrong."""

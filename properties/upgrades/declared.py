@@ -35,7 +35,7 @@ _CLAIMS = (
         "The hooks and rollouts of an upgrade finish.",
         K8S + "concepts/workloads/controllers/deployment/#failed-deployment",
         Progress,
-        Traits(distance=21),
+        Traits(distance=21, at_restart=True),
     ),
     (
         DATA,

@@ -11,8 +11,8 @@ from urllib.parse import quote
 from xml.etree import ElementTree
 
 from kchaos.engine.results.repository import ApplicationResult, RepositoryResult
+from kchaos.reports import comment, junit, markdown, sarif, upgrade
 from kchaos.reports import headline as summary
-from kchaos.reports import junit, markdown, sarif, upgrade
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.html_page import render_page
 from kchaos.reports.repository import words
@@ -108,8 +108,13 @@ def _sarif(result: RepositoryResult) -> bytes:
 def _markdown(result: RepositoryResult) -> bytes:
     """Return a table of the applications, then their findings, as far as they fit into a comment."""
     prose = markdown.prose
-    parts = markdown.upgrade_lines(result.upgrade, words.all_findings(result))
-    parts += [f"### {markdown.ICONS[result.verdict]} {prose(words.headline(result))}", ""]
+    footer = [f"{words.what_ran(result)}.\n", f"Command: {markdown.code(result.command)}\n"]
+    if (found := result.upgrade) is not None:
+        if not comment.has_news(result.verdict, found, findings := words.all_findings(result)):
+            return comment.one_line(found).encode()
+        parts = comment.news(result.verdict, words.headline(result), found, findings, words.all_reasons(result))
+        return "\n".join([*parts, *comment.notes(found, footer)]).encode()
+    parts = [f"### {markdown.ICONS[result.verdict]} {prose(words.headline(result))}", ""]
     parts += ["| | Application | Result |", "|---|---|---|"] if result.applications else []
     rows = [
         f"| {markdown.ICONS[words.tone_of(one)]} {one.status} | {prose(one.name)} | {prose(words.outcome(one))} |"
@@ -130,8 +135,7 @@ def _markdown(result: RepositoryResult) -> bytes:
         parts.append(f"The findings of {len(sections) - len(shown)} more are in their own reports.\n")
     if result.left_out:
         parts.append(f"{prose(words.left_out(result, 5))}.\n")
-    parts += markdown.upgrade_remarks(result.upgrade)
-    parts += [f"{words.what_ran(result)}.\n", f"Command: {markdown.code(result.command)}\n"]
+    parts += footer
     return "\n".join(parts).encode("utf-8")
 
 

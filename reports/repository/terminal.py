@@ -32,6 +32,8 @@ def show(result: RepositoryResult, console: Console, where: str = "", quiet: boo
     def say(text: str, style: str = "") -> None:
         console.print(Text(replace_controls(text), style=style), soft_wrap=True)
 
+    for caveat in result.upgrade.caveats if result.upgrade and not quiet else ():
+        say(f"note: {caveat}", "bold")
     say(headline(result), STYLE[result.verdict])
     if quiet:
         return
@@ -43,11 +45,17 @@ def show(result: RepositoryResult, console: Console, where: str = "", quiet: boo
             console.print(line(one), soft_wrap=True)
         for text in one.error.splitlines()[1:]:
             say(f"        {text}", "dim")
-        causes = entries(open_findings(one.result)) if one.result and one.status == "fail" else []
+        told = one.status == "fail" or result.upgrade is not None
+        causes = (
+            entries([*open_findings(one.result), *(f for f in one.result.findings if f.triggered)])
+            if one.result and told
+            else []
+        )
         for finding, _ in causes[:FINDINGS]:
             about = f"{object_label(finding)}: " if finding.object else ""
             place = f"  [{finding.file}:{finding.line}]" if finding.file else ""
-            say(f"        {finding.severity.value} {finding.id} {about}{finding.summary}{place}")
+            level = "known " * finding.known + finding.severity.value
+            say(f"        {level} {finding.id} {about}{finding.summary}{place}")
         if len(causes) > FINDINGS:
             say(f"        … {len(causes) - FINDINGS} more: see the report", "dim")
         if one.result is not None and one.result.change is not None and one.result.change.edits:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 
+from msgspec.structs import replace
+
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.repository import BROKEN, NOT_RUN, STATUSES, ApplicationResult, RepositoryResult
@@ -23,7 +25,19 @@ def headline(result: RepositoryResult) -> str:
 
 def all_findings(result: RepositoryResult) -> list[Finding]:
     """Return the findings of all applications."""
-    return [finding for one in result.applications if one.result is not None for finding in one.result.findings]
+    found = (
+        replace(each, application=one.name) for one in result.applications if one.result for each in one.result.findings
+    )
+    return sorted(found, key=lambda finding: finding.severity.rank)
+
+
+def all_reasons(result: RepositoryResult) -> list[str]:
+    """Return why applications could not be judged."""
+    return [
+        f"{one.name}: {why}"
+        for one in result.applications
+        for why in (one.result.reasons if one.result else [outcome(one)])
+    ]
 
 
 def tone_of(one: ApplicationResult) -> str:

@@ -11,8 +11,8 @@ jobs:
     runs-on: ubuntu-latest # without `container:`, so that Docker is on the same host
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
       - run: pip install "$(ls ./kchaos-*.whl)[etcd]"
@@ -20,7 +20,7 @@ jobs:
       - name: Summary
         if: ${{ !cancelled() && hashFiles('kchaos-out/report.md') != '' }}
         run: cat kchaos-out/report.md >> "$GITHUB_STEP_SUMMARY"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}
         with:
           name: kchaos-etcd

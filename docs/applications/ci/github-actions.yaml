@@ -2,9 +2,11 @@
 name: kchaos
 "on":
   pull_request:
+    types: [opened, synchronize, reopened, labeled]
   push:
     branches: [main]
 permissions:
+  actions: read # to upload SARIF from a private repository
   contents: read
   pull-requests: write
   security-events: write # code scanning takes SARIF; in private repositories it has to be switched on
@@ -16,8 +18,8 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/cache@v4
+      - uses: actions/checkout@v5
+      - uses: actions/cache/restore@v5
         with:
           path: |
             kchaos-corpus
@@ -27,12 +29,21 @@ jobs:
       - uses: OWNER/kchaos@REF # your copy of kchaos's repository, and a tag or commit
         with:
           paths: k8s/
-      - uses: github/codeql-action/upload-sarif@v3
+          pull-request: true
+          comment: news
+      - uses: actions/cache/save@v5
+        if: ${{ !cancelled() }} # also after a failure, which the next run on main tries first
+        with:
+          path: |
+            kchaos-corpus
+            ~/.cache/kchaos
+          key: kchaos-${{ github.run_id }}-${{ github.run_attempt }}
+      - uses: github/codeql-action/upload-sarif@v4
         if: ${{ !cancelled() && hashFiles('kchaos-out/kchaos.sarif') != '' }}
         with:
           sarif_file: kchaos-out/kchaos.sarif
           category: kchaos
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}
         with:
           name: kchaos

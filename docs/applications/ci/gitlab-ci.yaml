@@ -5,6 +5,8 @@ kchaos:
   variables:
     KCHAOS_PACKAGE: ./kchaos-*.whl
     KCHAOS_ARGS: k8s/ # paths and options of `kchaos run`, separated by white space
+    # Set KCHAOS_PULL_REQUEST: "true" where you include this. Then settings and Python come from the base.
+    # With KCHAOS_COMMENT: news, a change with nothing new gets no comment.
     KCHAOS_CACHE: $CI_PROJECT_DIR/.kchaos-cache # GitLab keeps only folders of the project
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
@@ -18,16 +20,26 @@ kchaos:
       if [ -n "$base" ] && ! git cat-file -e "$base" 2> /dev/null; then
         git fetch --quiet --no-tags --depth=1 origin "$base" || echo "warning: could not fetch the base; set GIT_DEPTH to 0"
       fi
+      gate= news=
+      if [ -n "$base" ] && [ "$KCHAOS_PULL_REQUEST" = true ]; then
+        gate=--pull-request commit="${CI_MERGE_REQUEST_SOURCE_BRANCH_SHA:-$CI_COMMIT_SHA}"
+        # A label stays after a push, so it names the commit.
+        case ",$CI_MERGE_REQUEST_LABELS," in *",kchaos-trust-$commit,"*) gate="$gate --trust-settings $commit" ;; esac
+        git ls-files -z .kchaos-cache kchaos-out | xargs -0 rm -f # else GitLab would hand them to the next job
+      elif [ -n "$base" ]; then
+        echo "notice: this request is checked with its own settings and Python. Set KCHAOS_PULL_REQUEST to true to use the base's."
+      fi
+      if [ "$KCHAOS_COMMENT" = news ]; then news=--only-news; fi
       rm -f kchaos-out/report.md
       set -f # split the arguments into words, and leave globs to kchaos
       code=0
-      kchaos run ${base:+--from "git:$base"} $KCHAOS_ARGS -o html,junit,json,md --out kchaos-out || code=$?
+      kchaos run ${base:+--from "git:$base"} $gate $KCHAOS_ARGS -o html,junit,json,md --out kchaos-out || code=$?
       if [ ! -s kchaos-out/report.md ]; then # an earlier pass must not stay in the comment
         mkdir -p kchaos-out
         echo "kchaos ended with exit code $code and no report. The job's log says why." > kchaos-out/report.md
       fi
       if [ -n "$base" ]; then
-        kchaos comment kchaos-out/report.md --key "$CI_JOB_NAME" || echo "warning: no comment, so see the job's artifact"
+        kchaos comment kchaos-out/report.md --key "$CI_JOB_NAME" $news || echo "warning: no comment, so see the job's artifact"
       fi
       exit "$code"
   cache:

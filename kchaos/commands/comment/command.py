@@ -17,6 +17,7 @@ import click
 
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.harness.clients.connections import cause_of
+from kchaos.reports.untouched import NOTHING_NEW
 
 TIMEOUT_S = 30.0
 PAGE = 100
@@ -32,7 +33,7 @@ class _Thread(NamedTuple):
     token: str
 
 
-def comment(file: Path, key: str) -> int:
+def comment(file: Path, key: str, only_news: bool) -> int:
     """Post the file, or update the comment that has this key. Raises InvalidScenario or HarnessError."""
     thread = _thread()
     marker = f"<!-- kchaos:{quote(os.fsencode(key))} -->"
@@ -41,6 +42,9 @@ def comment(file: Path, key: str) -> int:
         earlier = _earlier(thread, marker)
     except (AttributeError, LookupError, TypeError, ValueError) as error:
         raise HarnessError(f"{thread.comments} does not answer as the API does (check the API's URL)") from error
+    if earlier is None and only_news and body.rstrip().endswith(NOTHING_NEW):
+        click.echo("Nothing new, so no comment.")
+        return 0
     if earlier is None:
         _ask(thread, "POST", thread.comments, {"body": body})
     else:

@@ -12,7 +12,8 @@ from kchaos.commands.shared.options import PATH
 @click.command()
 @click.argument("file", type=PATH)
 @click.option("--key", default="", metavar="NAME", help="Each name keeps a comment of its own, for several jobs.")
-def comment(file: Path, key: str) -> int:
+@click.option("--only-news", is_flag=True, help="If a change has nothing new, only update an earlier comment.")
+def comment(file: Path, key: str, only_news: bool) -> int:
     """Post a Markdown report (`-o md`) on the pull or merge request of this CI job, or update the earlier comment.
 
     The request is read from the variables of GitHub Actions or GitLab CI, the token from GITHUB_TOKEN or GITLAB_TOKEN.
@@ -22,4 +23,4 @@ def comment(file: Path, key: str) -> int:
     """
     from kchaos.commands.comment.command import comment as do
 
-    return do(file, key)
+    return do(file, key, only_news)

@@ -7,7 +7,7 @@ import sys
 import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import closing
+from contextlib import ExitStack, closing
 from dataclasses import replace
 from functools import partial
 from multiprocessing.connection import wait
@@ -20,16 +20,18 @@ from rich.text import Text
 
 from kchaos.check.verdict import Finding
 from kchaos.commands.run.all_plan import Plan, Planned, plan_all
+from kchaos.commands.run.change import Change
 from kchaos.commands.run.files import check_writable
-from kchaos.commands.run.old_side import old_side
 from kchaos.commands.run.one import Saved, output_folder, pool_of, read_job, save, search, with_news
 from kchaos.commands.run.process import Failure, RunProcess, Send
+from kchaos.commands.run.review import Review
 from kchaos.commands.shared.application import reading_of
 from kchaos.commands.shared.dashboard import published, relayed
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.commands.shared.printing import encodable, tell, warn
 from kchaos.engine.findings.grouping import findings_from_notes
 from kchaos.engine.inputs.deploy.documents import WORKLOADS, objects
+from kchaos.engine.request import RunRequest
 from kchaos.engine.results.repository import (
     BROKEN,
     NOT_RUN,
@@ -39,6 +41,7 @@ from kchaos.engine.results.repository import (
     packed,
     together,
 )
+from kchaos.engine.results.result import EMPTY
 from kchaos.engine.upgrade.sides import is_unchanged
 from kchaos.errors import ExitCode
 from kchaos.harness.budget import BudgetOption
@@ -48,14 +51,15 @@ from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, h
 from kchaos.reports.formats import FORMATS, parse
 from kchaos.reports.repository.formats import render
 from kchaos.reports.repository.terminal import line, show
+from kchaos.reports.repository.words import all_findings
 
 if TYPE_CHECKING:
     from kchaos.dashboard.runs.of_many import RepositoryNews
 
 WAIT_S = 0.1
 """How often the first process looks whether a signal has come."""
-UNCHANGED = "unchanged"
-"""What the process of an application sends if --from has the same objects."""
+WHOLE_CHANGE = "the change itself"
+"""The entry for the findings that belong to no application."""
 FOR_REPORT = 0.05
 """The share of a time budget that is kept back for the report of all."""
 
@@ -68,15 +72,21 @@ class Done(NamedTuple):
     unused: list[Finding]
 
 
+class Unchanged(NamedTuple):
+    """What it sends instead if the old version has the same objects: the parts that could not be rendered."""
+
+    unknown: list[str]
+
+
 Conclude = Callable[[RepositoryResult, Mapping[str, Done]], tuple[int, Path | None, list[str]]]
 """Writes and prints the report. Returns the exit code, the folder and what went wrong."""
 
 
-def run_all(options: RunOptions, budget: BudgetOption) -> int:
+def run_all(options: RunOptions, budget: BudgetOption, change: Change | None) -> int:
     """Run every application below the folders and return the exit code."""
     out = output_folder(options)
-    with old_side(options) as old:
-        return run_each(options, budget, plan_all(options, out, old), partial(_conclude, options, out))
+    plan = plan_all(options, out, change)
+    return run_each(options, budget, plan, partial(_conclude, options, out, change.review if change else Review()))
 
 
 def run_each(options: RunOptions, budget: BudgetOption, plan: Plan, conclude: Conclude) -> int:
@@ -97,7 +107,10 @@ def run_each(options: RunOptions, budget: BudgetOption, plan: Plan, conclude: Co
         runs = _Runs(planned, options, budget, errors, news)
         with closing(runs):
             runs.finish(interrupts)
-        upgrade = upgrade and msgspec.structs.replace(upgrade, unchanged=tuple(sorted(runs.unchanged)))
+        if upgrade is not None:
+            unknown = tuple(sorted({name for names in runs.unchanged.values() for name in names}))
+            unchanged = tuple(sorted({*map(encodable, upgrade.unchanged), *runs.unchanged}))
+            upgrade = msgspec.structs.replace(upgrade, unchanged=unchanged, unknown_before=unknown)
         result = together(runs.results(), command, left_out, runs.stopped, time.monotonic() - began, upgrade)
         code, folder, problems = conclude(result, runs.sent)
         for problem in problems:
@@ -125,13 +138,13 @@ class _Runs:
         self._planned, self._options, self._errors, self._news = planned, options, errors, news
         # The largest first, or it would run alone at the end. With --fail-fast the first answer counts.
         self._waiting = deque(sorted(planned, key=lambda one: one.workloads, reverse=not options.fail_fast))
-        small = min(planned, key=lambda one: one.workloads or math.inf)  # it gives a verdict soon
-        self._waiting.remove(small)
-        self._waiting.appendleft(small)
+        if small := min(planned, key=lambda one: one.workloads or math.inf, default=None):  # it gives a verdict soon
+            self._waiting.remove(small)
+            self._waiting.appendleft(small)
         self._budget = budget
         self._began: dict[str, float] = {}
         self._took_s: list[float] = []
-        self.unchanged: set[str] = set()
+        self.unchanged: dict[str, list[str]] = {}
         self.sent: dict[str, Done] = {}
         self._running: dict[RunProcess, Planned] = {}
         self._done: dict[str, ApplicationResult] = {}
@@ -164,13 +177,13 @@ class _Runs:
         options = replace(one.options, jobs=-(-self._processes // at_once))
         share = at_once * (one.workloads + 1) / sum(other.workloads + 1 for other in (one, *self._waiting))
         budget, self._began[one.name] = self._budget.part(min(1, share), FOR_REPORT), time.monotonic()
-        process = RunProcess(partial(_run, one, run, budget))  # a fork need not copy what was found
+        process = RunProcess(partial(_run, one, run, budget), draws=not options.pull_request)  # a fork copies nothing
         self._running[process] = one
         process.begin(options)
 
     def _take(self, one: Planned, message: object) -> None:
-        if message == UNCHANGED:
-            self.unchanged.add(one.name)
+        if isinstance(message, Unchanged):
+            self.unchanged[one.name] = message.unknown
             return
         if isinstance(message, Done):
             self.sent[one.name] = message
@@ -217,13 +230,18 @@ def _entry(one: Planned, status: str, exit_code: int, **more: Any) -> Applicatio
 def _run(one: Planned, run: str, budget: BudgetOption, options: RunOptions, send: Send) -> None:
     """Run one application, in a process of its own. SIGTERM stops it as it stops `kchaos run`."""
     errors = Console(stderr=True)
-    with handling_signals(), pool_of(options, errors) as pool:
+    with handling_signals(), pool_of(options, errors) as pool, options.trust.imports(), ExitStack() as stack:
         reading = reading_of(options)
         if not (one.nested and ((reading.settings.kubernetes and not options.version) or reading.settings.exclude)):
             reading = reading._replace(texts=one.texts)
-        job = read_job(options, pool, reading, one.old() if one.old is not None and reading.texts else None, budget)
+        if one.side is not None and reading.texts is None:
+            job = Change(one.side._replace(options=options), Review(), stack).job(pool, reading, None, budget)
+        else:
+            job = read_job(options, pool, reading, one.old, budget)
         if is_unchanged(job.question):
-            return send(UNCHANGED)
+            return send(Unchanged([encodable(text.name) for text in job.question.texts if text.unknown]))
+        if not one.with_properties:
+            job = job._replace(question=_without_properties(job.question))
         corpus = list({entry.file: entry for entry in (*job.question.corpus, *one.corpus)}.values())
         runs = next(objects(job.question.texts, (*WORKLOADS, "Template")), None)
         part = one.part and one.part._replace(rest=runs is None)  # before rendering, that was an estimate
@@ -238,10 +256,31 @@ def _run(one: Planned, run: str, budget: BudgetOption, options: RunOptions, send
         send(Done(saved._replace(result=brief), whole, [finding for finding, _ in unused]))
 
 
+def _without_properties(question: RunRequest) -> RunRequest:
+    """Leave out the user's properties, which name the workloads and numbers of production, and say so."""
+    old, settings = question.upgrade.old, question.settings
+    if old is None or not (settings.declared() or question.properties):
+        return question
+    old = old._replace(remarks=["your own properties are not checked on the other variants"])
+    settings = msgspec.structs.replace(settings, declarations=()) if settings.declared() else settings
+    return question._replace(settings=settings, properties=(), upgrade=question.upgrade._replace(old=old))
+
+
 def _conclude(
-    options: RunOptions, out: Path, result: RepositoryResult, sent: Mapping[str, Done]
+    options: RunOptions, out: Path, review: Review, result: RepositoryResult, sent: Mapping[str, Done]
 ) -> tuple[int, Path | None, list[str]]:
     formats, whole = parse(options.formats), {name: one.whole for name, one in sent.items()}
+    upgrade = review.upgrade(result.upgrade)
+    own = review.added_to(msgspec.structs.replace(EMPTY, fail_on=options.fail_on), all_findings(result))
+    if own.findings:
+        entry = ApplicationResult(
+            name=WHOLE_CHANGE, status=own.verdict, exit_code=own.exit_code, command=result.command, result=own
+        )
+        whole[WHOLE_CHANGE] = packed(own)[1]
+        result = together(
+            [*result.applications, entry], result.command, result.left_out, result.stopped, result.duration_s
+        )
+    result = msgspec.structs.replace(result, upgrade=upgrade)
 
     def write(name: str, path: Path) -> None:
         with path.open("wb") as file:

@@ -13,17 +13,20 @@ from typing import NamedTuple
 
 import click
 
-from kchaos.commands.run.old_side import OldSide, own_name
+from kchaos.commands.run.change import Change, Chosen
+from kchaos.commands.run.old_side import OldSide, ReadOld
 from kchaos.commands.run.one import named_after, own_files
+from kchaos.commands.run.options import run
 from kchaos.commands.shared.application import reading_of
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.commands.shared.printing import encodable
 from kchaos.engine.inputs.applications import Found, find_applications
 from kchaos.engine.inputs.deploy.bounds import real_path
-from kchaos.engine.inputs.deploy.units import Application, HelmOptions, Upgrading
+from kchaos.engine.inputs.deploy.units import Application, Upgrading
 from kchaos.engine.inputs.revisions import GIT
 from kchaos.engine.inputs.settings.read import FILE as SETTINGS
-from kchaos.engine.request import OldVersion, Part
+from kchaos.engine.inputs.settings.read import nearest_file
+from kchaos.engine.request import Part
 from kchaos.engine.results.corpus import FOLDER as CORPUS
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.repository import read_results
@@ -64,77 +67,91 @@ class Planned(NamedTuple):
     part: Part | None = None
     corpus: Sequence[CorpusEntry] = ()
     """The failures of the whole folder."""
-    old: Callable[[], OldVersion] | None = None
+    old: ReadOld | None = None
+    side: OldSide | None = None
+    with_properties: bool = True
+
+
+class Candidate(NamedTuple):
+    """An application below the folder ``root``."""
+
+    root: Path
+    application: Application
+    texts: Callable[[Upgrading | None], list[Text]]
+    folder: Path
+    """Where its settings are looked for."""
+    old: ReadOld | None = None
+    side: OldSide | None = None
+
+
+def candidates(root: Path, found: Found, chosen: Chosen | None) -> Iterator[Candidate]:
+    """Yield the applications that were found or, with an old version, those that were chosen."""
+    if chosen is None:
+        yield from (Candidate(root, one, partial(found.texts, one), one.folder) for one in found.applications)
+        return
+    if chosen.whole is not None:
+        names = [one.name for one in found.applications if one.workloads]
+        whole = Application(names[0] if len(names) == 1 else real_path(root).name, root, (root.as_posix(),), ".", 1)
+        yield Candidate(root, whole, partial(found.texts, None), root, chosen.whole, chosen.side)
+    for pair, old in chosen.runs:
+        folder = pair.new.folder if chosen.side.options.trust.settings is Path else pair.old.folder
+        yield Candidate(root, pair.new, partial(found.texts, pair.new), folder, old, chosen.side)
 
 
 class Plan(NamedTuple):
-    """The applications to run, the folders that are left out, and with --from the applications that are gone."""
+    """The applications to run, the folders that are left out, and with --from the applications that are unchanged."""
 
     planned: Sequence[Planned]
     left_out: Sequence[str] = ()
     upgrade: UpgradeResult | None = None
 
 
-def plan_all(options: RunOptions, out: Path, old: OldSide | None) -> Plan:
+def plan_all(options: RunOptions, out: Path, change: Change | None) -> Plan:
     """Return the plan for the applications below the folders. Raises InvalidScenario."""
     roots = _roots(options.paths)
-    before = read_results(options.baseline) if options.baseline else {}
-    found: dict[str, tuple[Path, Found, Application]] = {}
+    before = read_results(options.trust.named_file(options.baseline)) if options.baseline else {}
+    found: dict[str, Candidate] = {}
     left_out: list[str] = []
-    readings: dict[Path, HelmOptions] = {}
+    unchanged: list[str] = []
     for root in roots:
-        helm = readings[root] = reading_of(
-            replace(options, paths=(str(root),), config=options.config or _settings(root, root))
+        helm = reading_of(
+            replace(
+                options, paths=(str(root),), config=options.config or nearest_file(root, root, options.trust.settings)
+            )
         ).helm
         below = find_applications(root, helm, own_files(options), variants=True)
+        chosen = change.chosen(below, helm) if change is not None else None
         base = root if len(roots) == 1 else Path()
-        for one in below.applications:
+        for candidate in candidates(root, below, chosen):
+            one = candidate.application
             place = root if one.folder == root and one.name == real_path(root).name else root / one.name
-            found[_name(place, base)] = root, below, one
+            found[_name(place, base)] = candidate
+        unchanged += (_name(root / name, base) for name in (chosen.unchanged if chosen else ()))
         left_out += (_name(one, base) for one in (below.left_out if below.applications else [root]))
-    if not found:
+    if not (found or unchanged or (change and change.review.weakenings)):
         raise InvalidScenario(
             "no application here: no chart, no kustomization and no manifest of a workload",
             location=Location(options.paths[0]),
             hint="give the folder that holds the applications",
         )
     baselines = {name: (str(options.baseline), one) for name, one in before.items()}
-    planned = [one._replace(baseline=baselines.get(one.name)) for one in plan(found, options, out)]
-    return with_old(Plan(planned, left_out), found, old, readings, options)
-
-
-def with_old(
-    new: Plan,
-    found: Mapping[str, tuple[Path, Found, Application]],
-    old: OldSide | None,
-    roots: Mapping[Path, HelmOptions],
-    options: RunOptions,
-) -> Plan:
-    """Give each application its old version."""
-    if old is None:
-        return new
-    readers = {
-        (root, name): read
-        for root, helm in roots.items()
-        for name, read in old.applications(
-            Path(old.moved(str(root))), helm, own_files(options), options.repository
-        ).items()
-    }
-    keys = {name: (root, own_name(one, root)) for name, (root, _, one) in found.items()}
-    planned = [one._replace(old=readers.pop(keys[one.name], old.none)) for one in new.planned]
-    remarks = (f"the application {name} is gone; its removal is not rehearsed" for _, name in readers)
-    return new._replace(planned=planned, upgrade=UpgradeResult(old=old.label, remarks=tuple(map(encodable, remarks))))
+    planned = [one._replace(baseline=baselines.get(one.name)) for one in plan(found, options, out, others=unchanged)]
+    return Plan(planned, left_out, UpgradeResult(old=change.side.label, unchanged=tuple(unchanged)) if change else None)
 
 
 def plan(
-    found: Mapping[str, tuple[Path, Found, Application]], options: RunOptions, out: Path, usual: Path | None = None
+    found: Mapping[str, Candidate],
+    options: RunOptions,
+    out: Path,
+    usual: Path | None = None,
+    others: Sequence[str] = (),
 ) -> list[Planned]:
-    """Return the run of each application, given by name with its root. ``usual`` replaces the root's kchaos.yaml."""
-    arguments = {name: named_after(one.paths, one.app) for name, (_, _, one) in found.items()}
-    folders = _folders(arguments)
+    """Return the run of each application by name. ``usual`` replaces the root's kchaos.yaml; ``others`` are not run."""
+    arguments = {name: named_after(one.paths, one.app) for name, (_, one, *_) in found.items()}
+    folders = _folders({name: (name,) for name in others} | arguments)
     planned = []
-    for name, (root, below, one) in found.items():
-        config = options.config or _settings(one.folder, root)
+    for name, (root, one, texts, folder, old, side) in found.items():
+        config = options.config or nearest_file(folder, root, options.trust.settings)
         nested = config not in (None, options.config, root / SETTINGS)
         mine = replace(options, paths=one.paths, app=one.app or None, out=out / folders[name], baseline=None)
         mine = replace(mine, config=config if nested else usual or config)
@@ -142,8 +159,10 @@ def plan(
             mine = replace(mine, corpus=Path(options.corpus or CORPUS, folders[name]).as_posix())
         if options.old is not None and not options.old.startswith(GIT):
             mine = replace(mine, old=Path(options.old, os.path.relpath(one.paths[0], root)).as_posix())
-        command = encodable(shlex.join(["kchaos", "run", *one.paths, *_words(mine)]))
-        planned.append(Planned(name, mine, command, one.workloads, partial(below.texts, one), nested))
+        command = encodable(shlex.join(["kchaos", "run", *one.paths, *option_words(mine)]))
+        planned.append(
+            Planned(name, mine, command, one.workloads, texts, nested and bool(one.units), old=old, side=side)
+        )
     return planned
 
 
@@ -181,15 +200,9 @@ def _folders(arguments: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
     return folders
 
 
-def _settings(folder: Path, root: Path) -> Path | None:
-    """Return the nearest kchaos.yaml from an application's folder up to the repository's."""
-    places = (one for one in (folder, *folder.parents) if one.is_relative_to(root))
-    return next((one / SETTINGS for one in places if os.path.isfile(one / SETTINGS)), None)  # noqa: PTH113  (it never raises)
-
-
-def _words(options: RunOptions) -> Iterator[str]:
+def option_words(options: RunOptions) -> Iterator[str]:
     """Yield the words of the command line for the options that differ from their defaults."""
-    for one in click.get_current_context().command.params:
+    for one in run.params:
         if not isinstance(one, click.Option) or one.name is None or one.name in _NOT_REPEATED:
             continue
         value = getattr(options, one.name)

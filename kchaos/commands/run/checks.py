@@ -28,6 +28,7 @@ _FLAGS = {
 _ONE_CHART = "it is for one chart"
 _OF_THE_UPGRADE = ("old", "old_values", "deployer", "prune", "wait")
 _ONE_SETTING = ("fix", "rules", "clusters", "old", "old_values", "watch", "repository", "app", "shard", "fail_fast")
+_NOT_IN_THE_PAST = ("watch", "shard", "fail_fast", "clusters", "explore_values", "fix", "rules", "dashboard", "verbose")
 _CONFLICTS = (
     ("verbose", "quiet", "that prints the verdict only"),
     ("verbose", "repository", "the details of each application are in its report"),
@@ -53,6 +54,10 @@ _CONFLICTS = (
     *((old, "shard", "no shard knows what the others find") for old in ("old", "old_values")),
     *((old, "fail_fast", "only the whole run shows what the old version had too") for old in ("old", "old_values")),
     *((name, "clusters", "a deployer is rehearsed on one cluster") for name in _OF_THE_UPGRADE),
+    ("pull_request", "watch", "it checks one commit"),
+    *(("history", name, "it compares each commit with its parent") for name in ("old", "old_values", "trust_settings")),
+    *(("history", name, "that is for one run") for name in _NOT_IN_THE_PAST),
+    ("history", "python", "it runs no Python"),
     *(("explore_values", name, "that is for one setting, such as a finding's --set line") for name in _ONE_SETTING),
 )
 _ONE_RUN = (
@@ -61,14 +66,10 @@ _ONE_RUN = (
     "shard",
     "rules",
     "clusters",
-    "python",
     "values",
     "old_values",
     "sets",
     "release_name",
-    "nodes",
-    "topology",
-    "autoscale",
 )
 _NOT_REAL = (
     "nodes",
@@ -82,9 +83,11 @@ _NOT_REAL = (
     "fix",
     "rules",
     "old_values",
+    "pull_request",
+    "history",
 )
 _OF_FILES = ("beside", "api_versions", "fetch", "app", "deployer", "wait")
-_NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository", "rules", *_OF_THE_UPGRADE)
+_NEED_FINDINGS = ("baseline", "shard", "fix", "fail_fast", "watch", "repository", "rules", "history", *_OF_THE_UPGRADE)
 
 
 def check_options(options: RunOptions) -> None:
@@ -103,14 +106,18 @@ def check_options(options: RunOptions) -> None:
     _check_sweep_options(options)
     if compares_versions(options):
         _check_comparison(options)
+    if options.pull_request and options.old is None and not options.history:
+        raise InvalidScenario("--pull-request needs the base of the request", hint="add --from git:origin/main...")
+    if options.trust_settings is not None and not options.pull_request:
+        raise InvalidScenario("--trust-settings is for --pull-request", hint="add that, or leave it out")
     for name in ("prune", "fail_on_known"):
-        if _given(options, name) and options.old is None and not options.old_values:
+        if _given(options, name) and options.old is None and not (options.old_values or options.history):
             raise InvalidScenario(f"{_flag(name)} is for an upgrade", hint="add --from OLD, or leave it out")
     if options.workers is not None:
         from kchaos.harness.pools.dask.connection import check_address
 
         check_address(options.workers, "--workers", instead_of_number="write -j N")
-    if options.watch or options.repository:
+    if options.watch or options.repository or options.history:
         check_values(options)
 
 
@@ -148,15 +155,20 @@ def _check_comparison(options: RunOptions) -> None:
 
 
 def needs_one_run(options: RunOptions) -> bool:
-    """Return whether the options are about one cluster or one campaign, or name a pipe, which is read only once."""
-    files = [Path(one) for one in (options.config, *options.beside) if one]
+    """Return whether the options are about one campaign, or name a pipe, which is read only once."""
+    files = [Path(one) for one in (options.config, options.topology, *options.beside) if one]
     return (
         any(_given(options, name) for name in _ONE_RUN)
         or bool(options.real_cluster)
         or options.store == "etcd"
         or options.sweep != "faults"
-        or not all(one.is_file() or one.is_dir() for one in files)
+        or not all(one.is_file() or one.is_dir() or options.trust.settings(one).is_file() for one in files)
     )
+
+
+def needs_one_cluster(options: RunOptions) -> bool:
+    """Return whether the options are about all applications together. Other variants can still be run beside them."""
+    return any(_given(options, name) for name in ("python", "nodes", "topology", "autoscale"))
 
 
 def _flag(name: str) -> str:

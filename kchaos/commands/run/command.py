@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from rich.console import Console
 
-from kchaos.commands.run.checks import check_options, compares_versions, needs_one_run
+from kchaos.commands.run.checks import check_options, compares_versions, needs_one_cluster, needs_one_run
 from kchaos.commands.run.files import check_writable, removing_stale
 from kchaos.commands.run.one import (
     Job,
@@ -34,16 +35,21 @@ from kchaos.harness.system.output import output_name
 from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
 from kchaos.reports.formats import FORMATS, parse
 
+if TYPE_CHECKING:
+    from kchaos.commands.run.change import Change
+
 
 def run(options: RunOptions, began: float) -> int:
     """Run the campaign and return the exit code. ``began`` is when a time budget began, by ``time.monotonic``."""
     check_options(options)
-    if (cache := options.cache()) is not None and not cache.works():  # one warning, however many processes follow
-        options = replace(options, no_cache=True)
+    if options.history:
+        from kchaos.commands.run.history import replay_history
+
+        return replay_history(options, options.history, run)
     if options.watch:
         from kchaos.commands.run.watch import watch
 
-        return watch(options)
+        return watch(_with_cache(options))
     budget = BudgetOption.of(options.budget)._replace(began=began)
     reports = [output_folder(options) / FORMATS[name].file for name in parse(options.formats)]
     with removing_stale(reports, keep=options.baseline):
@@ -59,24 +65,43 @@ def run(options: RunOptions, began: float) -> int:
 
 
 def _run(options: RunOptions, budget: BudgetOption) -> int:
+    if not options.compares:
+        return _run_paths(_with_cache(options), budget, None)
+    from kchaos.commands.run.change import change_of
+
+    with change_of(options) as change:
+        assert change is not None
+        change.side = change.side._replace(options=_with_cache(change.side.options))
+        return _run_paths(change.side.options, budget, change)
+
+
+def _with_cache(options: RunOptions) -> RunOptions:
+    """Turn off a cache that does not work. That gives one warning, however many processes follow."""
+    return options if (cache := options.cache()) is None or cache.works() else replace(options, no_cache=True)
+
+
+def _run_paths(options: RunOptions, budget: BudgetOption, change: Change | None) -> int:
     if options.repository:
         from kchaos.commands.run.all import run_all
 
-        return run_all(options, budget)
+        return run_all(options, budget, change)
     paths = options.paths
-    reading = None
+    reading = old = None
     if len(paths) == 1 and paths[0] not in ("", "-") and Path(paths[0]).is_dir() and not needs_one_run(options):
         reading = reading_of(options)
-        if not _spans_applications(reading.settings):
+        together = needs_one_cluster(options) or _spans_applications(reading.settings)
+        if change is not None or not together:
             found = find_applications(Path(paths[0]), reading.helm, own_files(options))
-            if found.separate:
+            chosen = change.chosen(found, reading.helm, together) if change is not None else None
+            if chosen.several if chosen is not None else found.separate:
                 from kchaos.commands.run.folder import run_folder
 
-                return run_folder(options, budget, reading, found)
-            reading = reading._replace(texts=partial(found.texts, None))
+                return run_folder(options, budget, reading, found, chosen)
+            reading, old = reading._replace(texts=partial(found.texts, None)), chosen.whole if chosen else None
     errors = Console(stderr=True)
     with pool_of(options, errors) as pool:
-        job, title = read_job(options, pool, reading, budget=budget), output_name(paths) if paths else title_of(options)
+        job = change.job(pool, reading, old, budget) if change else read_job(options, pool, reading, budget=budget)
+        title = output_name(paths) if paths else title_of(options)
         if options.store == "etcd":
             from kchaos.commands.run.on_etcd import run_on_etcd
 

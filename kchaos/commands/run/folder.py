@@ -15,11 +15,12 @@ from rich.text import Text
 
 from kchaos.check.verdict import Finding, Verdict
 from kchaos.commands.run.all import Done, run_each
-from kchaos.commands.run.all_plan import Plan, Planned, plan, with_old
+from kchaos.commands.run.all_plan import Plan, Planned, candidates, plan
+from kchaos.commands.run.change import Chosen
 from kchaos.commands.run.checks import check_values, simulated_members
 from kchaos.commands.run.files import corpus_folder
-from kchaos.commands.run.old_side import old_side
-from kchaos.commands.run.one import compared, not_replayed, output_folder, print_next_step
+from kchaos.commands.run.one import compared, not_replayed, output_folder, print_next_step, saved_failures
+from kchaos.commands.run.review import Review
 from kchaos.commands.saved.report import read_result
 from kchaos.commands.shared.application import Reading, node_options
 from kchaos.commands.shared.option_values import RunOptions
@@ -30,11 +31,11 @@ from kchaos.engine.inputs.applications import REST, Found
 from kchaos.engine.inputs.settings.read import SettingsFile
 from kchaos.engine.request import Part
 from kchaos.engine.results.baseline import apply_baseline, baseline_for
-from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.merge_applications import merge, merge_corpus
 from kchaos.engine.results.repository import NOT_RUN, ApplicationResult, RepositoryResult, unpacked
 from kchaos.engine.results.result import Counts, PartResult, Result
 from kchaos.engine.results.summary import note_results
+from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.errors import ExitCode
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.replay_command import replay_options
@@ -44,35 +45,41 @@ from kchaos.reports.formats import FORMATS, parse
 from kchaos.reports.headline import first_few, plural
 
 
-def run_folder(options: RunOptions, budget: BudgetOption, reading: Reading, found: Found) -> int:
+def run_folder(options: RunOptions, budget: BudgetOption, reading: Reading, found: Found, chosen: Chosen | None) -> int:
     """Run the applications that were found, and return the exit code. Raises InvalidScenario."""
     check_values(options)
     choose_nodes(node_options(options))  # rejects now what each run would reject
-    before = read_result(options.baseline) if options.baseline else None
+    before = read_result(options.trust.named_file(options.baseline)) if options.baseline else None
     corpus = corpus_folder(options.corpus, options.paths)
-    kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
+    kept, problems = saved_failures(options, corpus)
     usual = Path(reading.settings.file) if isinstance(reading.settings, SettingsFile) else None
-    named = {encodable(one.name): (Path(options.paths[0]), found, one) for one in found.applications}
+    named = {encodable(one.application.name): one for one in candidates(Path(options.paths[0]), found, chosen)}
+    unchanged = chosen.unchanged if chosen else ()
     planned = [
         one._replace(
-            baseline=(str(options.baseline), baseline_for(one.name, named, before)) if before else None,
+            baseline=(str(options.baseline), baseline_for(one.name, [*named, *unchanged], before)) if before else None,
             part=Part(one.name, not one.workloads, []),
             corpus=kept,
+            with_properties=chosen is None or chosen.whole is None or one.nested or one.old is chosen.whole,
         )
-        for one in plan(named, options, output_folder(options), usual)
+        for one in plan(named, options, output_folder(options), usual, unchanged)
     ]
     notes = [
         Note("KC301", "info", encodable(one.name), one.line, encodable(f"skipped: {one.skipped}"), one.hint)
-        for one in found.skipped
+        for one in (found.skipped if chosen is None else ())  # the review names what is skipped and has changed
     ]
     errors = Console(stderr=True)
-    for line in () if options.quiet else (_found(found), *(f"  {note.message} → {note.hint}" for note in notes)):
+    for line in (
+        ()
+        if options.quiet or not found.applications
+        else (_found(found), *(f"  {note.message} → {note.hint}" for note in notes))
+    ):
         tell(errors, Text(terminal_safe(encodable(line))))
     for problem in problems:
         warn(errors, problem)
-    with old_side(options) as old:
-        whole = with_old(Plan(planned), named, old, {Path(options.paths[0]): reading.helm}, options)
-        return run_each(options, budget, whole, _Report(options, reading, planned, notes, before).conclude)
+    whole = Plan(planned, upgrade=chosen and UpgradeResult(old=chosen.side.label, unchanged=tuple(unchanged)))
+    report = _Report(options, reading, planned, notes, before, chosen.review if chosen else Review())
+    return run_each(options, budget, whole, report.conclude)
 
 
 def _found(found: Found) -> str:
@@ -93,6 +100,7 @@ class _Report(NamedTuple):
     planned: Sequence[Planned]
     notes: Sequence[Note]
     before: Result | None
+    review: Review
 
     def conclude(self, ran: RepositoryResult, sent: Mapping[str, Done]) -> tuple[int, Path | None, list[str]]:
         options, formats = self.options, parse(self.options.formats)
@@ -101,7 +109,7 @@ class _Report(NamedTuple):
         result = replace(result, examples=counts)
         if self.before is not None:
             result = apply_baseline(result, self.before, str(options.baseline))
-        result = compared(result, options)
+        result = compared(self.review.added_to(result), options)
         files = {FORMATS[name].file: FORMATS[name].render(result) for name in formats}
         changes = [one.change for one in result.applications if one.change and one.change.diff]
         if len({one.root for one in changes}) == 1:
@@ -134,11 +142,14 @@ class _Report(NamedTuple):
             topology="a cluster for each application",
             examples=Counts(run=0, level1_done=0, level1=0, pairs_done=0, pairs=0),
             objects=0,
-            findings=(*broken, *self._unused(sent)),
+            findings=(
+                *broken,
+                *(() if self.options.pull_request or (ran.upgrade and ran.upgrade.unchanged) else self._unused(sent)),
+            ),
             notes=note_results(self.notes),
             command=ran.command,
             again=encodable(replay_options(self.options.paths, vars(self.options))),
-            corpus=merge_corpus(replayed, {one.file for one in self.planned[0].corpus}),
+            corpus=merge_corpus(replayed, {one.file for planned in self.planned[:1] for one in planned.corpus}),
             members=simulated_members(self.options),
             applications=tuple(self._part(one) for one in ran.applications if not _is_idle_rest(one)),
             upgrade=ran.upgrade,

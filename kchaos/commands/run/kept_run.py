@@ -99,10 +99,12 @@ def _key(question: RunRequest, options: RunOptions) -> str:
     fields = question._asdict() | {  # a recipe in the settings has nodes of YAML, which give its lines
         "settings": msgspec.to_builtins(question.settings, enc_hook=lambda node: [node.start_mark.line, node.value]),
         "cluster_nodes": nodes._replace(topology=None),
-        "topology": options.topology and [str(options.topology), options.topology.read_bytes()],
+        "topology": options.topology
+        and [str(options.topology), options.trust.named_file(options.topology).read_bytes()],
         "budget": question.budget._replace(began=None),
         "upgrade": question.upgrade._replace(old=None, render=None),
         "renders": question.upgrade.render is not None,
-        "old": old and old.shown(encode([old.label, old.texts, old.remarks]).decode()),
+        "old": old
+        and old.shown(encode([old.label, old.texts, old.remarks, old.caveats, old.moved, old.lines]).decode()),
     }
     return key_of("run", {name: one for name, one in fields.items() if name not in ("pool", "cache", "command")})

@@ -2,119 +2,232 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+import filecmp
+import os
+from collections.abc import Callable, Collection, Generator, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from glob import has_magic
 from pathlib import Path
 from typing import NamedTuple
 
+from kchaos.commands.run.untouched import named_paths
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.commands.shared.printing import encodable
-from kchaos.engine.inputs.applications import find_applications
-from kchaos.engine.inputs.deploy.bounds import join, real_path
-from kchaos.engine.inputs.deploy.units import Application
+from kchaos.engine.inputs.applications import Found, find_applications
+from kchaos.engine.inputs.counterparts import Counterpart, Counterparts, mistakes_in
+from kchaos.engine.inputs.deploy.bounds import is_within, join, real_path
+from kchaos.engine.inputs.deploy.documents import is_file, read, syntax_mistakes
+from kchaos.engine.inputs.deploy.units import Upgrading
+from kchaos.engine.inputs.deployed_files import DeployedFiles
 from kchaos.engine.inputs.files import HelmOptions, read_paths
-from kchaos.engine.inputs.revisions import GIT, checked_out
-from kchaos.engine.request import OldVersion
+from kchaos.engine.inputs.revisions import GIT, Checkout, changed_since, checked_out, git, revision_label
+from kchaos.engine.inputs.settings.read import FILE as SETTINGS
+from kchaos.engine.request import ChangedLine, OldVersion
+from kchaos.engine.upgrade.changed_lines import changed_lines
+from kchaos.engine.upgrade.rehearsal import unchecked
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.source import Text
+from kchaos.models.manifests.text import decode
+
+ANCESTORS = 10
+ReadOld = Callable[[Sequence[Text]], OldVersion]
+"""Returns the old version of the application that has these texts now."""
 
 
 class OldSide(NamedTuple):
-    """Where the old files are. ``moved`` returns the old place of a new path, and ``shown`` undoes that in a text."""
+    """Where the old files are, and which of them have changed, by their absolute paths in the working tree."""
 
+    options: RunOptions
     label: str
-    paths: Sequence[str]
-    values: Sequence[str]
-    moved: Callable[[str], str]
-    shown: Callable[[str], str]
+    checkout: Checkout
+    changed: Collection[Path] = ()
+    exact: bool = False
+    """Whether no other file can have changed what is deployed."""
+    caveats: tuple[str, ...] = ()
+    without: Sequence[Path] = ()
+    """kchaos's own files."""
 
-    def read(self, helm: HelmOptions, without: Sequence[Path]) -> OldVersion:
-        """Return the old version of one application. Raises InvalidScenario if it does not render."""
-        options, folder = self._options(helm), join(Path(self.paths[0]), "") if len(self.paths) == 1 else None
-        if folder is None or not folder.is_dir():
-            return self._version(partial(read_paths, self.paths, options))
-        if helm.app in ("", "."):
-            return self._version(lambda: find_applications(folder, options, self._places(without)).texts(None))
-        found = (
-            self.applications(folder, helm, without, variants).get(helm.app.rstrip("/")) for variants in (False, True)
-        )
-        return next(filter(None, found), self.none)()
+    def shown(self, text: str) -> str:
+        """Return a text with the paths of the old files replaced by those of the new ones."""
+        checkout, here = self.checkout, Path(self.options.paths[0])
+        for new, old in (*checkout.renamed, *[(checkout.top, checkout.copy)] * checkout.copy.is_absolute()):
+            name = join(here, new).as_posix()
+            text = (text.replace(f"{old.as_posix()}/", "") if name == "." else text).replace(old.as_posix(), name)
+        return text
 
-    def applications(
-        self, folder: Path, helm: HelmOptions, without: Sequence[Path], variants: bool
-    ) -> dict[str, Callable[[], OldVersion]]:
-        """Return what reads each application below an old folder, by name; that of the folder itself is ``.``."""
-        if not folder.is_dir():
-            return {}
-        found = find_applications(folder, self._options(helm), self._places(without), variants)
-        return {own_name(one, folder): partial(self._version, partial(found.texts, one)) for one in found.applications}
+    def of_paths(self, helm: HelmOptions, paths: Sequence[str]) -> ReadOld:
+        """Return what reads the old version of some paths, as one application."""
+        return partial(self._nearest, partial(OldSide._of_paths, helm=helm, paths=paths))
 
-    def _options(self, helm: HelmOptions) -> HelmOptions:
-        return helm._replace(values=tuple(self.values), exclude_in=self._places([helm.exclude_in])[0], app="")
+    def of_application(self, both: Counterparts, pair: Counterpart | None) -> ReadOld:
+        """Return what reads the old version of an application, or else of the whole folder."""
+        return partial(self._nearest, partial(OldSide._of_application, both=both, pair=pair))
 
-    def _places(self, paths: Sequence[Path]) -> list[Path]:
-        return [Path(self.moved(str(path))) for path in paths]
+    def counterparts(self, found: Found, helm: HelmOptions, stack: ExitStack) -> tuple[OldSide, Counterparts]:
+        """Compare a folder with its old version; with an ancestor, if a mistake in that version hid applications."""
+        both = self._counterparts(found, helm)
+        for side in stack.enter_context(closing(self._ancestors())) if both.broken_deployers < 0 else ():
+            if (earlier := side._counterparts(found, helm)).broken_deployers >= 0:
+                return side, earlier
+        return self, both
 
-    def none(self) -> OldVersion:
-        """Return the old version of an application that is new."""
-        return OldVersion(self.label, ())
+    def _counterparts(self, found: Found, helm: HelmOptions) -> Counterparts:
+        folder, without = self.checkout.old(found.repository.given), [*map(self.checkout.old, self.without)]
+        old = find_applications(folder, self._helm(helm), without, found.has_all) if folder.is_dir() else None
+        return Counterparts(found, old, self.checkout, self.changed)
 
-    def _version(self, read: Callable[[], list[Text]]) -> OldVersion:
+    def _helm(self, helm: HelmOptions) -> HelmOptions:
+        options, moved = self.options, self.checkout.moved
+        values = [moved(file) for file in options.values if Path(moved(file)).exists()]
+        if not str(options.old).startswith(GIT):
+            inside = (
+                real_path(Path(file)).is_relative_to(real_path(Path(options.paths[0]))) for file in options.values
+            )
+            values = [
+                moved(file) if own and moved(file) in values else file
+                for file, own in zip(options.values, inside, strict=True)
+            ]
+        helm = helm._replace(values=tuple(options.old_values or values), exclude_in=self.checkout.old(helm.exclude_in))
+        return helm._replace(app="", rules=self._rules)
+
+    def _rules(self, path: Path) -> Path:
+        """Apply the same ignore rules to both versions. Else a newly ignored file would seem to be deleted."""
+        return self.options.trust.rules(self.checkout.new(path))
+
+    def _of_paths(self, helm: HelmOptions, paths: Sequence[str]) -> OldVersion:
+        if self.options.old is not None and not self.options.old.startswith(GIT) and paths == self.options.paths:
+            old = [self.options.old]
+        else:
+            old = [moved for moved in map(self.checkout.moved, paths) if has_magic(moved) or Path(moved).exists()]
+        if len(old) == 1 and Path(old[0]).is_dir():
+            without = [*map(self.checkout.old, self.without)]
+            return self._version(partial(find_applications(Path(old[0]), self._helm(helm), without).texts, None))
+        return self._version(lambda upgrading: read_paths(old, self._helm(helm)._replace(upgrading=upgrading)))
+
+    def _of_application(self, both: Counterparts, pair: Counterpart | None) -> OldVersion:
+        if both.checkout != self.checkout:  # this is an ancestor
+            both = self._counterparts(both.new, both.new.repository.options)
+            if pair is not None and (pair := both.again(pair)) is None:
+                return OldVersion(self.label, ())
+        if both.old is None:
+            return OldVersion(self.label, ())
+        version = self._version(partial(both.old.texts, pair and pair.old))
+        if pair is None:
+            return version
+        was, now = (f"{application.folder.as_posix()}" for application in (pair.old, pair.new))
+        return version._replace(moved=sorted(pair.moved), shown=lambda text: self.shown(text).replace(was, now))
+
+    def _version(self, render: Callable[[Upgrading | None], list[Text]]) -> OldVersion:
         try:
-            return OldVersion(self.label, read(), self.shown)
+            return OldVersion(self.label, render(None), self.shown, render=render)
         except InvalidScenario as error:
-            if error.message.startswith("no .yaml"):
-                return self.none()
+            if error.message.startswith(("no .yaml", "no file matches")):
+                return OldVersion(self.label, ())
             why = self.shown(" ".join(error.message.split()))
-            hint = "give its values with --from-values, another --from, or run it without"
-            raise InvalidScenario(f"the old version ({self.label}) does not render: {why}", hint=hint) from error
+            return OldVersion(self.label, (), caveats=[unchecked(self.label, why)])
 
+    def _nearest(self, read_old: Callable[[OldSide], OldVersion], new: Sequence[Text]) -> OldVersion:
+        """Return the old version or, if the change repairs it, that of the nearest ancestor which renders."""
 
-def own_name(application: Application, folder: Path) -> str:
-    """Return the name of an application, whatever the folder that it was found in is called."""
-    return "." if application.folder == folder and application.name == real_path(folder).name else application.name
+        def is_broken(old: OldVersion) -> bool:
+            return bool(old.caveats) or (
+                (count := mistakes_in(old.texts, new)) > 0 and count > mistakes_in(new, old.texts)
+            )
+
+        version = read_old(self)
+        lines = list(self._lines([*new, *version.texts]))
+        if not is_broken(version):
+            return version._replace(lines=lines, caveats=self.caveats)
+        with closing(self._ancestors()) as ancestors:
+            for side in ancestors:
+                if not is_broken(earlier := read_old(side)):
+                    if earlier.texts:
+                        return earlier._replace(lines=lines, caveats=side.caveats, render=None)
+                    break
+        mistakes = [*(text.mistake for text in version.texts if text.mistake), *syntax_mistakes(version.texts)]
+        caveats = version.caveats or [unchecked(self.label, self.shown(mistakes[0].why)[:200])]
+        return version._replace(lines=lines, caveats=caveats)
+
+    def _ancestors(self) -> Generator[OldSide]:
+        top, commit = self.checkout.top, self.checkout.commit
+        for name in (
+            git(top, "rev-list", "--first-parent", "--skip=1", f"-n{ANCESTORS}", commit).split() if commit else ()
+        ):
+            with _from_git(self.options, f"{GIT}{name}") as side:
+                caveat = f"the old version, {self.label}, does not render, so the upgrade is checked from {name[:8]}"
+                yield side._replace(caveats=(caveat,), without=self.without)
+
+    def _lines(self, texts: Sequence[Text]) -> Iterator[ChangedLine]:
+        """Yield the changed lines of the files that some texts were made from, or else of those around them."""
+        names = {each.name for text in texts for each in (text, *text.sources, *text.overrides) if each.data}
+        names |= {text.mistake.file for text in texts if text.mistake}
+        own = {self.checkout.new(Path(name)) for name in names}
+        tools = {text.deployed.file for text in texts if text.deployed and text.deployed.tool != "kubectl"}
+        folders = {self.checkout.new(Path(name)).parent for name in tools} | {path.parent for path in own}
+        files = [path for path in sorted(self.changed) if path.name != SETTINGS and path.suffix != ".md"]
+        near = [path for path in files if not folders.isdisjoint(path.parents)]
+        whole = not any(text.unknown for text in texts) and own.intersection(files)
+        for path in [path for path in files if path in own or path.suffix == ".tpl"] if whole else near or files:
+            sides = ((self.checkout.old(path), self.checkout.copy), (path, self.checkout.top))
+            was, now = (
+                decode(read(file).data)[0] if is_file(file) and is_within(file, top) else "" for file, top in sides
+            )
+            yield from changed_lines(encodable(join(Path(self.options.paths[0]), path).as_posix()), was, now)
 
 
 @contextmanager
 def old_side(options: RunOptions) -> Iterator[OldSide | None]:
-    """Yield the old files while they are needed; None without --from. Raises InvalidScenario."""
-    old, paths = options.old, options.paths
+    """Yield the old files while they are needed; None without them. Raises InvalidScenario."""
+    old = options.old
     for file in (file for file in options.old_values if not Path(file).is_file()):
         raise InvalidScenario("--from-values: no such file", location=Location(file), hint="check the path")
-    if old is None:
-        label = encodable(", ".join(options.old_values))
-        yield OldSide(label, paths, options.old_values, str, str) if options.old_values else None
+    if old is None or options.real_cluster:
+        nowhere = Checkout(Path(os.devnull), Path(os.devnull))
+        yield OldSide(options, encodable(", ".join(options.old_values)), nowhere) if options.old_values else None
     elif old.startswith(GIT):
-        if "-" in paths:
+        if "-" in options.paths:
             raise InvalidScenario("standard input has no old version in git", hint="give a path, or --from OLD.yaml")
-        with checked_out(old.removeprefix(GIT), paths[0]) as checkout:
-            moved = checkout.moved
-            for path in (path for path in paths if not Path(path).exists() and Path(moved(path)).exists()):
-                hint = "to see what pruning it would delete, give the folder above it"
-                raise InvalidScenario(
-                    f"it is gone since {old}, so there is nothing to run", location=Location(path), hint=hint
-                )
-            values = options.old_values or [moved(file) for file in options.values if Path(moved(file)).exists()]
-            kept = [moved(path) for path in paths if has_magic(path) or Path(moved(path)).exists()]
-            top = join(Path(paths[0]), checkout.top).as_posix()
-            shown = partial(_replaced, f"{checkout.copy}/", "" if top == "." else f"{top}/")
-            yield OldSide(encodable(f"{old} ({checkout.commit[:8]})"), kept, values, moved, shown)
+        with _from_git(options, old) as side:
+            yield side
     else:
         if old == "-" or not (Path(old).exists() or (old and has_magic(old))):
             hint = f"give the old files, or write {GIT}{old or 'HEAD'} for a revision"
             raise InvalidScenario("--from: no such file or folder", location=Location(old), hint=hint)
-        new, was = Path(paths[0]).as_posix(), Path(old).as_posix()
-        moved = partial(_moved, real_path(Path(new)), Path(old))
-        values = options.old_values or [moved(file) if Path(moved(file)).exists() else file for file in options.values]
-        yield OldSide(encodable(old), [old], values, moved, partial(_replaced, was, new))
+        checkout = _beside(real_path(Path(options.paths[0])), Path(old), options.pull_request)
+        yield OldSide(options, encodable(old), checkout, set(_differing(checkout, named_paths(options))))
 
 
-def _replaced(old: str, new: str, text: str) -> str:
-    return text.replace(old, new)
+@contextmanager
+def _from_git(options: RunOptions, revision: str) -> Iterator[OldSide]:
+    with checked_out(revision.removeprefix(GIT), *options.paths) as checkout:
+        files = DeployedFiles(checkout.top, named_paths(options))
+        changed = set(files.among(changed_since(checkout.top, checkout.commit)))
+        exact = files.are_tracked(real_path(Path(path)) for path in options.paths)
+        yield OldSide(options, revision_label(revision, checkout.commit), checkout, changed, exact)
 
 
-def _moved(new: Path, old: Path, path: str) -> str:
-    full = real_path(Path(path))
-    return str(old / full.relative_to(new)) if full.is_relative_to(new) else path
+def _beside(new: Path, old: Path, whole_trees: bool) -> Checkout:
+    """Return the trees that two paths lie in. `k8s --from backup/k8s` does not mean that all here is new."""
+    top, copy = new, real_path(old)
+    while top.name == copy.name != "" and not (top / ".git").exists():
+        if Path.cwd().is_relative_to(top.parent) and not (whole_trees or (copy.parent / ".git").exists()):
+            break
+        top, copy = top.parent, copy.parent
+    return Checkout(top, join(old, copy), renamed=((new, old),))
+
+
+def _differing(checkout: Checkout, named: Sequence[Path]) -> Iterator[Path]:
+    """Yield the files that differ below some paths, and the settings and Python beside them."""
+    files = set(named)
+    for path in (path for path in named if path.is_relative_to(checkout.top)):
+        above = [folder for folder in path.parents if folder.is_relative_to(checkout.top)]
+        for place, back in ((Path, real_path), (checkout.old, checkout.new)):
+            files |= {back(file) for file in place(path).rglob("*") if not {".git", ".kchaos"} & {*file.parts}}
+            files |= {
+                back(file) for folder in above for name in (SETTINGS, "*.py") for file in place(folder).glob(name)
+            }
+    for path in files:
+        there = [file for file in (path, checkout.old(path)) if is_file(file) and os.access(file, os.R_OK)]
+        if len(there) == 1 or (there and not filecmp.cmp(there[0], there[1], shallow=False)):
+            yield path

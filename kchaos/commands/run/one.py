@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, closing, nullcontext
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 import msgspec
@@ -32,6 +32,7 @@ from kchaos.engine.modes.values import Explorer
 from kchaos.engine.pipeline import AFTER_SHRINKING, AFTER_STORIES, execute
 from kchaos.engine.request import OldVersion, Part, PartialResult, RunOutput, RunRequest
 from kchaos.engine.results.baseline import baseline_for
+from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
@@ -67,6 +68,8 @@ class Job(NamedTuple):
     """For the dashboard."""
     rules: Sequence[Rule] = ()
     values: ValueSpace | None = None
+    review: Callable[[Result], Result] = lambda result: result
+    """Adds what belongs to a change as a whole."""
 
 
 class Stopped(NamedTuple):
@@ -104,7 +107,7 @@ def named_after(paths: tuple[str, ...], app: str | None) -> tuple[str, ...]:
 def output_folder(options: RunOptions) -> Path:
     """Return the folder for reports and replays."""
     name = f"{output_name(options.paths)}-on-etcd" if options.store == "etcd" else title_of(options)
-    return options.out or Path(FOLDER) / name
+    return options.out or Path(FOLDER) / (f"{name}-history" if options.history else name)
 
 
 def title_of(options: RunOptions) -> str:
@@ -131,10 +134,10 @@ def read_job(
     options: RunOptions,
     pool: Pool,
     reading: Reading | None = None,
-    old: OldVersion | None = None,
+    old: Callable[[Sequence[Any]], OldVersion] | None = None,
     budget: BudgetOption | None = None,
 ) -> Job:
-    """Read the application, its corpus, its baseline and, unless given, its old version. Raises InvalidScenario."""
+    """Read the application, its corpus, its baseline and its old version. Raises InvalidScenario."""
     budget = budget or BudgetOption.of(options.budget).started()
     refuse_case(options.paths)
     if options.real_cluster:
@@ -142,16 +145,10 @@ def read_job(
 
         asked = request_of(options)._replace(budget=budget)
         return _job(options, pool, asked, asked.upgrade.old, corpus=None)  # tomorrow its nodes have other names
-    if old is None and (options.old is not None or options.old_values):
-        from kchaos.commands.run.old_side import old_side
-
-        with old_side(options) as side:
-            reading = reading or reading_of(options)
-            old = side.read(reading.helm, own_files(options)) if side is not None else None
     reading = reading or reading_of(options)
     asked = application(options, reading)._replace(budget=budget)
     corpus = corpus_folder(options.corpus, named_after(options.paths, options.app))
-    job = _job(options, pool, asked, old, corpus)
+    job = _job(options, pool, asked, old(asked.texts) if old else None, corpus)
     if options.explore_values:
         space = ValueSpace(Path(options.paths[0]), reading.helm, options.explore_only, options.explore_exclude)
         if not space.choices:
@@ -161,7 +158,8 @@ def read_job(
 
 
 def _job(options: RunOptions, pool: Pool, asked: RunRequest, old: OldVersion | None, corpus: Path | None) -> Job:
-    kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
+    kept, problems = saved_failures(options, corpus)
+    corpus = None if options.pull_request else corpus  # the next check would not read what is added
     declared = (*asked.settings.declared(), *asked.properties)
     question = asked._replace(
         cache=None if asked.cluster or any(one.runs_python for one in declared) else asked.cache,
@@ -182,8 +180,9 @@ def _job(options: RunOptions, pool: Pool, asked: RunRequest, old: OldVersion | N
             prune=options.prune,
             wait=options.wait,
             fail_on_known=options.fail_on_known,
+            narrow=options.pull_request and not (options.faults or options.fail_on_known or options.fix),
         ),
-        baseline=_baseline(options.baseline, options.app) if options.baseline else None,
+        baseline=_baseline(options.trust.named_file(options.baseline), options.app) if options.baseline else None,
         part=Part("", options.app == REST, []) if options.app not in (None, "", ".") else None,
     )
     if options.clusters is not None:
@@ -196,6 +195,12 @@ def _job(options: RunOptions, pool: Pool, asked: RunRequest, old: OldVersion | N
     from kchaos.commands.run.rules import rules_in
 
     return job._replace(rules=rules_in(options.rules, options.paths, question))
+
+
+def saved_failures(options: RunOptions, corpus: Path | None) -> tuple[list[CorpusEntry], list[str]]:
+    """Return the failures in the trusted version of a corpus, and a message for each file that can't be read."""
+    kept, problems = read_corpus(options.trust.rules(corpus)) if corpus is not None else ([], [])
+    return [entry._replace(file=str(Path(corpus or "", Path(entry.file).name))) for entry in kept], problems
 
 
 def _baseline(file: Path, app: str | None) -> tuple[str, Result]:
@@ -227,7 +232,7 @@ def search(job: Job, errors: Console, name: str = "") -> Searched:
     else:
         searched = _search(job, errors, name, writable)
         searched = searched._replace(keep=partial(kept.keep, searched.result, searched.evidence))
-    result = searched.result if name else compared(searched.result, job.options)
+    result = searched.result if name else compared(job.review(searched.result), job.options)
     return searched._replace(result=msgspec.structs.replace(result, duration_s=round(time.monotonic() - began, 3)))
 
 

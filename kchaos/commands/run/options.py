@@ -26,6 +26,7 @@ HEADINGS = {
     "Everyday options": "--faults --budget --fix --watch --all --config --quiet --verbose --help",
     "Your real cluster": "--live --snapshot --kubeconfig --kube-context --only-namespace --selector --prometheus",
     "The upgrade": "--from --from-values --deployer --prune --wait --fail-on-known",
+    "Pull requests": "--pull-request --trust-settings --history",
     "Charts and other inputs": "--values --set --release-name --api-versions --fetch --app --namespace --context",
     "The cluster": "--kubernetes --feature-gates --nodes --zones --node-size --autoscale --node-delay --topology "
     "--clusters",
@@ -110,6 +111,22 @@ class _GroupedHelp(click.Command):
 @click.option("--wait", is_flag=True, help="helm or Flux waits until all is ready before it goes on.")
 @click.option("--fail-on-known", is_flag=True, help="With --from: findings that the old version had too also fail.")
 @click.option(
+    "--pull-request",
+    is_flag=True,
+    help="With --from: take settings and Python from the old version, and run only what the change can affect.",
+)
+@click.option(
+    "--trust-settings",
+    metavar="COMMIT",
+    help="With --pull-request: use the change's own settings, but not its Python, if it is this commit.",
+)
+@click.option(
+    "--history",
+    type=click.IntRange(1),
+    metavar="N",
+    help="Print what --pull-request would have said on the last N commits that touched what is deployed.",
+)
+@click.option(
     "--rules",
     multiple=True,
     metavar="PATH",
@@ -183,7 +200,11 @@ def run(**options: Any) -> int:
         )
 
     with here_to_stay():
-        from kchaos.commands.run.command import run as do
+        from kchaos.commands.run.untouched import pass_untouched, untouched_since
         from kchaos.commands.shared.option_values import RunOptions
 
-    return do(RunOptions(**options), began)
+        if base := untouched_since(given := RunOptions(**options)):
+            return pass_untouched(given, base, began)
+        from kchaos.commands.run.command import run as do
+
+    return do(given, began)

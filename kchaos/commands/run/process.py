@@ -40,15 +40,16 @@ class RunProcess:
     """Starts at once, so that a process that is no fork can load kchaos before its job comes.
 
     It ignores Ctrl-C and leaves the decision to its parent. SIGTERM ends it, unless ``work`` handles that.
+    Unless the run ``draws`` random scenarios, Hypothesis is not loaded for it.
     """
 
-    def __init__(self, work: Work) -> None:
+    def __init__(self, work: Work, draws: bool = True) -> None:
         fork = can_fork()
         if fork:
-            _load_ahead()
+            _load_ahead(draws)
         context = multiprocessing.get_context("fork") if fork else multiprocessing.get_context("spawn")
         self.pipe, theirs = context.Pipe()
-        self._process = context.Process(target=_serve, args=(theirs, work, os.getpid()))
+        self._process = context.Process(target=_serve, args=(theirs, work, os.getpid(), draws))
         with theirs:
             start_shielded(self._process, fork)
 
@@ -80,14 +81,14 @@ class RunProcess:
         self._process.close()
 
 
-def _load_ahead() -> None:
+def _load_ahead(draws: bool) -> None:
     """Import now what a run would import on its way: once for all forks, or while a new process waits for its job."""
     with here_to_stay():
-        for name in ("engine.campaign.random_scenarios", "reports.html", "reports.terminal"):
+        for name in (*["engine.campaign.random_scenarios"] * draws, "reports.html", "reports.terminal"):
             import_module(f"kchaos.{name}")
 
 
-def _serve(pipe: Connection, work: Work, parent: int) -> None:
+def _serve(pipe: Connection, work: Work, parent: int, draws: bool) -> None:
     for number in IGNORED_SIGNALS:
         signal.signal(number, signal.SIG_DFL if number == signal.SIGTERM else signal.SIG_IGN)
     if hasattr(signal, "setitimer"):  # a thread that waits for the parent would keep workers from being forked
@@ -95,7 +96,7 @@ def _serve(pipe: Connection, work: Work, parent: int) -> None:
         signal.setitimer(signal.ITIMER_REAL, PARENT_CHECK_S, PARENT_CHECK_S)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, IGNORED_SIGNALS)
     seldom_collect()
-    _load_ahead()
+    _load_ahead(draws)
     with suppress(EOFError, ConnectionError, KeyboardInterrupt):  # the parent no longer wants an answer
         job = pipe.recv()
         try:

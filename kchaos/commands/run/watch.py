@@ -13,6 +13,7 @@ from rich.control import Control
 from rich.segment import ControlType
 from rich.text import Text
 
+from kchaos.commands.run.change import change_of
 from kchaos.commands.run.files import corpus_folder
 from kchaos.commands.run.one import named_after, output_folder, pool_of, read_job, save, search, show, with_news
 from kchaos.commands.run.process import Failure, RunProcess, Send
@@ -177,8 +178,8 @@ def _print_changes(changes: Changes, quiet: bool) -> None:
 def _run(order: _Order, send: Send) -> None:
     """Make one run, in a process of its own. It reads the corpus, but adds nothing: most saves are not final."""
     options, errors = order.options, Console(stderr=True)
-    with pool_of(options, errors) as pool:
-        job = read_job(options, pool)
+    with pool_of(options, errors) as pool, change_of(options) as change:
+        job = change.job(pool, None, None) if change else read_job(options, pool)
         send(_Read(list(_further_inputs(job.question))))
         question = job.question._replace(corpus=[*order.first, *job.question.corpus], smaller=False)
         job = job._replace(question=question, corpus=None)

@@ -11,7 +11,6 @@ from kchaos.commands.shared.printing import encodable
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.inputs.chart_values import hidden_sets
-from kchaos.engine.inputs.decorators import declared_in
 from kchaos.engine.inputs.deploy.units import Upgrading
 from kchaos.engine.inputs.files import (
     HelmOptions,
@@ -20,6 +19,7 @@ from kchaos.engine.inputs.files import (
     read_paths,
     reject_special_file,
 )
+from kchaos.engine.inputs.settings.properties import trusted_declarations
 from kchaos.engine.inputs.settings.read import Settings, settings_for
 from kchaos.engine.request import RunRequest, UpgradeOptions
 from kchaos.errors import InvalidScenario, Location
@@ -55,7 +55,9 @@ def reading_of(options: ApplicationOptions, saved_version: str = "") -> Reading:
     for file in (options.config, options.topology, *options.python):
         if file is not None:
             reject_special_file(file)
-    settings = settings_for(options.config, options.paths).with_version(options.version, options.feature_gates)
+    settings = settings_for(options.config, options.paths, options.trust).with_version(
+        options.version, options.feature_gates
+    )
     nodes = _nodes(options) if options.topology is not None else None
     version = settings.features((nodes([]).version if nodes else "") or saved_version).version
     helm = HelmOptions(
@@ -70,6 +72,8 @@ def reading_of(options: ApplicationOptions, saved_version: str = "") -> Reading:
         exclude_in=settings.folder(),
         app=options.app or "",
         cache=options.cache(),
+        rules=options.trust.rules,
+        compares=options.compares,
     )
     return Reading(settings, helm, nodes=nodes)
 
@@ -86,7 +90,7 @@ def application(options: ApplicationOptions, reading: Reading | None = None) -> 
         hint = "give it with --snapshot, and keep it apart from manifests"
         raise InvalidScenario("it is a snapshot of a cluster", location=Location(text.name), hint=hint)
     read_again = all(Path(path).is_dir() or Path(path).is_file() for path in (*options.paths, *options.values))
-    context = read_paths(options.beside, helm._replace(app=""))
+    context = read_paths(options.beside, helm._replace(app="", compares=False))
     sets = hidden_sets(helm.sets, [*texts, *context])
     return RunRequest(
         texts=texts,
@@ -95,7 +99,7 @@ def application(options: ApplicationOptions, reading: Reading | None = None) -> 
         context=context,
         kubernetes=helm.kubernetes,
         namespace=options.namespace,
-        properties=[one for file in options.python for one in declared_in(str(file))],
+        properties=[one for file in options.python for one in trusted_declarations(file, options.trust)],
         again=encodable(replay_options(options.paths, {**vars(options), "sets": tuple(sets.values())})),
         command=encodable(command_line(sets)),
         upgrade=UpgradeOptions(render=render if read_again else None),
@@ -116,4 +120,5 @@ def _nodes(options: ApplicationOptions) -> Callable[[Sequence[Obj]], ClusterNode
 
 def node_options(options: ApplicationOptions) -> NodeOptions:
     """Return the options that describe nodes."""
-    return NodeOptions(**{name: one for name, one in vars(options).items() if name in NodeOptions._fields}, flags=True)
+    given = vars(options) | {"topology": options.topology and options.trust.named_file(options.topology)}
+    return NodeOptions(**{name: one for name, one in given.items() if name in NodeOptions._fields}, flags=True)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from kchaos.engine.inputs.trust import WORKING_TREE, Trust
 from kchaos.harness.replay_command import DEFAULTS, FLAGS, given_options
 
 if TYPE_CHECKING:
@@ -39,12 +40,18 @@ class ApplicationOptions:
     fetch: bool = False
     app: str | None = None
     no_cache: bool = True
+    trust: Trust = WORKING_TREE
 
     def cache(self) -> Cache | None:
         """Return where results and rendered charts are kept."""
         from kchaos.harness.system.cache import Cache, cache_folder  # most commands need not load it
 
         return None if self.no_cache else Cache(cache_folder())
+
+    @property
+    def compares(self) -> bool:
+        """Return whether there is an old version in files."""
+        return False
 
     def given(self) -> dict[str, str]:
         """Return the flag of each option of the application that is not at its default, by name."""
@@ -103,8 +110,16 @@ class RunOptions(_WithEtcd):
     explore_values: bool = False
     explore_only: tuple[str, ...] = ()
     explore_exclude: tuple[str, ...] = ()
+    pull_request: bool = False
+    trust_settings: str | None = None
+    history: int | None = None
     compared: tuple[str, Result] | None = None
     """With two versions in --kubernetes: the file and the result of the run on the first."""
+
+    @property
+    def compares(self) -> bool:
+        """Return whether there is an old version in files."""
+        return (self.old is not None or bool(self.old_values)) and not self.real_cluster
 
     @property
     def real_cluster(self) -> str:

@@ -77,10 +77,8 @@ def _fails(budget: Obj) -> bool:
     return any(one.get("reason") == "SyncFailed" for one in get(budget, "status", "conditions", default=()))
 
 
-def groups_of(system: System, booted: Boot) -> Groups:
-    """Return the groups. None can share a run if :func:`all_touch`."""
-    if all_touch(system, booted):
-        return Groups({}, {})
+def members_of_groups(booted: Boot) -> dict[Key, str]:
+    """Return the group of each object that has one."""
     tables = booted.image.store.tables
     tops = _tops(tables)
     workloads = {key: tables[key[0]][key[1]] for key in dict.fromkeys(tops.values())}
@@ -102,7 +100,15 @@ def groups_of(system: System, booted: Boot) -> Groups:
         for name, obj in tables.get(resource, {}).items():
             if (owner := owner_key(obj)) in of:
                 of[resource, name] = of[owner]
-    of |= {("endpoints", name): group for (resource, name), group in of.items() if resource == "services"}
+    return of | {("endpoints", name): group for (resource, name), group in of.items() if resource == "services"}
+
+
+def groups_of(system: System, booted: Boot) -> Groups:
+    """Return the groups. None can share a run if :func:`all_touch`."""
+    if all_touch(system, booted):
+        return Groups({}, {})
+    tables, of = booted.image.store.tables, members_of_groups(booted)
+    workloads = {key: tables[key[0]][key[1]] for key in dict.fromkeys(_tops(tables).values())}
     alone = {
         of[key]: None for key in (*_in_doubt(system, tables, of), *_data_stores(system, workloads, tables)) if key in of
     }

@@ -98,8 +98,14 @@ def parse_faults(names: str | None, kinds: Catalog[Cluster]) -> list[str]:
     return list(out)
 
 
-def sweep(system: System, booted: Boot, faults: Sequence[str] | None = None, seed: int = 0) -> Sweep:
-    """Return all scenarios for a booted system."""
+def sweep(
+    system: System,
+    booted: Boot,
+    faults: Sequence[str] | None = None,
+    seed: int = 0,
+    wanted: Callable[[Sequence[Step]], bool] = bool,
+) -> Sweep:
+    """Return all scenarios for a booted system, or those that are ``wanted`` and their pairs."""
     kinds = catalog(system.members)
     usual = parse_faults(None, kinds)
     names = list(faults) if faults is not None else usual
@@ -113,11 +119,11 @@ def sweep(system: System, booted: Boot, faults: Sequence[str] | None = None, see
         for name in names
         for target in targets_of(name, system, booted, kinds, asked=not set(usual) <= set(names))
     ]
-    level1: list[tuple[Step, ...]] = [(), *((step,) for step in singles)]
+    level1: list[tuple[Step, ...]] = [(), *((step,) for step in singles if wanted([step]))]
     jobs = job_scenarios(system, booted, names) if names != list(OF_NODES) else ()
     pairs = Pairs(level1, seed)
     likely = None if system.properties else cache(partial(likely_pairs, system, booted, level1, pairs))
-    return Sweep((*level1, *jobs), pairs, likely=likely)
+    return Sweep((*level1, *filter(wanted, jobs)), pairs, likely=likely)
 
 
 MASTERS = (f"leader({MANAGER})", f"leader({SCHEDULER})", "server-of(user)", "minority()")

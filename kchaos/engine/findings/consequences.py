@@ -26,7 +26,7 @@ def by_cause(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:
         change = _change(one.finding)
         groups.setdefault(one.finding.cause or causes.get(change, change), []).append(one)
     out = []
-    for group in groups.values():
+    for group in (part for whole in groups.values() for part in _news_apart(whole)):
         (first, example), *others = sorted(group, key=lambda one: _clarity(one.finding))
         apart = [one for one in others if one.finding.accepted and not first.accepted]
         if first.id in DRIFT:  # what follows from it tells the story
@@ -34,6 +34,16 @@ def by_cause(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:
         below = tuple(one.finding for one in others if one not in apart)
         out += [FindingWithExample(replace(first, consequences=below), example), *apart]
     return out
+
+
+def _news_apart(group: list[FindingWithExample]) -> list[list[FindingWithExample]]:
+    """Split a group if known findings would hide new or triggered ones. Milder effects of a known cause are no news."""
+    worst = min(finding.severity.rank for finding, _ in group)
+    is_new = any(finding.severity.rank == worst and not finding.known for finding, _ in group)
+    parts: dict[tuple[bool, bool], list[FindingWithExample]] = {}
+    for shown in group:
+        parts.setdefault((is_new and shown.finding.known, shown.finding.triggered), []).append(shown)
+    return list(parts.values())
 
 
 def _change(finding: Finding) -> Hashable:

@@ -195,7 +195,7 @@ def unknowns(findings: Iterable[Finding]) -> list[str]:
     """Return the reasons for an unknown verdict. Objects with the same reason share one message."""
     groups: dict[tuple[str, str], list[Finding]] = {}
     for one in findings:
-        if one.figures.get("unknown") and not one.accepted:
+        if one.figures.get("unknown") and not (one.accepted or one.known):
             why = one.diagnosis.values.get("why")
             groups.setdefault((one.object.partition("/")[0], why) if why else ("", one.summary), []).append(one)
     out = []

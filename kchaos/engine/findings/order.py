@@ -47,7 +47,7 @@ def order(shown: Sequence[FindingWithExample], known: Collection[str] = ()) -> l
         )
         and not (s.finding.object in preempted and _lacks_room(s.finding))
     ]
-    return sorted(shown, key=lambda s: place_of(s.finding, s.finding.among(known)))
+    return sorted(shown, key=lambda s: place_of(s.finding, s.finding.known or s.finding.among(known)))
 
 
 def _lacks_room(finding: Finding) -> bool:

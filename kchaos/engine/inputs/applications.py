@@ -5,21 +5,25 @@ from __future__ import annotations
 import os
 import re
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
-from functools import cached_property
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import cached_property, partial
 from pathlib import Path
 
 from kchaos.engine.inputs.deploy import charts, helm, kustomize
 from kchaos.engine.inputs.deploy.bounds import git_root, join, possible_roots, real_path
 from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, WORKLOADS, is_file, objects, read_file, source_of
-from kchaos.engine.inputs.deploy.find import Finder, Part
+from kchaos.engine.inputs.deploy.find import LEADERS, Finder, Part
+from kchaos.engine.inputs.deploy.gaps import gap
 from kchaos.engine.inputs.deploy.inventory import EXCLUDED
 from kchaos.engine.inputs.deploy.kustomizations import included
 from kchaos.engine.inputs.deploy.neighbours import has_foreign_budget, neighbours
+from kchaos.engine.inputs.deploy.other_variants import other_variants
 from kchaos.engine.inputs.deploy.plain import PARTS
-from kchaos.engine.inputs.deploy.render import own_texts, read_files, with_deployed
+from kchaos.engine.inputs.deploy.programs import Unrenderable
+from kchaos.engine.inputs.deploy.render import deployers, own_texts, read_files, with_deployed
 from kchaos.engine.inputs.deploy.repository import Repository, top_of
-from kchaos.engine.inputs.deploy.units import Application, Build, Chart, Files, HelmOptions, Upgrading
+from kchaos.engine.inputs.deploy.units import Application, Build, Chart, Files, HelmOptions, Unit, Upgrading
+from kchaos.engine.inputs.deploy.variants import NO_STAGE, stage_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.source import RENDERED, Deployed, Text
 
@@ -33,47 +37,70 @@ class Found:
     """The applications below a folder. With ``variants``, all variants count, and only what has workloads."""
 
     def __init__(self, repository: Repository, variants: bool) -> None:
-        self._repository, self._variants, self._given = repository, variants, repository.given
+        self.repository, self.has_all, self._given = repository, variants, repository.given
         self._finder = Finder(repository, variants)
 
     @cached_property
-    def _parts(self) -> list[Part]:
+    def parts(self) -> list[Part]:
+        """Return the parts of ``applications``."""
         parts = self._finder.parts
-        return parts if self._variants else [each for one in parts for each in self._split(one)]
+        return parts if self.has_all else [each for one in parts for each in self._split(one)]
 
     @cached_property
     def applications(self) -> list[Application]:
         """Return them in the order of their paths."""
-        running = sorted((one for one in self._parts if one.workloads), key=lambda one: one.place)
-        places, names = Counter(one.place for one in running), Counter([] if self._variants else [REST])
+        found = self.named([one for one in self.parts if one.workloads], [] if self.has_all else [REST])
+        if not self.has_all and (rest := tuple(one.unit for one in self.parts if not one.workloads)):
+            found.append(Application(REST, self._given, (self._given.as_posix(),), REST, 0, rest))
+        return found
+
+    @cached_property
+    def variant_parts(self) -> list[Part]:
+        """Return the parts of the variants and clusters that ``applications`` leaves out."""
+        units = [one.unit for one in self._finder.parts] or ([_chart_unit(self.repository)] * self.repository.top.chart)
+        return list(other_variants(self.repository, self._finder, units, self.has_all))
+
+    @cached_property
+    def variants(self) -> list[Application]:
+        """Return an application for each of ``variant_parts``."""
+        return self.named(self.variant_parts, [REST, *(one.name for one in self.applications)])
+
+    def named(self, parts: Sequence[Part], taken: Sequence[str]) -> list[Application]:
+        """Return an application for each part, with a name that is not taken."""
+        running = sorted(parts, key=lambda one: one.place)
+        places, names = Counter(one.place for one in running), Counter(taken)
         found = []
         for one in running:
             name = Path(os.path.relpath(one.place, self._given)).as_posix()
             name = real_path(self._given).name if name == "." else name
             name += f":{one.unit.deployed.name}" if places[one.place] > 1 and one.managed else ""
+            name += f":{one.unit.variant}" if one.unit.variant else ""
             names[name] += 1
             name += f":{names[name]}" if names[name] > 1 else ""
             folder = one.place.parent if is_file(one.place) else one.place
-            alone = self._variants and not one.managed
+            alone = self.has_all and not (one.managed or one.unit.variant)
             arguments = (self._paths(one), "") if alone else ((self._given.as_posix(),), name)
             found.append(Application(name, folder, *arguments, one.workloads, (one.unit,)))
-        if not self._variants and (rest := tuple(one.unit for one in self._parts if not one.workloads)):
-            found.append(Application(REST, self._given, (self._given.as_posix(),), REST, 0, rest))
         return found
 
     def _paths(self, part: Part) -> tuple[str, ...]:
         """Return the folder of a part, or its files if others have theirs below that too."""
         source = part.unit.sources[0]
-        shared = any(part.place in one.place.parents for one in self._parts)
+        shared = any(part.place in one.place.parents for one in self.parts)
         return tuple(one.as_posix() for one in (source.paths if isinstance(source, Files) and shared else [part.place]))
 
     @property
     def left_out(self) -> list[Path]:
         """Return the folders that have manifests, none of which an application with workloads reads."""
-        running = [one for one in self._parts if one.workloads]
+        running = [one for one in self.parts if one.workloads]
         taken = {path for one in running for path in (*one.reads, Path(one.unit.deployed.file))}
-        folders = (one for one in self._repository.top.all() if any(file.kinds for file in one.files))
+        folders = (one for one in self.repository.top.all() if any(file.kinds for file in one.files))
         return [one.path for one in folders if taken.isdisjoint(file.path for file in one.files)]
+
+    @property
+    def not_read(self) -> list[tuple[str, Path]]:
+        """Return the files and folders that are skipped, each after the reason."""
+        return self._finder.skipped
 
     @property
     def skipped(self) -> list[Text]:
@@ -85,7 +112,7 @@ class Found:
             remarks.append(Text(self._given.as_posix(), b"", why, hint=hint))
         reasons: dict[str, list[str]] = {}
         for why, path in sorted(self._finder.skipped, key=lambda pair: is_file(pair[1])):
-            if why != EXCLUDED or self._repository.options.exclude:
+            if why != EXCLUDED or self.repository.options.exclude:
                 reasons.setdefault(why, []).append(path.as_posix())
         if reasons:
             why = "; ".join(f"{_some(paths)} ({why})" for why, paths in reasons.items())
@@ -95,24 +122,26 @@ class Found:
     @cached_property
     def separate(self) -> bool:
         """Return whether the folder holds several applications, rather than the pieces of one."""
-        running = [one for one in self._parts if one.workloads]
+        running = [one for one in self.parts if one.workloads]
         if len(running) < 2:
             return False
         managed = any(one.managed for one in running)
         if (
             len(running) > (MANY if managed else MOST)
-            or len({one.unit.cluster for one in self._parts if one.managed}) > 1
+            or len({one.unit.cluster for one in self.parts if one.managed}) > 1
         ):
             return True
         plain = all(one.unit.deployed.tool == "kubectl" for one in running)
         if plain and all(one.place.parent == self._given and is_file(one.place) for one in running):
             return False
-        texts = [[read_file(file.path) for file in one.files if file.path in one.reads] for one in running]
+        texts = [
+            [read_file(file.path) for file in one.files if file.path in one.reads and file.kinds] for one in running
+        ]
         declared = [list(objects(own, (*WORKLOADS, *PARTS))) for own in texts]
         ids = Counter(each for own in declared for each in {one.id for one in own if one.kind in WORKLOADS})
         if any(count > 1 for count in ids.values()):
             return True
-        quota = any("ResourceQuota" in file.kinds for one in self._parts for file in one.files)
+        quota = any("ResourceQuota" in file.kinds for one in self.parts for file in one.files)
         if len(running) <= MANY and (quota or any(map(has_foreign_budget, declared))):  # they act across the parts
             return False
         if managed:
@@ -135,7 +164,7 @@ class Found:
             yield part
             return
         groups: dict[Path, list[Text]] = {}
-        for text in (each for one in own_texts(part.unit, self._repository) for each in _by_source(one)):
+        for text in (each for one in own_texts(part.unit, self.repository) for each in _by_source(one)):
             file = Path((text.sources[0] if text.sources else text).name.removesuffix(RENDERED))
             groups.setdefault(next((one for one in file.parents if one in homes), part.place), []).append(text)
         for place, texts in groups.items():
@@ -145,29 +174,40 @@ class Found:
 
     def texts(self, application: Application | None, upgrading: Upgrading | None = None) -> list[Text]:
         """Render one application, or the whole folder as one. Raises InvalidScenario."""
-        options = self._repository.options
-        self._repository.options = options._replace(upgrading=upgrading or options.upgrading)
+        options = self.repository.options
+        self.repository.options = options._replace(upgrading=upgrading or options.upgrading)
         try:
             return self._texts(application)
         finally:
-            self._repository.options = options
+            self.repository.options = options
 
     def _texts(self, application: Application | None) -> list[Text]:
-        repository, followed = self._repository, self._finder.followed
+        repository, followed, around = self.repository, self._finder.followed, self.parts
         if application is None:
             return self._whole()
+        if not application.units:
+            return []
+        if all(one.unit != application.units[0] for one in around):  # it is another variant
+            stage = _stage(application.units[0], self._given)
+            around = [one for one in self.variant_parts if _stage(one.unit, self._given) == stage] + [
+                one for one in around if _stage(one.unit, self._given) == NO_STAGE and not one.workloads
+            ]
+            own = [text for unit in application.units for text in own_texts(unit, repository)]
+            followed = (
+                [*followed, *deployers(own, LEADERS)] if application.units[0].deployed.tool != "helm" else followed
+            )
         texts = [
             text
             for unit in application.units
             for text in with_deployed(own_texts(unit, repository), repository, followed)
         ]
         texts = self._in_their_namespace(texts)
-        others = [one for one in self._parts if one.unit not in application.units and not self._variants]
+        others = [one for one in around if one.unit not in application.units and not self.has_all]
         others = [one for one in others if one.unit.cluster == application.units[0].cluster]
         return each_once([*texts, *neighbours(texts, others, repository)])
 
     def _whole(self) -> list[Text]:
-        repository, parts = self._repository, self._finder.parts
+        repository, parts = self.repository, self._finder.parts
         if repository.top.chart and not parts:
             return list(with_deployed(_named_chart(repository), repository))
         plain = {path for one in parts if one.unit.deployed.tool == "kubectl" for path in one.reads}
@@ -176,7 +216,8 @@ class Found:
         for unit in (one.unit for one in parts if one.unit.deployed.tool != "kubectl"):
             source = unit.sources[0] if unit.sources else None
             if isinstance(source, Build) and source == Build(self._given, repository.root):  # a failure is an error
-                built = kustomize.build(source, repository.options, repository.wanted, named=True)
+                build = partial(kustomize.build, source, repository.options, repository.wanted, named=True)
+                built = _or_gap(build, unit, repository.options)
                 groups.append(own_texts(unit._replace(sources=tuple(built)), repository))
             else:
                 groups.append(own_texts(unit, repository))
@@ -188,7 +229,7 @@ class Found:
     def _in_their_namespace(self, texts: list[Text]) -> list[Text]:
         """In a whole checkout, guess the pipeline's -n if only Services or Ingresses name a namespace."""
         managed = any(text.deployed and text.deployed.managed for text in texts)
-        if managed or self._repository.options.namespace != "default" or not os.path.lexists(self._given / ".git"):
+        if managed or self.repository.options.namespace != "default" or not os.path.lexists(self._given / ".git"):
             return texts
         spaces = {one.namespace for one in objects(texts, ("Service", "Ingress"))} - {""}
         if len(spaces) != 1 or {one.namespace for one in objects(texts, WORKLOADS)} != {""}:
@@ -223,14 +264,33 @@ def _bases(repository: Repository) -> Iterator[Path]:
             yield from (one.folder, *one.charts, *(one.files if folder is repository.top else ()))
 
 
-def _named_chart(repository: Repository) -> list[Text]:
+def _stage(unit: Unit, given: Path) -> int:
+    return stage_of(unit.variant or f"{os.path.relpath(unit.deployed.file, given)} {Path(unit.deployed.name).name}")
+
+
+def _or_gap(render: Callable[[], list[Text]], unit: Unit, options: HelmOptions) -> list[Text]:
+    """Render what the user has named. In one of two versions, a mistake is for the comparison to judge."""
+    try:
+        return render()
+    except Unrenderable as error:
+        if not options.compares or not all(map(is_file, options.values)):
+            raise
+        return [gap(error, Location(unit.deployed.file), unit.sources, [*map(Path, options.values)])]
+
+
+def _chart_unit(repository: Repository) -> Unit:
     options, folder = repository.options, repository.given
     sets = tuple(("--set", one) for one in options.sets)
-    texts = helm.render(
-        Chart(folder, repository.root, options.release, options.namespace, sets=sets), options, options.values
-    )
     deployed = Deployed("helm", folder.as_posix(), (folder / "Chart.yaml").as_posix())
-    return [text._replace(deployed=deployed) for text in texts]
+    return Unit(deployed, (Chart(folder, repository.root, options.release, options.namespace, sets=sets),))
+
+
+def _named_chart(repository: Repository) -> list[Text]:
+    unit, options = _chart_unit(repository), repository.options
+    chart = unit.sources[0]
+    assert isinstance(chart, Chart)
+    texts = _or_gap(partial(helm.render, chart, options, options.values), unit, options)
+    return [text._replace(deployed=unit.deployed) for text in texts]
 
 
 def as_applied(texts: Sequence[Text], name: str) -> list[Text]:

@@ -9,20 +9,20 @@ from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, Problem, parse
 
 
-def read_document(path: Path) -> tuple[bytes, Document | None]:
+def read_document(path: Path, source: Path | None = None) -> tuple[bytes, Document | None]:
     """Return a file's bytes and its document, which is None if it is empty. Raises InvalidScenario."""
-    data, documents = read_documents(path)
+    data, documents = read_documents(path, source)
     if len(documents) > 1:
         at = Location(str(path), documents[1].line)
         raise InvalidScenario("more than one document", location=at, hint="remove the `---`")
     return data, documents[0] if documents else None
 
 
-def read_documents(path: Path) -> tuple[bytes, list[Document]]:
-    """Return a file's bytes and its documents. Raises InvalidScenario."""
+def read_documents(path: Path, source: Path | None = None) -> tuple[bytes, list[Document]]:
+    """Return a file's bytes and its documents. ``source`` is read in its place. Raises InvalidScenario."""
     where = str(path)
     try:
-        data = path.read_bytes()
+        data = (source or path).read_bytes()
     except OSError as error:
         hint = "check the path" if isinstance(error, FileNotFoundError) else ""
         why = "there is no such file" if isinstance(error, FileNotFoundError) else error.strerror

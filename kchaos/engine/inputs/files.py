@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from kchaos.engine.inputs.applications import as_applied, each_once, find_applications
+from kchaos.engine.inputs.applications import Found, as_applied, each_once, find_applications
 from kchaos.engine.inputs.deploy.bounds import join, real_path
 from kchaos.engine.inputs.deploy.documents import NO_FILE, read
 from kchaos.engine.inputs.deploy.documents import SUFFIXES as SUFFIXES
@@ -18,6 +18,7 @@ from kchaos.engine.inputs.deploy.inventory import holds_releases
 from kchaos.engine.inputs.deploy.kustomizations import KUSTOMIZATION as KUSTOMIZATION
 from kchaos.engine.inputs.deploy.render import in_order, own_texts, read_files, with_deployed
 from kchaos.engine.inputs.deploy.repository import Repository, top_of
+from kchaos.engine.inputs.deploy.units import Application
 from kchaos.engine.inputs.deploy.units import HelmOptions as HelmOptions
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import closest
@@ -108,12 +109,19 @@ def _read_path(path: str, options: HelmOptions) -> list[Text]:
 def _folder(folder: Path, options: HelmOptions) -> list[Text]:
     if options.app in ("", "."):
         return find_applications(folder, options).texts(None)
+    found, application = application_named(folder, options)
+    return found.texts(application)
+
+
+def application_named(folder: Path, options: HelmOptions) -> tuple[Found, Application]:
+    """Return the application that --app names, after what was found with it. Raises InvalidScenario."""
     names: list[str] = []
     for variants in (False, True):
         found = find_applications(folder, options, variants=variants)
-        for one in found.applications:
+        usual = any(one.name == options.app.rstrip("/") for one in found.applications)
+        for one in found.applications if usual else (*found.applications, *found.variants):
             if one.name == options.app.rstrip("/"):
-                return found.texts(one)
+                return found, one
             names.append(one.name)
     near = closest(options.app, names)
     hint = f"did you mean {near}?" if near else f"it has {', '.join(list(dict.fromkeys(names))[:10]) or 'none'}"

@@ -253,7 +253,7 @@ RULES = (
         "starts-unattended",
         "No program waits for a person after a restart.",
         "docs/applications/programs.md",
-        Traits(evidence=(Evidence.CATALOGUE,)),
+        Traits(evidence=(Evidence.CATALOGUE,), at_restart=True),
     ),
     Rule(
         "KC335",

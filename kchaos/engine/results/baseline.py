@@ -40,15 +40,6 @@ def apply_baseline(result: Result, before: Result, file: str, only: str = "") ->
     )
 
 
-def with_known(result: Result) -> Result:
-    """Return the result of an upgrade with what the old version had too marked as known, and sorted last."""
-    known = result.upgrade.known if result.upgrade is not None else ()
-    marked = (msgspec.structs.replace(one, known=one.fingerprint in known) for one in result.findings)
-    findings = tuple(sorted(marked, key=lambda one: (bool(one.accepted), one.known)))
-    verdict = decide_verdict(findings, Severity(result.fail_on), unknown=bool(result.reasons))
-    return msgspec.structs.replace(result, findings=findings, verdict=verdict.value, exit_code=int(verdict.exit_code))
-
-
 def baseline_for(name: str, names: Collection[str], before: Result) -> Result:
     """Return an earlier result for one application among ``names``: without the findings of the others."""
     own = tuple(one for one in before.findings if one.application == name or one.application not in names)

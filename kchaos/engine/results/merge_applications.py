@@ -21,7 +21,7 @@ def merge(total: Result, applications: Iterable[tuple[str, Result]]) -> Result:
     """Add named results to what is known of the folder itself. Diagrams and flips stay in each one's own."""
     for name, one in applications:
         total = _add(total, name, one)
-    if not (total.examples.run or total.reasons or (total.upgrade and total.upgrade.unchanged)):
+    if not (total.examples.run or total.reasons or total.upgrade):
         total = replace(total, reasons=("no application creates pods, so faults have nothing to act on",))
     findings = sorted(
         total.findings,

@@ -132,7 +132,7 @@ def together(
     )
     verdicts = [Verdict(one.result.verdict) if one.result else Verdict.UNKNOWN for one in ranked]
     return RepositoryResult(
-        verdict=compose([*verdicts, *(Verdict.PASS for _ in (upgrade.unchanged if upgrade else ()))]).value,
+        verdict=compose([*verdicts, *[Verdict.PASS] * (upgrade is not None)]).value,
         upgrade=merge_upgrades([upgrade, *(one.result.upgrade for one in ranked if one.result)]),
         exit_code=int(worst(ExitCode(one.exit_code) for one in ranked)),
         command=command,

@@ -471,6 +471,13 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         return msgspec.json.format(msgspec.json.encode(self), indent=2) + b"\n"
 
 
+_NOTHING_RAN = Counts(run=0, level1_done=0, level1=0, pairs_done=0, pairs=0)
+EMPTY = Result(
+    verdict="pass", exit_code=0, seed=0, digest="", kubernetes="", topology="", examples=_NOTHING_RAN, objects=0
+)
+"""The result of a change for which nothing has to be simulated."""
+
+
 def with_replays(result: Result, folder: Path | None) -> Result:
     """Return the result with each finding's ``replay`` as a path in ``folder``, or empty if that is None."""
 

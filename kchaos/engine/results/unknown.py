@@ -24,11 +24,15 @@ def unknown_reasons(
     findings: Sequence[Finding],
     shard: Shard,
     triggers: bool,
+    old: Boot | None = None,
 ) -> tuple[bool, list[str]]:
-    """Return whether something is undecided, and the reasons why the run cannot pass."""
+    """Return whether something is undecided, and the reasons why the run cannot pass.
+
+    With an ``old`` version, only what is new counts, and an upgrade is worth judging even without pods.
+    """
     reasons = unknowns(findings)
     unknown = bool(reasons)
-    if not booted.at_rest:
+    if not booted.at_rest and (old is None or old.at_rest):
         unknown = True
         reasons.append("the cluster did not settle within 15 minutes after the objects were applied")
     if done.stopped_early:
@@ -43,6 +47,7 @@ def unknown_reasons(
         )
     if (
         not booted.workloads
+        and old is None
         and booted.room is None
         and not unknown
         and not any(figures.pod_hours for one in done.examples for figures in one.figures.load.values())

@@ -38,6 +38,16 @@ class UpgradeResult(msgspec.Struct, frozen=True, kw_only=True):
     """Fingerprints of the findings that the old version had too, unless ``--fail-on-known`` is given."""
     unchanged: tuple[str, ...] = ()
     """In a folder of several applications: those that were not run, because their objects are the same."""
+    known_lost_requests: float = 0.0
+    """How many of ``lost_requests`` a mere restart of the same workloads loses in the old version."""
+    fixed: tuple[str, ...] = ()
+    """Findings that only the old version has, each as a rule and an object or file: ``KC203 Deployment/shop/web``."""
+    unknown_before: tuple[str, ...] = ()
+    """Objects and files that could be judged in neither version, and that the change has not touched."""
+    skipped_files: tuple[str, ...] = ()
+    """Changed manifests that no application includes."""
+    caveats: tuple[str, ...] = ()
+    """What a reader must know before the verdict, such as that the upgrade could not be checked."""
     remarks: tuple[str, ...] = ()
     """What was assumed, or could not be rehearsed."""
 

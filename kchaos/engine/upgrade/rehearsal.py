@@ -9,17 +9,18 @@ import msgspec
 from msgspec.structs import replace
 
 from kchaos.check.property import Severity
-from kchaos.check.verdict import Finding, with_consequences
-from kchaos.engine.campaign.examples import Example, Variants
+from kchaos.check.verdict import Finding
+from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.findings.grouping import FindingWithExample, findings_from_examples
 from kchaos.engine.findings.replays import Replay, build_stories
-from kchaos.engine.preparation import InputNotes, assemble, nodes_for, scenario_inputs
+from kchaos.engine.preparation import assemble, nodes_for, scenario_inputs
 from kchaos.engine.request import OldVersion, Prepared, RunRequest
 from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.system import build
-from kchaos.engine.upgrade.known import OldFindings
+from kchaos.engine.upgrade.reach import Reach, reach_of
+from kchaos.engine.upgrade.regressions import newly_broken, touched_gaps, unparsable_files
 from kchaos.engine.upgrade.sides import (
     as_its_operator_would,
     as_upgrade,
@@ -41,12 +42,14 @@ from kchaos.models.deploy.phases import phases
 from kchaos.models.deploy.release import DEFINITION, Version, definition_of, is_served
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.source import Text
 from kchaos.properties.messages import Reason
 from kchaos.properties.upgrades import declared as rules
 
 _OF_AN_INSTALL = (rules.ORDER, rules.RESTARTS, rules.REFUSED)
 _OF_A_NEW_NUMBER = (rules.REFUSED, rules.ORDER, rules.DATA, rules.REQUESTS)
 """What else such runs find, the campaign finds too."""
+_OF_ANY_ROLLOUT = (rules.ENDS, rules.ROLLBACK, rules.INTERRUPTED)
 NEXT_VERSION = "at the next version of this chart, "
 
 
@@ -63,6 +66,13 @@ class Rehearsed(NamedTuple):
     """The fingerprints of what the first install has shown."""
     unfinished: Sequence[str] = ()
     """What the budget left out."""
+    reach: Reach = Reach()
+    usual: Collection[str] = ()
+    """The fingerprints of the findings that any rollout of the old version has."""
+    explained: Sequence[Text] = ()
+    """The gaps in the input that ``notes`` report as errors."""
+    renders_otherwise: bool = False
+    """Whether there are notes on how a chart renders for an upgrade."""
 
     def plus(self, other: Rehearsed) -> Rehearsed:
         """Return both, without the findings of ``other`` that this has already."""
@@ -82,7 +92,7 @@ def rehearse(
     if request.cluster is not None and request.upgrade.old is None:
         return Rehearsed()
     whole = with_hooks(request, request.texts, new.loaded)
-    provided = _provided(request, new, notes)
+    provided = provided_to(request, new, notes)
     if request.upgrade.old is not None:
         upgraded = _from_old(request, request.upgrade.old, new, whole, provided, is_over)
     else:
@@ -90,7 +100,7 @@ def rehearse(
     return upgraded if request.cluster else upgraded.plus(first_install(request, new, whole, provided))
 
 
-def _provided(request: RunRequest, prepared: Prepared, notes: Sequence[Note]) -> set[str]:
+def provided_to(request: RunRequest, prepared: Prepared, notes: Sequence[Note]) -> set[str]:
     """Return what no release is to apply or prune: what others create, and what can't be read or is refused anyway."""
     borrowed = {text.name for text in request.texts if text.only is not None}
     return {
@@ -159,13 +169,8 @@ def _from_old(
     is_over: Callable[[], bool],
 ) -> Rehearsed:
     loaded = loaded_with(request, given.texts, new.loaded.stand_ins, all_hooks=False)
-    remarks = list(given.remarks)
-    if not (loaded.manifests or loaded.custom):
-        _refuse_unread(given, loaded)
-        added = tuple(one.id for one in (*new.loaded.manifests, *new.loaded.custom))
-        remarks.append(f"{given.label} does not have this application, so it is simply installed")
-        result = UpgradeResult(old=given.label, added=added, remarks=tuple(remarks))
-        return _to_itself(request, new, whole, provided)._replace(result=result)
+    remarks, broken = list(given.remarks), list(newly_broken(given, request.texts))
+    errors = Rehearsed(notes=[note for _, note in broken], explained=[gap for gap, _ in broken])
     try:
         old = assemble(request._replace(texts=given.texts), loaded, new.context)
     except InvalidScenario as error:
@@ -173,16 +178,28 @@ def _from_old(
         raise InvalidScenario(
             f"the old version ({given.label}) does not install: {error.message}", hint=hint
         ) from error
+    if not (loaded.manifests or loaded.custom):
+        added, caveats = tuple(one.id for one in (*new.loaded.manifests, *new.loaded.custom)), tuple(given.caveats)
+        if added and not caveats and (unread := _unread(loaded, request.texts, given.texts)):
+            caveats = (unchecked(given.label, _as_old(given, unread)),)
+        elif added and not caveats:
+            remarks.append(f"{given.label} does not have this application, so it is simply installed")
+        result = UpgradeResult(old=given.label, added=added, remarks=tuple(remarks), caveats=caveats)
+        found = _to_itself(request, new, whole, provided)
+        return found._replace(result=result, old=old, notes=[*found.notes, *errors.notes], explained=errors.explained)
+    reach = reach_of(old, new) if request.cluster is None else Reach()
     old_whole, system = with_hooks(request, given.texts, loaded), _system(request, old, whole)
     booted = old.booted if system.digest == old.system.digest else boot(system, request.seed)
     rendered = as_upgrade(request, whole, given.texts, booted=booted)
     absent = {object_id(one.obj): one for one in old.booted.refused}
     borrowed = {text.name for text in given.texts if text.only is not None}
     provided |= {one.id for one in loaded.manifests if one.input in borrowed}
-    if unread := _unread(new.loaded):
-        provided |= {one.id for one in old_whole.manifests} - {one.id for one in rendered.loaded.manifests}
+    provided |= _moved_away(given, old_whole) - _ids(whole)
+    dropped = _ids(old_whole) - _ids(rendered.loaded)
+    if dropped and (unread := _unread(new.loaded, given.texts, request.texts)):
+        provided |= dropped
         remarks.append(f"nothing is pruned, because a part of the new version is not known ({unread})")
-    if unread := _unread(loaded):
+    if _ids(whole) - _ids(old_whole) and (unread := _unread(loaded, request.texts, given.texts)):
         remarks.append(
             f"a part of the old version is not known, so its objects count as new ({_as_old(given, unread)})"
         )
@@ -193,23 +210,37 @@ def _from_old(
     before = version_of_files(old_whole, request.upgrade, {*absent, *(provided & _ids(whole, new.context))})
     after = version_of_files(as_its_operator_would(old_whole, rendered.loaded), request.upgrade, provided, gone)
     after = replace(after, needs=needs_of(request, rendered.loaded, new.context))
+    after = after if after.releases else _removal(before, after, request.upgrade.prune)
     if unloaded := [named(ident) for ident in new.system.load.targets if ident not in system.load.targets]:
         remarks.append(f"the load on {listed(unloaded, 3)} begins only after the upgrade")
     trials = Trials(
         Variants(system, booted, request.seed), request.seed, system.topology.masters, before, after, is_over
     )
     trials.suppose()
-    trials.disturb()
+    if after.objects and not (
+        request.upgrade.narrow and reach.is_restart and before.objects.keys() == after.objects.keys()
+    ):
+        trials.disturb()
     ids = (*rules.BY_ID, *STATED, *(one.id for one in new.system.properties))
     found = _explained(request, trials, rendered.loaded, ids)
     files = {one.id: _as_old(given, one.file) for one in old_whole.manifests}  # for what is gone
     findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
     result = _result(given.label, before, after, trials, remarks)
+    usual, lost = _usual(request, trials, findings, reach)
+    result = replace(result, known_lost_requests=lost, caveats=tuple(given.caveats))
     tried = len(trials.examples)
     unfinished = f"only {tried} of {tried + trials.left_out} examples of the upgrade ran: give a larger --budget"
     found = found._replace(unfinished=[unfinished] if trials.left_out else [])
-    notes = [*rendered.notes, *unsupported_changes(old_whole, rendered.loaded)]
+    notes = [*rendered.notes, *unsupported_changes(old_whole, rendered.loaded), *errors.notes]
+    notes += unparsable_files(loaded, new.loaded) if request.cluster is None else ()
+    found = found._replace(reach=reach, usual=usual, explained=errors.explained)
+    found = found._replace(renders_otherwise=any(note.level != "info" for note in rendered.notes))
     return found._replace(findings=findings, notes=notes, result=result, old=old)
+
+
+def unchecked(label: str, why: str) -> str:
+    """Return the caveat for an old version that can't be read."""
+    return f"the upgrade is not checked, only an install: the old version, {label}, does not render ({why})"
 
 
 def _as_old(given: OldVersion, place: str) -> str:
@@ -221,16 +252,41 @@ def _ids(*sides: Loaded) -> set[str]:
     return {one.id for side in sides for one in (*side.manifests, *side.custom)}
 
 
-def _unread(loaded: Loaded) -> str:
-    """Return the first part of the files that may hide objects."""
+def _unread(loaded: Loaded, other: Sequence[Text], texts: Sequence[Text]) -> str:
+    """Return the first part of a version that may hide objects which the ``other`` version shows."""
+    same = {text.data for text in other}
+    differing = {text.name for text in texts if text.data and text.data not in same}
     notes = (one for one in loaded.notes if one.level in ("error", "unknown") and not one.object)
-    return next((f"{one.file}: {one.message}" for one in notes), "")
+    found = [f"{one.file}: {one.message}" for one in notes if (one.input or one.file) in differing]
+    gaps = touched_gaps(OldVersion("", other), texts)
+    return next(iter([*found, *(f"{text.name}: {text.skipped}" for text in gaps)]), "")
 
 
-def _refuse_unread(given: OldVersion, loaded: Loaded) -> None:
-    if unread := _unread(loaded):
-        message = f"the old version ({given.label}) can't be read: {_as_old(given, unread)}"
-        raise InvalidScenario(message, hint="give another --from, or run it without")
+def _moved_away(given: OldVersion, old: Loaded) -> set[str]:
+    names = {*given.moved}
+    parts = ((ident, *ident.split("/", 2)) for ident in _ids(old))
+    return {ident for ident, kind, space, name in parts if {(kind, space, name), (kind, "", name)} & names}
+
+
+def _removal(before: Version, after: Version, prune: bool) -> Version:
+    """Return the version without the application. Only Flux is sure to delete what is no longer in the files."""
+    prunes = prune or all(release.prune and release.deployer.startswith("flux") for release in before.releases)
+    return replace(after, releases=tuple(replace(release, objects=(), prune=prunes) for release in before.releases))
+
+
+def _usual(request: RunRequest, trials: Trials, findings: Sequence[Finding], reach: Reach) -> tuple[set[str], float]:
+    """Return the warnings that any rollout of the same workloads has in the old version, and its lost requests."""
+    warnings = [one for one in findings if one.id in _OF_ANY_ROLLOUT and one.severity is Severity.WARNING]
+    if request.upgrade.fail_on_known or not (warnings or trials.cost().lost_requests):
+        return set(), 0.0
+    if reach.is_restart and not findings:
+        return set(), trials.cost().lost_requests
+    restart = trials.restart(reach.restarted)
+    if any(one.id != rules.ENDS for one in warnings):
+        restart.disturb()
+    had = {(rule, found.object) for example in restart.examples for rule, found in restart.judged(example)}
+    usual = {one.fingerprint for one in warnings if all((one.id, name) in had for name in one.affected)}
+    return usual, min(restart.cost().lost_requests, trials.cost().lost_requests)
 
 
 def _system(request: RunRequest, old: Prepared, new: Loaded) -> System:
@@ -282,27 +338,3 @@ def _result(old: str, before: Version, after: Version, trials: Trials, remarks: 
         examples=len(trials.examples),
         remarks=(*guesses, *remarks),
     )
-
-
-def known_in_old(
-    request: RunRequest, rehearsed: Rehearsed, findings: Sequence[Finding], ran: Sequence[Example]
-) -> list[str]:
-    """Return the fingerprints of the errors and warnings that the old version had too. Those of the way are new."""
-    given, old, result = request.upgrade.old, rehearsed.old, rehearsed.result
-    if given is None or old is None or result is None or request.upgrade.fail_on_known:
-        return []
-    earlier = request._replace(texts=given.texts, part=request.part and request.part._replace(unused=[]))
-    notes = InputNotes(earlier, old).with_jobs(CampaignRun((), (0, 0), (0, 0), interrupted=False))
-    shown = given.shown
-    renamed = [one._replace(file=shown(one.file), input=shown(one.input), message=shown(one.message)) for one in notes]
-    had = OldFindings(Variants(old.system, old.booted, request.seed, request.cache), renamed)
-    if rehearsed.of_install:
-        whole = with_hooks(earlier, given.texts, old.loaded)
-        had.add(first_install(earlier, old, whole, _provided(earlier, old, notes)).findings)
-    touched = {*result.added, *result.changed}
-    return [
-        finding.fingerprint
-        for finding in findings
-        if finding.severity is not Severity.INFO and not finding.accepted
-        if all(had.had(one, ran, touched) for one in with_consequences([finding]) if one.severity is finding.severity)
-    ]

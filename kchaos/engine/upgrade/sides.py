@@ -13,6 +13,7 @@ from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot
 from kchaos.engine.simulation.system import PROPERTIES
 from kchaos.engine.upgrade.drawn import differences, drawn_notes
+from kchaos.engine.upgrade.regressions import touched_gaps
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import label, object_id
 from kchaos.models.api.tree import Obj
@@ -145,7 +146,7 @@ def as_upgrade(
 def is_unchanged(request: RunRequest) -> bool:
     """Return whether both versions give the same objects, but for values that differ at each rendering anyway."""
     old, render, stand_ins = request.upgrade.old, request.upgrade.render, StandIns()
-    if old is None or not old.texts:
+    if old is None or not old.texts or old.caveats or touched_gaps(old, request.texts):
         return False
     sides = [
         sorted((text.data, text.unknown, text.namespace, text.home) for text in side)
@@ -154,8 +155,13 @@ def is_unchanged(request: RunRequest) -> bool:
     if sides[0] == sides[1]:
         return True
     before, after = (loaded_with(request, texts, stand_ins) for texts in (old.texts, request.texts))
-    if any(note.level in ("error", "unknown") and not note.object for note in (*before.notes, *after.notes)):
+    refused = [
+        sorted((note.rule, note.object) for note in side.notes if note.level != "info") for side in (before, after)
+    ]
+    if refused[0] != refused[1] or not all(name for _, name in refused[0]):  # the objects do not show those mistakes
         return False
+    if len({one.id for one in after.custom}) < len(after.custom) or any(one.rule == "KC306" for one in after.notes):
+        return False  # of two objects with one name, only the last would be compared
     changes, drawn = differences(before, after), dict[str, list[str]]()
     if changes and render is not None and charts_in(request.texts):
         drawn = differences(after, loaded_with(request, render(Upgrading(tuple, by_helm=False)), stand_ins))

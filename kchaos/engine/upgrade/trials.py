@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import Any, NamedTuple
 
 import msgspec
@@ -13,7 +13,9 @@ from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Severity, Violation
 from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants, example
 from kchaos.history.record import Run, Write
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import ready, terminating, uid
+from kchaos.models.api.tree import Obj, put
 from kchaos.models.api.workloads import ROLLED, workload_id
 from kchaos.models.deploy.phases import hooks_of
 from kchaos.models.deploy.release import Version
@@ -147,6 +149,21 @@ class Trials:
             for fault, for_s in (("drain", None), ("node-power-loss", LOST_S)):
                 step = Step(do=fault, args={"target": node}, when=At(middle_s), for_s=for_s)
                 self._try(upgrade_step(before, after), step)
+
+    def restart(self, workloads: Collection[str]) -> Trials:
+        """Return the trials of a mere restart of some workloads in the old version."""
+
+        def restarted(obj: Obj) -> Obj:
+            return (
+                put(obj, "now", "spec", "template", "metadata", "annotations", "restartedAt")
+                if object_id(obj) in workloads
+                else obj
+            )
+
+        releases = tuple(
+            replace(release, objects=tuple(map(restarted, release.objects))) for release in self._before.releases
+        )
+        return Trials(self.variants, self._seed, self._masters, self._before, replace(self._before, releases=releases))
 
     def _since(self, t: float) -> float:
         return max(0.001, round(t - self._began_s, 3))

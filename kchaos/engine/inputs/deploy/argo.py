@@ -33,6 +33,7 @@ from kchaos.engine.inputs.deploy.documents import (
 from kchaos.engine.inputs.deploy.gaps import unknown
 from kchaos.engine.inputs.deploy.inventory import look_at
 from kchaos.engine.inputs.deploy.kustomizations import kustomization_in, names
+from kchaos.engine.inputs.deploy.programs import Unrenderable, absent
 from kchaos.engine.inputs.deploy.repository import Repository
 from kchaos.engine.inputs.deploy.units import Build, Chart, Files, RemoteChart, RemoteFolder, Tree, Unit, Unknown
 from kchaos.errors import HarnessError, InvalidScenario
@@ -118,9 +119,9 @@ class _Application:
                 self.unrendered += [path for one in self._folders for path in (one, *one.glob("*"))]
                 yield unknown(error, f"{above}.{field}.{self._field}".rstrip("."))
 
-    def _refuse(self, field: str, why: str) -> InvalidScenario:
+    def _refuse(self, field: str, why: str, error: type[InvalidScenario] = InvalidScenario) -> InvalidScenario:
         self._field = field
-        return InvalidScenario(why, hint=f"{self.command} | kchaos run -")
+        return error(why, hint=f"{self.command} | kchaos run -")
 
     def _root(self, source: Any, path: str) -> Path:
         remote = RemoteFolder(word(source, "repoURL"), word(source, "targetRevision"), path)
@@ -136,7 +137,12 @@ class _Application:
         root = self._root(self._source, path)
         folder = within(join(root, path.lstrip("/")), root)
         if not self._source or not is_folder(folder):
-            raise self._refuse("path", f"its path {path or '(none)'} is not in these files")
+            here = word(self._source, "targetRevision") in ("", "HEAD", "main", "master") and not {*"${<"} & {
+                *url,
+                *path,
+            }
+            error = absent(folder) if here else InvalidScenario
+            raise self._refuse("path", f"its path {path or '(none)'} is not in these files", error)
         self._folders = [folder]
         for name in (".argocd-source.yaml", f".argocd-source-{self.name}.yaml"):
             self._source = merge(self._source, mapping_in(within(join(folder, name), root)))
@@ -216,7 +222,7 @@ class _Application:
             values += [path if is_within(path, root) else mapping_in(path) for path in paths]
         inline = helm.get("valuesObject") or next(iter(documents(word(helm, "values").encode())), None)
         if inline is None and re.search(r"(?m)^\s*\w", str(helm.get("values") or "").lstrip("{'")):
-            raise self._refuse("helm.values", "`helm.values` is not YAML in a string")
+            raise self._refuse("helm.values", "`helm.values` is not YAML in a string", Unrenderable)
         sets = []
         for one in items(helm, "parameters"):
             value = self._filled(word(one, "value"))
@@ -251,7 +257,7 @@ class _Application:
         found = sorted(glob.glob(pattern, root_dir=root, recursive=True))  # noqa: PTH207  (Path refuses some patterns)
         if not found and not optional:
             message = f"the values file {name} is not there, so Argo CD does not render it"
-            raise InvalidScenario(message, hint="add the file, or set `ignoreMissingValueFiles: true`")
+            raise Unrenderable(message, hint="add the file, or set `ignoreMissingValueFiles: true`")
         return [within(join(root, one), root) for one in found]
 
 

@@ -38,6 +38,15 @@ def within(path: Path, root: Path, location: Location | None = None) -> Path:
     return path
 
 
+def in_absent_submodule(path: Path) -> bool:
+    """Return whether a path lies in a submodule that is not checked out. git has no other empty folders."""
+    folder = next(
+        one for one in (real_path(path), *real_path(path).parents) if os.access(one, os.R_OK) and one.is_dir()
+    )
+    top = git_root(path)
+    return top is not None and (top / ".gitmodules").exists() and not any(folder.iterdir())
+
+
 def join(folder: Path, name: str | Path) -> Path:
     """Return the shortest path for a name in a folder: relative to the current folder, if the folder is."""
     path = folder / str(name).replace("\0", "\ufffd")

@@ -61,6 +61,26 @@ def local_dependencies(chart: Path, root: Path) -> list[Path]:
     return found
 
 
+def dependency_keys(chart: Path, root: Path) -> set[str]:
+    """Return the keys of a chart's values that its dependencies see."""
+    return {"global", *(word(each, "alias") or word(each, "name") for each in _dependencies(chart, root))}
+
+
+def stage_values(chart: Path, root: Path) -> list[Path]:
+    """Return the values files for stages: those in a chart, and those next to it that set its keys if it is alone."""
+    keys = {*metadata(chart, root, "values.yaml"), *dependency_keys(chart, root)}
+    alone = len(list(join(chart, "..").glob("*/Chart.yaml"))) == 1
+    return [
+        file
+        for file in values_beside(chart)
+        if stage_of(name := os.path.relpath(file, chart)) != NO_STAGE
+        and not re.search(r"(^|/)(ci|tests?|examples?)/", name)
+        if is_within(file, root) and (alone or chart in file.parents)
+        if (tree := mapping_in(file)).keys() & keys or (not tree and "values" in file.name)
+        if not {"kind", "sops"} & {*tree}
+    ]
+
+
 def values_beside(chart: Path) -> list[Path]:
     """Return the files in and next to a chart that look like its values, production first."""
     around = [] if os.path.lexists(chart / ".git") else [join(chart, "..")]
@@ -109,7 +129,7 @@ def complete(chart: Path, root: Path, work: Path, fetching: bool | Asked, defaul
                 pulled = fetch.chart(remote, fetching)
             except (InvalidScenario, HarnessError) as error:
                 mark = f"kchaos-missing-{len(missing)}.yaml"
-                missing[mark] = gap(error, line_with(folder / "Chart.yaml", f"name: {remote.name}"))
+                missing[mark] = gap(error, line_with(folder / "Chart.yaml", f"name: {remote.name}"), remote)
                 files[place / "Chart.yaml"], files[place / "templates" / mark] = _stand_in(remote), b"kind: Missing\n"
             else:
                 add(pulled, pulled, place)

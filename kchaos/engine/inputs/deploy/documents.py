@@ -13,7 +13,8 @@ from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import as_mapping, get
 from kchaos.models.manifests.limits import MAX_DOCUMENT, check_size
 from kchaos.models.manifests.parts import parts
-from kchaos.models.manifests.source import RENDERED, Text
+from kchaos.models.manifests.redact import redact_problem
+from kchaos.models.manifests.source import RENDERED, Mistake, Text
 from kchaos.models.manifests.text import decode, unwrap
 from kchaos.models.manifests.variables import masked, unmasked
 from kchaos.models.manifests.yamltree import Document, parse
@@ -97,6 +98,15 @@ is_file, is_folder = os.path.isfile, os.path.isdir
 def documents(data: bytes) -> list[Any]:
     """Return the documents that can be parsed."""
     return [one.value for one in parse(decode(data)[0]) if isinstance(one, Document)]
+
+
+def syntax_mistakes(texts: Iterable[Text]) -> Iterator[Mistake]:
+    """Yield the first mistake of each text that is no YAML."""
+    for text in texts:
+        content = decode(text.data)[0]
+        problems = (found for found in parse(masked(content)) if not isinstance(found, Document) and found.fatal)
+        if problem := next(problems, None):
+            yield Mistake(redact_problem(content, problem.line, problem.message), text.name, problem.line)
 
 
 def mapping_in(path: Path) -> Tree:

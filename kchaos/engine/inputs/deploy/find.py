@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -36,7 +36,7 @@ from kchaos.models.manifests.source import Deployed, Text
 UNLISTED, UNUSED = "not listed by the kustomization", "not deployed by Flux"
 BY_HAND = "a bare Pod, taken for one to debug with"
 _TO_COPY = re.compile(r"(^|/)_?(templates?|skeletons?|boilerplate)(/|$)")
-_LEADERS = ("Kustomization", "Application", "ApplicationSet")
+LEADERS = ("Kustomization", "Application", "ApplicationSet")
 """Each of these makes an application of its own. A HelmRelease is rendered later, with the objects beside it."""
 _OF_VARIANTS = ("overlays", "overlay", "environments", "envs", "env", "variants")
 
@@ -61,14 +61,20 @@ class Part(NamedTuple):
 
 
 class Finder:
-    """Looks through one repository. Of variants it takes production, or with ``variants`` all."""
+    """Looks through one repository. Of variants it takes production, or with ``variants`` all.
 
-    def __init__(self, repository: Repository, variants: bool) -> None:
+    With ``every``, it passes over no variant either, but in all else decides as it does by default.
+    """
+
+    def __init__(self, repository: Repository, variants: bool, every: bool = False) -> None:
+        self._every = every
+        self.free: dict[Path, list[File]] = {}
+        """The files that no tool reads, by folder, with those of other variants."""
         self._repository, self._all, self._top = repository, variants, repository.top
         self._files = {file.path: file for one in self._top.all() for file in one.files}
         self._taken: set[Path] = set()
         """What deployers read."""
-        self._passed: set[Path] = set()
+        self.passed: set[Path] = set()
         """What belongs to the variants that are not taken."""
         self.followed: list[Declared] = []
         """The objects whose units are among the parts, or are other variants."""
@@ -81,7 +87,7 @@ class Finder:
         named = not self._all and self._is_named()
         if named and self._top.chart:
             return []  # it is rendered with the user's options
-        if not self._all and not named:
+        if not (self._all or named or self._every):
             self._pass_over_folders(self._top)
         found = [one.kustomization for one in self._top.all() if one.kustomization is not None]
         if self._all and self._top.kustomization is not None and _is_index(found[0]):
@@ -96,11 +102,12 @@ class Finder:
         holders = [self.part(_plain(path, held)) for path, files in free.items() if (held := _leaders(files))]
         managed = [] if named else self._helmfiles()
         managed += self._deployed([*holders, *(one for one in tools if _leaders(one.files))])
-        gone = self._taken | self._passed
-        free = {
-            path: [self._with_releases(one) for one in files if one.path not in gone] for path, files in free.items()
+        gone = self._taken | self.passed
+        self.free = {
+            path: [self._with_releases(one) for one in files if one.path not in self._taken]
+            for path, files in free.items()
         }
-        others = [self.part(_plain(*group)) for group in PlainFiles(self._top, free).groups()]
+        others = self.plain_parts(lambda path: path not in gone)
         others += [one for one in tools if not self._is_covered(one, gone)]
         released = {path for one in others for path in one.reads if path != one.place}
         others = [one for one in others if one.unit.deployed.tool != "helm" or one.place not in released]
@@ -108,9 +115,14 @@ class Finder:
         parts = parts if self._all else self._without_strays(parts, managed)
         running = {str(path) for one in parts for path in (one.place, *one.place.parents)}
         self.variants = {name: instead for name, instead in self.variants.items() if name not in running}
-        read_after_all = self._passed.union(*(one.reads for one in parts))
+        read_after_all = self.passed.union(*(one.reads for one in parts))
         self.skipped = [(why, path) for why, path in self.skipped if path not in read_after_all]
         return parts
+
+    def plain_parts(self, wanted: Callable[[Path], bool]) -> list[Part]:
+        """Return the parts that some of the free files make."""
+        free = {path: [file for file in files if wanted(file.path)] for path, files in self.free.items()}
+        return [self.part(_plain(*group)) for group in PlainFiles(self._top, free).groups()]
 
     def _without_strays(self, parts: list[Part], managed: Sequence[Part]) -> list[Part]:
         """Skip what lies in a tree of Flux that does not deploy it, blanks to copy, and loose Pods."""
@@ -196,8 +208,8 @@ class Finder:
     def _helmfiles(self) -> list[Part]:
         parts: list[Part] = []
         for file in (file for one in self._top.all() for file in one.helmfiles):
-            if file not in self._taken and file not in self._passed:
-                units = helmfile.releases(file, self._repository.root, self._repository.options)
+            if file not in self._taken and file not in self.passed:
+                units = helmfile.releases(file, self._repository.root, self._repository.options, self._every)
                 parts += map(self.part, in_order(units))
                 self._taken.update(*(one.reads for one in parts))
         return parts
@@ -208,7 +220,7 @@ class Finder:
         """Return what is deployed from those holders of deployers that nothing else deploys."""
         trees: list[tuple[Part, list[Part], set[Path]]] = []
         for holder in sorted(holders, key=lambda one: (stage_of(self._name(one.place)), not _is_entry(one.place))):
-            if not any(self._is_covered(holder, reads) for reads in (self._passed, *(tree[2] for tree in trees))):
+            if not any(self._is_covered(holder, reads) for reads in (self.passed, *(tree[2] for tree in trees))):
                 parts = list(self._follow(holder, (), set(), 0))
                 reads = set[Path]().union(*(one.reads for one in parts))
                 trees = [*(tree for tree in trees if not self._is_covered(tree[0], reads)), (holder, parts, reads)]
@@ -219,7 +231,7 @@ class Finder:
             ids = [one.unit.deployed.object for one in parts if not one.unit.deployed.parent]
             twins = [owners[one] for one in ids if one in owners]
             staged = stage_of(self._name(holder.place)) not in (PRODUCTION, NO_STAGE)
-            if not self._all and staged and 2 * len(twins) > len(ids):  # another stage's cluster
+            if not (self._all or self._every) and staged and 2 * len(twins) > len(ids):  # another stage's cluster
                 self._pass_over(holder.place, twins[0].place, reads | holder.reads)
             else:
                 owners |= {one.unit.deployed.object: holder for one in parts}
@@ -229,7 +241,7 @@ class Finder:
 
     def _follow(self, holder: Part, above: Sequence[Declared], seen: set[str], depth: int) -> Iterator[Part]:
         texts = own_texts(holder.unit, self._repository)
-        found, beside = deployers(texts, _LEADERS), [*objects(texts, flux.NAMED), *above]
+        found, beside = deployers(texts, LEADERS), [*objects(texts, flux.NAMED), *above]
         self.followed += found
         units = [one for one in units_of(found, self._repository, beside) if is_new(one, seen, depth)]
         for part in self._one_of_each([self.part(one) for one in units]):
@@ -328,7 +340,7 @@ class Finder:
 
     def _pass_over(self, name: Path | str, instead: Path | str, reads: Iterable[Path]) -> None:
         self.variants.update({str(name): str(instead)} if name != instead else {})
-        self._passed.update(reads)
+        self.passed.update(reads)
 
     def _pass_over_folders(self, folder: Folder) -> None:
         """Pass over files and folders such as staging beside production."""
@@ -360,7 +372,7 @@ class Finder:
 
     def _one_of_each(self, parts: Sequence[Part]) -> list[Part]:
         """Return the parts without those that are a variant of a better one."""
-        if self._all:
+        if self._all or self._every:
             return list(parts)
         labels = [self._label(one) for one in parts]
         stems = [stem(label) if part.managed else label for part, label in zip(parts, labels, strict=True)]
@@ -410,7 +422,7 @@ def _plain(place: Path, files: Iterable[File]) -> Unit:
 
 
 def _leaders(files: Iterable[File]) -> list[File]:
-    return [one for one in files if not one.deployers.isdisjoint(_LEADERS)]
+    return [one for one in files if not one.deployers.isdisjoint(LEADERS)]
 
 
 def _is_loose_pod(part: Part) -> bool:

@@ -18,11 +18,12 @@ from pathlib import Path
 from typing import Any
 
 from kchaos.engine.inputs.deploy import kustomize
-from kchaos.engine.inputs.deploy.bounds import is_within, join, possible_roots, within
+from kchaos.engine.inputs.deploy.bounds import git_root, is_within, join, possible_roots, within
 from kchaos.engine.inputs.deploy.documents import Declared, documents, is_file, is_folder, items, objects, word
 from kchaos.engine.inputs.deploy.gaps import unknown
 from kchaos.engine.inputs.deploy.inventory import Patterns, is_ignored, look_at
 from kchaos.engine.inputs.deploy.kustomizations import included, kustomization_in, names
+from kchaos.engine.inputs.deploy.programs import absent
 from kchaos.engine.inputs.deploy.repository import Repository
 from kchaos.engine.inputs.deploy.units import Build, Chart, RemoteChart, RemoteFolder, Tree, Unit, Unknown
 from kchaos.errors import HarnessError, InvalidScenario
@@ -111,7 +112,9 @@ class FluxObject:
             root = None
         if root is None or not os.path.lexists(within(join(root, path.lstrip("/")), root)):
             message = f"{path or '.'} of {kind} {word(reference, 'name')} is not in these files"
-            raise InvalidScenario(message, hint=self._command("FOLDER"))
+            top = git_root(Path(file)) if own or root is not None else None  # else the source may be anywhere
+            error = absent(join(top, path.lstrip("/"))) if top else InvalidScenario
+            raise error(message, hint=self._command("FOLDER"))
         return join(root, path.lstrip("/")), root
 
     def _before_copying(self, artifact: str, path: str) -> str:

@@ -15,15 +15,17 @@ from kchaos.engine.inputs.chart_values import hidden_sets, with_variables, witho
 from kchaos.engine.inputs.deploy import charts, fetch, kept_charts
 from kchaos.engine.inputs.deploy.as_upgrade import copy_for_upgrade
 from kchaos.engine.inputs.deploy.bounds import join, within
-from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, is_file, read
-from kchaos.engine.inputs.deploy.programs import ProgramFailed, run
+from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, documents, is_file, read, syntax_mistakes
+from kchaos.engine.inputs.deploy.gaps import depending_on
+from kchaos.engine.inputs.deploy.programs import ProgramFailed, absent, run
 from kchaos.engine.inputs.deploy.units import Chart, HelmOptions, Tree
 from kchaos.errors import InvalidScenario, Location
 from kchaos.installing import how_to_install
+from kchaos.models.api.tree import as_mapping
 from kchaos.models.api.versions import features, nearest
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.notes import Note
-from kchaos.models.manifests.source import RENDERED, Text
+from kchaos.models.manifests.source import RENDERED, Mistake, Text
 from kchaos.models.openapi.builtin import builtin_kinds
 
 _SOURCE = b"# Source: "
@@ -33,6 +35,8 @@ _VERSION = re.compile(r"\bname: *[\"']?(v\d+(?:(?:alpha|beta)\d+)?)\b")
 _REFUSAL = re.compile(r"execution error (at|in) \(|error calling (fail|required):|don't meet the specifications of the")
 _NEEDS_MORE = re.compile(r'invalid value; expected|expected \w+; got interface \{\}|no template "')
 """A value or a template is absent. Charts often leave those to whoever turns a switch on."""
+_SYNTAX = re.compile(r"parse error (at|in) |cannot load \w+\.yaml|failed to parse ")
+"""No missing dependency explains these."""
 _TEMPLATE = re.compile(r"[\w.-]+/((?:charts/[\w.-]+/)*templates/[\w./-]+):(\d*)[:\d]*")
 
 
@@ -48,6 +52,16 @@ def template_error(error: ProgramFailed, chart: Path) -> Note:
     hint = "correct the template, or refuse these values with `fail`, `required` or values.schema.json"
     level = "warning" if _NEEDS_MORE.search(error.stderr) else "error"
     return Note("KC308", level, (chart / name).as_posix(), int(line or 0), f"helm can't render it: {words}", hint)
+
+
+def _mistake(error: ProgramFailed, chart: Path | None, values: Sequence[Text]) -> Mistake:
+    """Return helm's error at its template, or at the file that is no YAML."""
+    own = [read(file) for name in ("Chart.yaml", "values.yaml") if chart and is_file(file := chart / name)]
+    if syntax := next(syntax_mistakes([*own, *values]), None):
+        return syntax
+    note = template_error(error, chart or Path())
+    lacks_values = is_refusal(error) or note.level != "error" or "nil pointer" in error.stderr
+    return Mistake(note.message, note.file if chart else "", note.line, lacks_values)
 
 
 def defined_kinds(text: str) -> Iterator[str]:
@@ -86,8 +100,10 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
             rendered, made_from = _template(release, folder, ready, values, options, Path(work))
             texts = [text._replace(made_from=made_from) for text in split_sources(rendered, folder)]
         except InvalidScenario as error:
-            if ready.missing:
-                return list(ready.missing.values())
+            if isinstance(error, ProgramFailed):
+                error.diagnosed = _mistake(error, folder if local else None, values)
+            if ready.missing and not (isinstance(error, ProgramFailed) and _SYNTAX.search(error.stderr)):
+                return [depending_on(text, release, values) for text in ready.missing.values()]
             if local and not values and (beside := charts.values_beside(folder)):
                 error.hint = f"values lie beside it ({', '.join(one.as_posix() for one in beside[:6])}): " + shlex.join(
                     ["kchaos", "run", folder.as_posix(), "-f", beside[0].as_posix()]
@@ -100,7 +116,7 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
     gaps = [one for mark, one in ready.missing.items() if any(mark in text.name for text in texts)]
     texts = [text for text in texts if not any(mark in text.name for mark in ready.missing)]
     if gaps and any(note.level == "error" for note in load(texts).notes):
-        return gaps  # the templates use the values of what is missing
+        return [depending_on(text, release, values) for text in gaps]  # the templates use the values of what is missing
     if not texts and not gaps:
         hint = "if it should, check its values"
         return [Text(folder.as_posix(), b"", "this chart renders no object", hint=hint, made_from=made_from)]
@@ -108,6 +124,12 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
     own = [folder / "values.yaml"] if local and release.defaults else []
     overrides = (*map(read, filter(is_file, own)), *(one for one in values if one.name))
     templates = ([Path(text.name.removesuffix(RENDERED))] if local else [] for text in texts)
+    if gaps:
+        keys = sorted(charts.dependency_keys(folder, release.root))
+        trees = (as_mapping(tree) for text in (*overrides[: len(own)], *values) for tree in documents(text.data))
+        passed_on = [(key, tree[key]) for tree in trees for key in keys if key in tree]
+        sets = [value for _, value in release.sets if value.partition(".")[0] in keys]
+        gaps = [depending_on(text, passed_on, sets) for text in gaps]
     return [
         text._replace(commands=commands, sources=tuple(map(read, filter(is_file, template))), overrides=overrides)
         for text, template in zip(texts, templates, strict=True)
@@ -124,7 +146,7 @@ def _values(given: Path | str | Tree, chart: Path, root: Path) -> Text:
         return Text("", json.dumps(given, ensure_ascii=False).encode(errors="replace"))
     path = within(given, root) if isinstance(given, Path) else within(join(chart, given), chart)
     if not is_file(path):
-        raise InvalidScenario(f"the values file {path.as_posix()} is not there", hint="add it, or correct its name")
+        raise absent(path)(f"the values file {path.as_posix()} is not there", hint="add it, or correct its name")
     text = read(path)
     return text._replace(data=text.data or b"{}")
 

@@ -105,10 +105,11 @@ class Patterns:
         self._spec = GitIgnoreSpec(patterns, backend="simple")
 
     @classmethod
-    def of(cls, file: Path) -> list[Patterns]:
-        """Return those of a file, if there is one."""
+    def of(cls, file: Path, rules: Callable[[Path], Path] = Path) -> list[Patterns]:
+        """Return those of a file, or of the one that ``rules`` returns for it, if there is one."""
+        folder, file = file.parent, rules(file)
         readable = is_file(file) and not file.is_symlink() and os.access(file, os.R_OK)
-        return [cls(file.parent, decode(file.read_bytes())[0].splitlines())] if readable else []
+        return [cls(folder, decode(file.read_bytes())[0].splitlines())] if readable else []
 
     def match(self, path: Path) -> bool | None:
         """Return whether a path is left out, or None if no pattern is about it."""
@@ -150,7 +151,13 @@ def look_at(path: Path) -> File:
     )
 
 
-def scan(top: Path, root: Path, wanted: Callable[[Path], bool], everything: bool = False) -> Folder:
+def scan(
+    top: Path,
+    root: Path,
+    wanted: Callable[[Path], bool],
+    everything: bool = False,
+    rules: Callable[[Path], Path] = Path,
+) -> Folder:
     """Return what is below a folder, but for hidden files. If all of it would be skipped, nothing is."""
     templates: list[str] = []
 
@@ -159,7 +166,9 @@ def scan(top: Path, root: Path, wanted: Callable[[Path], bool], everything: bool
             return EXCLUDED
         if path.is_symlink() and os.access(path, os.F_OK) and not is_within(path, root):
             return OUTSIDE
-        return "" if everything else IGNORED if is_ignored(path, ignores) else NEVER if _never(path, beside) else ""
+        return (
+            "" if everything else IGNORED if is_ignored(path, ignores) else NEVER if _never(path, beside, rules) else ""
+        )
 
     def visit(path: Path, ignores: list[Patterns]) -> Folder:
         try:
@@ -171,8 +180,8 @@ def scan(top: Path, root: Path, wanted: Callable[[Path], bool], everything: bool
             paths = [one for one in paths if is_file(one) and ".y" in one.name and not why_not(one, ignores, [])]
             files = [file for one in paths if "values" not in one.name and (file := look_at(one)).deployers]
             return Folder(path, files, helmfiles=list(filter(holds_releases, paths)), chart=True)
-        folder = Folder(path, kustomization=kustomization_in(path, root), settings=path / SETTINGS in paths)
-        ignores = [*ignores, *Patterns.of(path / ".gitignore")]
+        folder = Folder(path, kustomization=kustomization_in(path, root), settings=is_file(rules(path / SETTINGS)))
+        ignores = [*ignores, *Patterns.of(path / ".gitignore", rules)]
         for one in paths:
             inner = is_folder(one)
             if one.is_symlink() if inner else not (_may_hold_objects(one, folder) or one.suffix in templates):
@@ -194,12 +203,12 @@ def scan(top: Path, root: Path, wanted: Callable[[Path], bool], everything: bool
         return folder
 
     above = possible_roots(top)[:0:-1] if git_root(top) else []
-    inherited = [one for path in above for one in Patterns.of(path / ".gitignore") if not one.match(top)]
+    inherited = [one for path in above for one in Patterns.of(path / ".gitignore", rules) if not one.match(top)]
     found = visit(top, inherited)
     if not (everything or found.has_objects()) and os.path.lexists(top / ".git"):
         templates += _TEMPLATES
         found = visit(top, inherited)
-    return found if everything or found.has_objects() else scan(top, root, wanted, everything=True)
+    return found if everything or found.has_objects() else scan(top, root, wanted, everything=True, rules=rules)
 
 
 def holds_releases(path: Path) -> bool:
@@ -213,10 +222,10 @@ def _may_hold_objects(path: Path, folder: Folder) -> bool:
     return is_helmfile(path) or (path.suffix.lower() in SUFFIXES and not path.name.endswith(_OWN_FILES))
 
 
-def _never(path: Path, beside: list[Path]) -> bool:
+def _never(path: Path, beside: list[Path], rules: Callable[[Path], Path]) -> bool:
     if not is_folder(path):
         return _NEVER_FILES.fullmatch(path.name) is not None
-    if is_file(path / SETTINGS) or (not stem(path.name) and sum(not stem(one.name) for one in beside) > 1):
+    if is_file(rules(path / SETTINGS)) or (not stem(path.name) and sum(not stem(one.name) for one in beside) > 1):
         return False  # test beside prod is a variant
     at_the_top = path.name in _NEVER_AT_THE_TOP and os.path.lexists(path.parent / ".git")
     return at_the_top or _NEVER_FOLDERS.fullmatch(path.name) is not None

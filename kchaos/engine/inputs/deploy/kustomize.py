@@ -26,10 +26,12 @@ from kchaos.engine.inputs.deploy.documents import (
     is_folder,
     items,
     line_with,
+    objects,
     read,
+    syntax_mistakes,
     word,
 )
-from kchaos.engine.inputs.deploy.gaps import gap
+from kchaos.engine.inputs.deploy.gaps import depending_on, gap
 from kchaos.engine.inputs.deploy.kustomizations import (
     GENERATORS,
     KUSTOMIZATION,
@@ -45,7 +47,7 @@ from kchaos.engine.inputs.deploy.kustomizations import (
     values_files,
     with_files,
 )
-from kchaos.engine.inputs.deploy.programs import run
+from kchaos.engine.inputs.deploy.programs import Unrenderable, absent, run
 from kchaos.engine.inputs.deploy.units import Build, Chart, HelmOptions, RemoteChart, Tree
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.installing import how_to_install
@@ -62,6 +64,8 @@ _NO_ANNOTATIONS = re.compile(r"^  annotations:\n(?!    )", re.MULTILINE)
 _DROPPED = b"config.kubernetes.io/local-config"
 _FOLLOW_THE_NAMESPACE = re.compile(rb"WebhookConfiguration|kind: APIService|subjects:")
 """Objects with references that kustomize moves along."""
+_FOR_ALL_OBJECTS = ("namespace", "namePrefix", "nameSuffix", "commonLabels", "labels", "replacements")
+_PATCHES = ("patches", "patchesStrategicMerge", "patchesJson6902")
 _ONLY_SECRETS = re.compile(r"(?i)sops|secret")
 
 
@@ -93,22 +97,42 @@ def build(
         copy = _Copy(Path(folder), options, wanted)
         staged = copy.folder(top, source.root, ())
         try:
-            return [*copy.built(staged, source.folder.as_posix(), source.folder), *copy.gaps]
+            built = copy.built(staged, source.folder.as_posix(), source.folder)
         except InvalidScenario as error:
-            if not any(one.unknown for one in copy.gaps):
+            files = (file for one in closure for file in one.files if is_file(file) and is_within(file, source.root))
+            syntax = next(syntax_mistakes([*map(read, files), *copy.overrides]), None)
+            if isinstance(error, Unrenderable):
+                error.diagnosed = syntax
+            if syntax or not any(one.unknown for one in copy.gaps):
                 if "yaml:" in error.message:
                     _refuse_bad_yaml(file for one in closure for file in one.files if is_file(file) and wanted(file))
                 raise
-            return copy.gaps  # its patches need what is missing
+            return [depending_on(text, source) for text in copy.gaps]  # its patches need what is missing
+    edits = list(_for_other_objects(closure, source.root)) if any(text.unknown for text in copy.gaps) else []
+    return [*built, *(depending_on(text, edits) for text in copy.gaps)]
+
+
+def _for_other_objects(closure: Sequence[Kustomization], root: Path) -> Iterator[object]:
+    """Yield the edits of some kustomizations, apart from those that name an object or image in their own files."""
+    local = [read(file) for each in closure for file in each.files if is_within(file, root) and is_file(file)]
+    for each in closure:
+        yield from (each.tree[key] for key in _FOR_ALL_OBJECTS if each.tree.get(key) and (each.remote or each.below))
+        for entry in (*items(each.tree, "images"), *items(each.tree, "replicas")):
+            yield from [] if any(word(entry, "name").encode() in text.data for text in local) else [entry]
+        for entry in (entry for key in _PATCHES for entry in items(each.tree, key)):
+            given = word(entry) or word(entry, "patch") or word(entry, "path")
+            file = each.folder / given
+            for patch in documents(read(file).data if is_file(file) and is_within(file, root) else given.encode()):
+                target = get(entry, "target") or {"kind": word(patch, "kind"), "name": word(patch, "metadata", "name")}
+                if all(own.name != word(target, "name") for own in objects(local, [word(target, "kind")])):
+                    yield target, patch
 
 
 def _refuse_bad_yaml(files: Iterable[Path]) -> None:
     """Raise InvalidScenario for a key that stands twice. kustomize refuses it without naming the file."""
     for note in (note for note in load([read(file) for file in files]).notes if note.rule == "KC307"):
         hint = f"{note.hint}; if two objects have run together, part them with --- or remove one"
-        raise InvalidScenario(
-            f"kustomize refuses it: {note.message}", location=Location(note.file, note.line), hint=hint
-        )
+        raise Unrenderable(f"kustomize refuses it: {note.message}", location=Location(note.file, note.line), hint=hint)
 
 
 def post_render(texts: Sequence[Text], edits: Tree, chart: Path, options: HelmOptions) -> list[Text]:
@@ -130,14 +154,17 @@ def _required(folder: Path, root: Path, above: Sequence[Kustomization], edits: A
     if any(os.path.realpath(one.folder) == os.path.realpath(folder) for one in above):
         circle = " → ".join(one.as_posix() for one in (*(one.folder for one in above), folder))
         hint = f"remove one entry, and try: kubectl kustomize {shlex.quote(above[0].folder.as_posix())}"
-        raise InvalidScenario(f"kustomizations include each other in a circle: {circle}", location=where, hint=hint)
+        raise Unrenderable(f"kustomizations include each other in a circle: {circle}", location=where, hint=hint)
     if len(above) > 100:
         raise InvalidScenario("kustomizations are nested more than 100 deep", location=where, hint="flatten them")
     found = kustomization_in(within(folder, root, where), root, edits)
     if found is None or not found.tree:
         why = "has no kustomization.yaml" if found is None else f"has a {within(found.file, root).name} that is broken"
         hint = f"try: kubectl kustomize {shlex.quote(folder.as_posix())}"
-        raise InvalidScenario(f"{folder.as_posix()} {why}", location=where, hint=hint)
+        error = absent(folder)(f"{folder.as_posix()} {why}", location=where, hint=hint)
+        if found is not None and isinstance(error, Unrenderable):
+            error.diagnosed = next(syntax_mistakes([read(found.file)]), None)
+        raise error
     return found
 
 
@@ -167,7 +194,7 @@ def _checked(one: Kustomization, path: Path, root: Path) -> Path:
         return path
     where = line_with(one.file, path.name)
     message = f"{within(path, root, where).as_posix()}, which a kustomization names, is not there"
-    raise InvalidScenario(message, location=where, hint="add the file, or remove the entry")
+    raise absent(path)(message, location=where, hint="add the file, or remove the entry")
 
 
 def _generated(tree: Tree) -> Iterator[Tree]:
@@ -199,7 +226,7 @@ class _Copy:
     def __init__(self, top: Path, options: HelmOptions, wanted: Callable[[Path], bool]) -> None:
         self._top, self._options, self._wanted = top, options, wanted
         self._originals: dict[str, Text] = {}
-        self._overrides: list[Text] = []
+        self.overrides: list[Text] = []
         self._folders = 0
         self._fetched: dict[Path, Deployed] = {}
         """The line that leads to each folder of the cache."""
@@ -249,7 +276,7 @@ class _Copy:
             tree["patches"], tree["patchesStrategicMerge"] = list(_aimed(tree, staged)), []
         for key in PLUGINS:
             tree[key] = [json.dumps(with_files(each, change)) for each in self._plugins(one, key, root)]
-        self._overrides.append(own)
+        self.overrides.append(own)
         self.write(staged, tree, top=not above)
         return staged
 
@@ -262,7 +289,7 @@ class _Copy:
             except (InvalidScenario, HarnessError) as error:
                 if key == "components":  # it would change the other objects
                     raise
-                self.gaps.append(gap(error, line_with(one.file, name)))
+                self.gaps.append(gap(error, line_with(one.file, name), name))
                 return ""
             where = line_with(one.file, name)
             self._fetched[root] = self._fetched.get(outer) or Deployed("kustomize", "", where.file, where.line)
@@ -289,7 +316,7 @@ class _Copy:
             return Text(path.as_posix(), b"")
         text = read(_checked(one, path, root))
         if keys.startswith(".pat"):
-            self._overrides.append(text)
+            self.overrides.append(text)
         return text
 
     def _plugins(self, one: Kustomization, key: str, root: Path) -> Iterator[Tree]:
@@ -339,7 +366,7 @@ class _Copy:
             by = Deployed("kustomize", name, where.file, where.line)
             return [text._replace(deployed=by) for text in helm.render(chart, self._options)]
         except (InvalidScenario, HarnessError) as error:
-            return [gap(error, where)]
+            return [gap(error, where, chart)]
 
     def built(self, staged: Path, name: str, folder: Path) -> list[Text]:
         """Run the tool. Each document gets a comment that names its file."""
@@ -363,7 +390,7 @@ class _Copy:
             sources.setdefault(source.name, source)
             body = _NO_ANNOTATIONS.sub("", _ORIGIN.sub("", part.removeprefix("---\n")))
             found.append(f"---\n# Source: {' '.join(source.name.splitlines())}\n{body}")
-        text = Text(name, "".join(found).encode(), sources=tuple(sources.values()), overrides=tuple(self._overrides))
+        text = Text(name, "".join(found).encode(), sources=tuple(sources.values()), overrides=tuple(self.overrides))
         return [text._replace(commands=(f"kubectl kustomize {shown}",))] if found else []
 
     def _in_users_words(self, error: str) -> str:

@@ -30,6 +30,11 @@ _MAKE_SECRETS = ("ExternalSecret", "SealedSecret", "Certificate", "OnePasswordIt
 _FOR_A_NAMESPACE = ("ResourceQuota", "LimitRange")
 _FOR_PODS = ("PodDisruptionBudget", "Service", "HorizontalPodAutoscaler", "ScaledObject")
 _ALWAYS = (*_FOR_A_NAMESPACE, "PodDisruptionBudget")
+BY_NAME = (*_NAMED_BY.values(), *_MAKE_SECRETS)
+BY_SELECTOR = (*_FOR_PODS, *_FOR_A_NAMESPACE)
+"""These are taken only from parts without workloads."""
+FOR_ALL = ("StorageClass", "PersistentVolume")
+"""These can matter to an application whose files do not name them."""
 
 
 def neighbours(texts: Sequence[Text], others: Sequence[Part], repository: Repository) -> list[Text]:

@@ -12,14 +12,32 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
+from kchaos.engine.inputs.deploy.bounds import in_absent_submodule
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.models.manifests.limits import MAX_INPUT
+from kchaos.models.manifests.source import Mistake
 
 TIMEOUT_S = 120
 _NO_QUESTIONS = {"GIT_TERMINAL_PROMPT": "0", "GCM_INTERACTIVE": "never", "SSH_ASKPASS_REQUIRE": "never"}
 
 
-class ProgramFailed(InvalidScenario):
+class Unrenderable(InvalidScenario):
+    """The files are wrong, so their deployer would fail too. Other errors only say what kchaos can't do."""
+
+    diagnosed: Mistake | None = None
+
+    def mistake(self) -> Mistake:
+        """Return the cause, with its place if that is known."""
+        place = (self.location.file, self.location.line) if self.location else ("", 0)
+        return self.diagnosed or Mistake(" ".join(self.message.split()), *place)
+
+
+def absent(path: Path) -> type[InvalidScenario]:
+    """Return the class of error for a path that a deployer needs and that is not there."""
+    return InvalidScenario if in_absent_submodule(path) else Unrenderable
+
+
+class ProgramFailed(Unrenderable):
     """A program ended with an error. ``stderr`` may hold secrets, and ``detail`` is what can be shown of it."""
 
     stderr = detail = ""

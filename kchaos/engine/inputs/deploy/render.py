@@ -40,12 +40,12 @@ def own_texts(unit: Unit, repository: Repository) -> list[Text]:
             files = read_files(list(filter(repository.wanted, source.paths)))
             texts += files if deployed.managed else map(repository.as_found, files)
         elif isinstance(source, Text | Unknown):
-            texts.append(source if isinstance(source, Text) else gap(source, where))
+            texts.append(source if isinstance(source, Text) else gap(source, where, unit.spec, unit.reads))
         else:
             try:
-                texts += _rendered(source, unit, repository)
+                texts += _rendered_once(source, unit, repository)
             except (InvalidScenario, HarnessError) as error:
-                text = gap(error, where)
+                text = gap(error, where, source)
                 if deployed.tool == "helm":  # these words are part of a fingerprint
                     why = f"the chart {deployed.name} was not rendered, so what it deploys is not known: {text.skipped}"
                     text = text._replace(name=deployed.name, line=0, skipped=why)
@@ -79,6 +79,14 @@ def read_files(paths: Sequence[Path]) -> list[Text]:
         check_size(path.as_posix(), size := path.stat().st_size, total)
         total += size
     return [read_file(path) for path in paths]
+
+
+def _rendered_once(source: Build | Chart, unit: Unit, repository: Repository) -> list[Text]:
+    if repository.options.upgrading is not None or not repository.options.compares:
+        return _rendered(source, unit, repository)
+    if (key := repr((source, unit))) not in repository.rendered:
+        repository.rendered[key] = _rendered(source, unit, repository)
+    return repository.rendered[key]
 
 
 def _rendered(source: Build | Chart, unit: Unit, repository: Repository) -> list[Text]:
@@ -136,7 +144,7 @@ def units_of(found: Sequence[Declared], repository: Repository, beside: Sequence
         above = one.text.deployed
         parent = above.name if above is not None and above.object else ""
         for unit in argo.units(one, repository) if is_argo else [flux.FluxObject(one, repository, beside).unit()]:
-            waiting.append(unit._replace(deployed=unit.deployed._replace(parent=parent)))
+            waiting.append(unit._replace(deployed=unit.deployed._replace(parent=parent), spec=one.spec))
     return in_order(waiting)
 
 
@@ -157,7 +165,7 @@ def is_new(unit: Unit, seen: set[str], depth: int) -> bool:
         message = f"it leads to more than {MAX_UNITS} releases, or more than {MAX_DEPTH} deep"
         where = Location(unit.deployed.file, unit.deployed.line)
         raise InvalidScenario(message, location=where, hint="leave it out with `exclude` in kchaos.yaml")
-    key = repr((unit.deployed.name, *unit[1:]))
+    key = repr((unit.deployed.name, *unit._replace(spec={})[1:]))
     known = key in seen
     seen.add(key)
     return not known

@@ -32,6 +32,8 @@ class Repository:
         self._declared: dict[tuple[str, str], list[Declared]] = {}
         self.deployed_maps: dict[tuple[str, str], list[Declared]] = {}
         """What a Kustomization of Flux was found to deploy, by the ConfigMap that was sought and by its spec."""
+        self.rendered: dict[str, list[Text]] = {}
+        """What sources gave, since a comparison of two versions looks at them several times."""
 
     def wanted(self, path: Path) -> bool:
         """Return whether the user has not left a path out."""
@@ -40,12 +42,14 @@ class Repository:
     @cached_property
     def top(self) -> Folder:
         """Return what is below the given folder."""
-        return scan(self.given, self.root, self.wanted, self.options.all_files)
+        return scan(self.given, self.root, self.wanted, self.options.all_files, self.options.rules)
 
     @cached_property
     def whole(self) -> Folder:
         """Return what is in the repository."""
-        return self.top if self.root == self.given else scan(self.root, self.root, self.wanted)
+        return (
+            self.top if self.root == self.given else scan(self.root, self.root, self.wanted, rules=self.options.rules)
+        )
 
     @cached_property
     def _names(self) -> set[tuple[str, ...]]:

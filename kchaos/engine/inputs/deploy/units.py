@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from kchaos.errors import InvalidScenario
 from kchaos.harness.system.cache import Cache
 from kchaos.models.api.versions import DEFAULT
-from kchaos.models.manifests.source import Deployed, Text
+from kchaos.models.manifests.source import Deployed, Mistake, Text
 
 Tree = dict[str, Any]
 
@@ -54,6 +54,10 @@ class HelmOptions(NamedTuple):
     upgrading: Upgrading | None = None
     cache: Cache | None = None
     """Where rendered charts are kept."""
+    rules: Callable[[Path], Path] = Path
+    """Returns the .gitignore or kchaos.yaml that counts instead of one in these files."""
+    compares: bool = False
+    """Whether it is one of two versions. Then a chart or kustomization that the user names may be broken too."""
 
 
 class RemoteChart(NamedTuple):
@@ -119,6 +123,7 @@ class Unknown(NamedTuple):
     field: str = ""
     remote: bool = False
     """Whether --fetch would open it."""
+    mistake: Mistake | None = None
 
 
 class Unit(NamedTuple):
@@ -136,6 +141,10 @@ class Unit(NamedTuple):
     """The deployer's own command that prints its objects."""
     cluster: str = ""
     """Its destination, unless that is the deployer's own cluster."""
+    variant: str = ""
+    """The values file or environment, if it is not the one that is taken by default."""
+    spec: Mapping[str, Any] = {}
+    """That of the deployer's object."""
 
 
 class Application(NamedTuple):

@@ -20,6 +20,7 @@ import msgspec
 from kchaos.check.property import Severity
 from kchaos.engine.inputs.decorators import declared_in
 from kchaos.engine.inputs.property_rules import IDENT, SETTLE_S, At, check, check_id, fault_names
+from kchaos.engine.inputs.trust import WORKING_TREE, Trust
 from kchaos.errors import InvalidScenario, Location
 from kchaos.properties.user.declared import FORMS, Declared
 from kchaos.properties.user.expression import compiled
@@ -46,7 +47,11 @@ class Written(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
 
 
 def declarations(
-    written: Sequence[Written], raw: Sequence[dict[str, Any]], at: Callable[[int, str], Location], folder: Path
+    written: Sequence[Written],
+    raw: Sequence[dict[str, Any]],
+    at: Callable[[int, str], Location],
+    folder: Path,
+    trust: Trust = WORKING_TREE,
 ) -> tuple[Declared, ...]:
     """Return the declared properties. Raises InvalidScenario with the line of the first invalid one."""
     found: list[Declared] = []
@@ -55,7 +60,7 @@ def declarations(
         def where(field: str = "", index: int = index) -> Location:
             return at(index, field)
 
-        new = _python(one, raw[index], where, folder) if one.python else [_declared(one, raw[index], where)]
+        new = _python(one, raw[index], where, folder, trust) if one.python else [_declared(one, raw[index], where)]
         for declared in new:
             if any(declared.id == other.id for other in found):
                 raise InvalidScenario(
@@ -67,7 +72,7 @@ def declarations(
     return tuple(found)
 
 
-def _python(one: Written, raw: dict[str, Any], at: At, folder: Path) -> list[Declared]:
+def _python(one: Written, raw: dict[str, Any], at: At, folder: Path, trust: Trust) -> list[Declared]:
     more = [name for name in raw if name != "python"]
     if more:
         raise InvalidScenario(
@@ -76,11 +81,24 @@ def _python(one: Written, raw: dict[str, Any], at: At, folder: Path) -> list[Dec
             hint="remove it: it belongs in the Python file",
         )
     file = folder / one.python
-    if not file.is_file():
+    if (trusted := trust.python_file(file)) and not trusted.is_file():
         raise InvalidScenario(
             f"no such file: {one.python}", location=at("python"), hint="write its path relative to this file's folder"
         )
-    return declared_in(str(file))
+    return trusted_declarations(file, trust)
+
+
+def trusted_declarations(file: Path, trust: Trust) -> list[Declared]:
+    """Return the properties that the trusted version of a Python file declares. Raises InvalidScenario."""
+    if (trusted := trust.python_file(file)) is None:
+        return []
+    if trusted == file:
+        return declared_in(str(file))
+    try:
+        return [msgspec.structs.replace(each, file=str(file)) for each in declared_in(str(trusted))]
+    except InvalidScenario as error:
+        where, hint = Location(str(file), error.location.line if error.location else 0), error.hint
+        raise InvalidScenario(error.message, location=where, hint=hint.replace(str(trusted), str(file))) from error
 
 
 def _declared(one: Written, raw: dict[str, Any], at: At) -> Declared:

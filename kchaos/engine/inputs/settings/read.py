@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import datetime
 import hashlib
+import os
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -29,6 +30,7 @@ from typing import Any
 
 import msgspec
 
+from kchaos.engine.inputs.deploy.bounds import real_path
 from kchaos.engine.inputs.document import read_document
 from kchaos.engine.inputs.property_rules import IDENT
 from kchaos.engine.inputs.settings.calls import call_error, call_schema, operation_error, operation_schema
@@ -40,6 +42,7 @@ from kchaos.engine.inputs.settings.programs import check_programs
 from kchaos.engine.inputs.settings.properties import Written, declarations, property_schema
 from kchaos.engine.inputs.settings.recipes import read_recipes
 from kchaos.engine.inputs.settings.types import QUANTITY, at_field, convert
+from kchaos.engine.inputs.trust import WORKING_TREE, Place, Trust
 from kchaos.engine.rules import all_rules, rule_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import closest
@@ -196,29 +199,34 @@ class SettingsFile(Settings, frozen=True, kw_only=True):
         return self.read_recipes
 
 
-def load_settings(path: Path) -> Settings:
+def load_settings(path: Path, trust: Trust = WORKING_TREE) -> Settings:
     """Read a kchaos.yaml. Raises InvalidScenario with line and hint."""
-    data, document = read_document(path)
+    data, document = (b"", None) if real_path(path) in trust.invalid else read_document(path, trust.settings(path))
     if document is None:
         return Settings()
-    found = settings_from(document.value, str(path), document.node)
+    found = settings_from(document.value, str(path), document.node, trust)
     return msgspec.structs.replace(found, sha256=hashlib.sha256(data).hexdigest())
 
 
-def settings_for(config: Path | None, paths: Sequence[str]) -> Settings:
+def settings_for(config: Path | None, paths: Sequence[str], trust: Trust = WORKING_TREE) -> Settings:
     """Read the given kchaos.yaml, else the one here or beside the paths. Raises InvalidScenario."""
-    if config is not None:
-        return load_settings(config)
-    for folder in (
-        Path(),
-        *(Path(path) if Path(path).is_dir() else Path(path).parent for path in paths if path != "-"),
-    ):
-        if (folder / FILE).is_file():
-            return load_settings(folder / FILE)
-    return Settings()
+    file = config or usual_file(paths, trust.settings)
+    return load_settings(file, trust) if file else Settings()
 
 
-def settings_from(value: Any, where: str, node: Any) -> SettingsFile:
+def usual_file(paths: Sequence[str], place: Place) -> Path | None:
+    """Return the kchaos.yaml here or beside the paths."""
+    beside = (path if path.is_dir() or place(path).is_dir() else path.parent for path in map(Path, paths))
+    return next((folder / FILE for folder in (Path(), *beside) if place(folder / FILE).is_file()), None)
+
+
+def nearest_file(folder: Path, root: Path, place: Place) -> Path | None:
+    """Return the nearest kchaos.yaml from an application's folder up to the repository's."""
+    files = (above / FILE for above in (folder, *folder.parents) if above.is_relative_to(root))
+    return next((file for file in files if os.path.isfile(place(file))), None)  # noqa: PTH113  (it never raises)
+
+
+def settings_from(value: Any, where: str, node: Any, trust: Trust = WORKING_TREE) -> SettingsFile:
     """Read the document of the kchaos.yaml ``where``. Raises InvalidScenario."""
     if not isinstance(value, dict):
         raise InvalidScenario("not a mapping", location=Location(where, 1), hint="write for example `workloads:`")
@@ -236,16 +244,19 @@ def settings_from(value: Any, where: str, node: Any) -> SettingsFile:
     check_programs(value.get("programs", []), where, node)
     if isinstance(value.get("node_upgrade"), dict):
         convert(value["node_upgrade"], NodeUpgrade, where, node, "node_upgrade")
-    recipes = read_recipes(value.get("recipes", []), where, node)
+    recipes = read_recipes(value.get("recipes", []), where, node, trust)
     settings = convert(value, Settings, where, node, "")
     declared = declarations(
         settings.properties,
         value.get("properties", ()),
         lambda i, field: at_field(where, node, f"properties[{i}].{field}"),
         Path(where).parent,
+        trust,
     )
     check_needs(settings.needs, WORKLOAD, where, node)
     user_ids = [one.id for one in declared]
+    if trust.python is not Path and any(entry.python for entry in settings.properties):
+        user_ids += [entry.id for entry in settings.accept]  # Python that is not run may declare them
     for name in settings.feature_gates:
         from kchaos.models.api.changes import check_name
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from kchaos.engine.inputs.document import read_document
 from kchaos.engine.inputs.settings.types import at_field, convert
+from kchaos.engine.inputs.trust import WORKING_TREE, Trust
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.yamltree import node_of
 from kchaos.models.recipes.catalogue import PODS, Recipe, WrittenRecipe
@@ -16,7 +17,7 @@ _FOR = rf"{PODS}|[a-z0-9-]+(\.[a-z0-9-]+)+/\w+"
 _HINT = "write a list such as `- {name: Ledger, for: example.com/Ledger, makes: […]}`"
 
 
-def read_recipes(entries: Any, where: str, node: Any) -> tuple[WrittenRecipe, ...]:
+def read_recipes(entries: Any, where: str, node: Any, trust: Trust = WORKING_TREE) -> tuple[WrittenRecipe, ...]:
     """Return the recipes, in order. Raises InvalidScenario for the first mistake that shows without a resource."""
     if not isinstance(entries, list):
         raise InvalidScenario("recipes: must be a list", location=at_field(where, node, "recipes"), hint=_HINT)
@@ -26,7 +27,7 @@ def read_recipes(entries: Any, where: str, node: Any) -> tuple[WrittenRecipe, ..
             found.append(_checked(entry, where, node and node_of(node, f"recipes[{index}]")))
             continue
         path = Path(where).parent / entry
-        document = read_document(path)[1]
+        document = read_document(path, trust.settings(path))[1]
         if document is None or not isinstance(document.value, list):
             raise InvalidScenario("not a list of recipes", location=at_field(str(path), None, ""), hint=_HINT)
         found += (

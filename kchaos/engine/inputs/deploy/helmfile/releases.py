@@ -13,6 +13,7 @@ from typing import Any
 from kchaos.engine.inputs.deploy.bounds import within
 from kchaos.engine.inputs.deploy.helmfile.guard import STAND_IN, documents
 from kchaos.engine.inputs.deploy.helmfile.state import PATCHES, PREFERRED, State
+from kchaos.engine.inputs.deploy.programs import Unrenderable
 from kchaos.engine.inputs.deploy.units import Build, Chart, Files, HelmOptions, RemoteChart, Tree, Unit, Unknown
 from kchaos.errors import InvalidScenario, KchaosError, Location
 from kchaos.models.manifests.source import Deployed, Text
@@ -29,8 +30,11 @@ def is_helmfile(path: Path) -> bool:
     return found is not None and ("helmfile" in re.split("[-_.]", found[1]) or path.parent.name == "helmfile.d")
 
 
-def releases(file: Path, root: Path, options: HelmOptions) -> list[Unit]:
-    """Return a unit for each installed release. What can't be read, or not safely, is Unknown."""
+def releases(file: Path, root: Path, options: HelmOptions, every: bool = False) -> list[Unit]:
+    """Return a unit for each installed release. What can't be read, or not safely, is Unknown.
+
+    With ``every``, those of the other environments follow.
+    """
     state = State(file, root, "")
     error = _load(state)
     for _ in PREFERRED:
@@ -51,7 +55,17 @@ def releases(file: Path, root: Path, options: HelmOptions) -> list[Unit]:
     said = (Text(file.as_posix(), b"", "; ".join(notes), hint=hint),) if notes else ()
     taken = {path for unit in units for path in unit.reads}
     rest = dict.fromkeys(path for one in reader.states for path in one.reads if path not in taken)
-    return [units[0]._replace(sources=(*units[0].sources, *said), reads=(*units[0].reads, *rest)), *units[1:]]
+    units[0] = units[0]._replace(sources=(*units[0].sources, *said), reads=(*units[0].reads, *rest))
+    for name in others if every else ():
+        state = State(file, root, name)
+        error, reader = _load(state), _Reader(state, options)
+        more = (
+            [reader.unknown(state, error, state.at)._replace(reads=tuple(state.reads))]
+            if error
+            else reader.units(state, (), ())
+        )
+        units += [unit._replace(variant=name) for unit in more]
+    return units
 
 
 def _load(state: State) -> Exception | None:
@@ -76,7 +90,11 @@ class _Reader:
         command = shlex.join(["helmfile", "-f", self.states[0].at.file, "-e", state.environment, "template"])
         switch = "HELMFILE_RENDER_YAML=true " if any(one.legacy for one in self.states) else ""
         deployed = Deployed("helmfile", str((release or {}).get("name", state.at.file)), at.file, at.line)
-        source = Unknown(why, f"run `{switch}{command} | kchaos run -`")
+        source = Unknown(
+            why,
+            f"run `{switch}{command} | kchaos run -`",
+            mistake=error.mistake() if isinstance(error, Unrenderable) else None,
+        )
         return Unit(deployed, (source,), reads=_chart_folders(state, release))
 
     def units(self, state: State, above: tuple[Path, ...], selectors: Sequence[str]) -> Iterator[Unit]:

@@ -1,0 +1,167 @@
+"""Prepares a run with --from: the old side, whose settings count, and the review of the change (ADR 34)."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+from kchaos.commands.run.old_side import OldSide, ReadOld, old_side
+from kchaos.commands.run.one import Job, own_files, read_job
+from kchaos.commands.run.review import Review, Reviewer
+from kchaos.commands.shared.application import Reading, reading_of
+from kchaos.commands.shared.option_values import RunOptions
+from kchaos.engine.inputs.applications import Found, find_applications
+from kchaos.engine.inputs.counterparts import Counterpart
+from kchaos.engine.inputs.deploy.bounds import git_root
+from kchaos.engine.inputs.deploy.units import HelmOptions
+from kchaos.engine.inputs.files import read_paths
+from kchaos.engine.inputs.revisions import GIT, base_commit, commit_named, entries, git
+from kchaos.engine.inputs.trust import Trust
+from kchaos.harness.budget import BudgetOption
+from kchaos.harness.pools.pool import Pool
+from kchaos.harness.system.cache import cache_folder
+from kchaos.harness.words import listed
+from kchaos.models.manifests.notes import Note
+
+
+class Chosen(NamedTuple):
+    """The applications of a folder that may have changed, each with what reads its old version."""
+
+    side: OldSide
+    review: Review
+    runs: Sequence[tuple[Counterpart, ReadOld]]
+    unchanged: Sequence[str]
+    whole: ReadOld | None
+    """Reads the old version of the folder as one application. Then ``runs`` has only the other variants."""
+
+    @property
+    def several(self) -> bool:
+        """Return whether the result is that of a folder of applications."""
+        return self.whole is None or bool(self.runs)
+
+
+@dataclass
+class Change:
+    """The old files, which stay until ``stack`` is closed, and what is known of the change so far."""
+
+    side: OldSide
+    review: Review
+    stack: ExitStack
+
+    def chosen(self, found: Found, helm: HelmOptions, together: bool = False) -> Chosen:
+        """Return what has to be run of a folder. ``together``: only other variants may run apart from the rest."""
+        side, both = self.side.counterparts(found, helm, self.stack)
+        self.review = self.review.with_skipped(both)
+        given, options = found.repository.given, side.options
+        if not (found.has_all or side.checkout.commit or side.checkout.old(given).is_dir() or found.separate):
+            return Chosen(side, self.review, [], [], side.of_paths(helm, options.paths))  # --from names files
+        pairs = list(both.applications(narrow=side.exact and options.pull_request))
+        apart = found.has_all or (both.separate and not together)
+        changed = [pair for pair in pairs if (pair.touched if apart else pair.variant and both.differs(pair))]
+        runs = [(pair, side.of_application(both, pair)) for pair in changed]
+        unchanged = [pair.new.name for pair in pairs if pair not in changed and (apart or pair.variant)]
+        return Chosen(side, self.review, runs, unchanged, None if apart else side.of_application(both, None))
+
+    def job(self, pool: Pool, reading: Reading | None, old: ReadOld | None, budget: BudgetOption | None = None) -> Job:
+        """Read the paths as one application in both versions. Raises InvalidScenario."""
+        options = self.side.options
+        reading = reading or reading_of(options)
+        if old is None:
+            reading, old = self._both_versions(reading)
+        return read_job(options, pool, reading, old, budget)._replace(review=self.review.added_to)
+
+    def _both_versions(self, reading: Reading) -> tuple[Reading, ReadOld]:
+        options, helm = self.side.options, reading.helm
+        folders = [Path(path) for path in options.paths if path and Path(path).is_dir() and options.old is not None]
+        if helm.app not in ("", ".") and len(folders) == len(options.paths) == 1:
+            for variants in (False, True):
+                found = find_applications(folders[0], helm, self.side.without, variants)
+                side, both = self.side.counterparts(found, helm, self.stack)
+                for pair in both.applications(narrow=False):
+                    if pair.new.name == helm.app.rstrip("/"):
+                        return reading._replace(texts=partial(found.texts, pair.new)), side.of_application(both, pair)
+        elif not (helm.app or options.values or options.old_values):
+            for folder in folders:
+                found = find_applications(folder, helm, self.side.without)
+                if found.variants and (names := [pair.new.name for pair, _ in self.chosen(found, helm, True).runs]):
+                    why = (
+                        f"other variants have changed, and are not run with these paths and options: {listed(names, 3)}"
+                    )
+                    note = Note("KC311", "unknown", folder.as_posix(), 0, why, "give this folder alone, or add --all")
+                    self.review = self.review._replace(notes=[*self.review.notes, note])
+        kept = [path for path in options.paths if Path(path).exists() or not self.is_gone(path)]
+        if len(kept) < len(options.paths):
+            reading = reading._replace(texts=lambda upgrading: read_paths(kept, helm._replace(upgrading=upgrading)))
+        return reading, self.side.of_paths(helm, options.paths)
+
+    def is_gone(self, path: str) -> bool:
+        """Return whether the commit of the old version has a path that the working tree lacks."""
+        checkout = self.side.checkout
+        return bool(checkout.commit) and not Path(path).exists() and checkout.old(Path(path)).exists()
+
+
+@contextmanager
+def change_of(options: RunOptions) -> Iterator[Change | None]:
+    """Yield the change, whose side has the options to run with; None without an old version. Raises InvalidScenario."""
+    with ExitStack() as stack:
+        if (side := stack.enter_context(old_side(options))) is None:
+            yield None
+            return
+        trust, trusted = options.trust, options.trust_settings is not None and _is_head(options)
+        if options.pull_request:
+            base = side.checkout.old
+            trust = Trust(
+                trust.settings if trusted or options.config else base, Path if trusted else base, trust.python and base
+            )
+        stack.enter_context(trust.imports())
+        reviewer = Reviewer(side, trust)
+        review = reviewer.review()._replace(trusted=trusted)
+        if options.trust_settings is not None and not trusted:
+            why = f"--trust-settings names {options.trust_settings[:12]}, not this commit, so it has no effect"
+            review = review._replace(caveats=[*review.caveats, why])
+        if options.pull_request and _is_tracked(cache_folder()):
+            stack.enter_context(_empty_cache())
+            review = review._replace(remarks=["git tracks files of the cache, so an empty cache is used"])
+        options = replace(options, trust=trust._replace(invalid=frozenset(reviewer.invalid)))
+        yield Change(side._replace(options=options, without=own_files(options)), review, stack)
+
+
+def _is_head(options: RunOptions) -> bool:
+    """Return whether --trust-settings names the checked-out commit, or the one that this merges into the base."""
+    top, name = git_root(Path(options.paths[0])), options.trust_settings or ""
+    if name == "HEAD" or top is None or not (commit := commit_named(top, name) or name):
+        return name == "HEAD"
+    if commit == commit_named(top, "HEAD"):
+        return True
+    parents = re.findall(r"(?m)^parent (\w+)", git(top, "cat-file", "commit", "HEAD").partition("\n\n")[0])
+    return str(options.old).startswith(GIT) and parents == [
+        base_commit(top, str(options.old).removeprefix(GIT)),
+        commit,
+    ]
+
+
+def _is_tracked(folder: Path) -> bool:
+    """Return whether git tracks a file in a folder, or a link or submodule on the way to it."""
+    tops = {git_root(above) for above in (folder, *folder.parents)} & {git_root(Path()), git_root(folder.parent)}
+    paths = (top / name for top in tops if top is not None for _, _, name in entries(top))
+    return any(path.is_relative_to(folder) or folder.is_relative_to(path) for path in paths)
+
+
+@contextmanager
+def _empty_cache() -> Iterator[None]:
+    """Use a temporary cache. The variable also reaches the processes of the applications."""
+    usual = os.environ.get("KCHAOS_CACHE")
+    with TemporaryDirectory(prefix="kchaos-cache") as folder:
+        os.environ["KCHAOS_CACHE"] = folder
+        try:
+            yield
+        finally:
+            del os.environ["KCHAOS_CACHE"]
+            os.environ.update({} if usual is None else {"KCHAOS_CACHE": usual})

@@ -1,0 +1,64 @@
+"""Answers for a pull request that touches nothing deployed, before the models are loaded. Most commits are such."""
+
+from __future__ import annotations
+
+import time
+from functools import partial
+from pathlib import Path
+
+import click
+
+from kchaos.commands.shared.option_values import RunOptions
+from kchaos.engine.inputs.deploy.bounds import git_root, real_path
+from kchaos.engine.inputs.deployed_files import DeployedFiles
+from kchaos.engine.inputs.revisions import GIT, base_commit, changed_since, revision_label
+from kchaos.errors import InvalidScenario
+from kchaos.harness.system.output import FOLDER, command_line, output_name, terminal_safe, write_all
+from kchaos.reports import untouched
+from kchaos.reports.formats import FORMATS, parse
+
+_NEED_THE_MODELS = (
+    *("fail_on_known", "old_values", "rules", "dashboard", "app", "watch", "shard", "fail_fast", "clusters"),
+    *("explore_values", "real_cluster", "history"),
+)
+"""These ask for more than what the change brings, or have to be refused."""
+
+
+def named_paths(options: RunOptions) -> list[Path]:
+    """Return the absolute paths of all inputs on the command line."""
+    files = (options.config, options.topology, options.baseline, *options.python, *options.values, *options.beside)
+    return [real_path(Path(path)) for path in (*options.paths, *files, options.corpus) if path and path != "none"]
+
+
+def untouched_since(options: RunOptions) -> str:
+    """Return the name of the base if nothing that is deployed, or that controls the check, has changed since."""
+    if not (options.pull_request and str(options.old).startswith(GIT)) or any(
+        getattr(options, name) for name in _NEED_THE_MODELS
+    ):
+        return ""
+    if (top := git_root(Path(options.paths[0]))) is None:
+        return ""
+    try:
+        commit, files = base_commit(top, str(options.old).removeprefix(GIT)), DeployedFiles(top, named_paths(options))
+        changed = changed_since(top, commit)
+    except InvalidScenario:
+        return ""  # the run says why, and removes earlier reports
+    tracked = files.are_tracked(real_path(Path(path)) for path in options.paths)
+    return revision_label(str(options.old), commit) if tracked and not any(files.among(changed)) else ""
+
+
+def pass_untouched(options: RunOptions, base: str, began: float) -> int:
+    """Write and print the reports, and return the exit code."""
+    command = command_line().encode(errors="replace").decode()
+    result = untouched.result(base, options.repository, command, round(time.monotonic() - began, 3))
+    result |= {key: getattr(options, key) for key in ("fail_on", "seed") if key in result}
+    files = {
+        FORMATS[name].file: partial(Path.write_bytes, data=untouched.render(name, result))
+        for name in parse(options.formats)
+    }
+    for problem in write_all(options.out or Path(FOLDER, output_name(options.paths)), lambda _: files)[1]:
+        click.echo(terminal_safe(f"warning: {problem}"), err=True)
+    click.echo(
+        untouched.render("json", result).rstrip() if options.as_json else terminal_safe(untouched.headline(base))
+    )
+    return 0

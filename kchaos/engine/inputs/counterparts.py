@@ -1,0 +1,289 @@
+"""Finds the old version of each application in a folder, and tells which applications a change may have touched."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from difflib import SequenceMatcher
+from functools import cached_property
+from pathlib import Path
+from typing import NamedTuple
+
+from kchaos.engine.inputs.applications import REST, Found
+from kchaos.engine.inputs.deploy import charts
+from kchaos.engine.inputs.deploy.bounds import join, real_path
+from kchaos.engine.inputs.deploy.documents import (
+    KIND,
+    NEXT_DOCUMENT,
+    WORKLOADS,
+    is_file,
+    objects,
+    read,
+    syntax_mistakes,
+    word,
+)
+from kchaos.engine.inputs.deploy.find import LEADERS, Part
+from kchaos.engine.inputs.deploy.neighbours import BY_NAME, BY_SELECTOR, FOR_ALL
+from kchaos.engine.inputs.deploy.render import own_texts
+from kchaos.engine.inputs.deploy.units import Application, Chart, Tree, Unit, Unknown
+from kchaos.engine.inputs.revisions import Checkout
+from kchaos.models.manifests.source import Deployed, Text
+
+Name = tuple[str, str, str]
+"""Kind, namespace and name."""
+_SOURCES = ("GitRepository", "OCIRepository", "HelmRepository", "HelmChart")
+_DEFINITION = "CustomResourceDefinition"
+
+
+class Counterpart(NamedTuple):
+    """An application in both versions. It has no units in a version that lacks it."""
+
+    new: Application
+    old: Application
+    touched: bool
+    """False if its objects are certain to be the same."""
+    variant: bool
+    moved: frozenset[Name] = frozenset()
+    """The objects of the old one that another application has now."""
+
+
+def mistakes_in(texts: Sequence[Text], other: Sequence[Text]) -> int:
+    """Count the texts that can't be rendered or parsed. Files that the other version has too are not parsed."""
+    same = {text.data for text in other}
+    files = (text for text in texts if text.data not in same and not text.sources)
+    return sum(text.mistake is not None for text in texts) + len(list(syntax_mistakes(files)))
+
+
+class _Side:
+    """A part in one version. It is rendered when its objects are first asked for."""
+
+    def __init__(self, part: Part, found: Found, place: Callable[[Path], Path], variant: bool) -> None:
+        self.part, self._found, self._place, self.variant = part, found, place, variant
+        self.place, deployed = place(part.place), part.unit.deployed
+        self.reads = {place(path) for path in part.reads}
+        own, file = (deployed.name * part.managed, part.unit.cluster, part.unit.variant), place(Path(deployed.file))
+        self.keys = [
+            (self.place, file, deployed.object, *own),
+            (file, deployed.object, *own) if part.managed else None,  # it deploys another folder now
+            (self.place, *own),
+            (self.place, part.unit.variant) if part.workloads else None,  # it has another deployer now
+        ]
+        """The ways to recognise it, the surest first."""
+        self.match: _Side | None = None
+
+    @cached_property
+    def texts(self) -> list[Text]:
+        return own_texts(self.part.unit, self._found.repository)
+
+    @cached_property
+    def differing(self) -> dict[Name, Tree]:
+        """Return the objects whose documents the other version does not have."""
+        same = {
+            (text.namespace, each) for text in (self.match.texts if self.match else ()) for each in _documents(text)
+        }
+        return {
+            (obj.kind, obj.namespace or text.home, obj.name): obj.tree
+            for text in self.texts
+            for document in _documents(text)
+            if (text.namespace, document) not in same
+            for obj in objects([text._replace(data=document.encode(), sources=())], {*KIND.findall(document)})
+        }
+
+    @cached_property
+    def only_here(self) -> set[Name]:
+        """Return the objects that the other version lacks. A chart stands for all of its own."""
+        if self.part.unit.deployed.tool == "helm":
+            name = word(charts.metadata(self.part.place, self._found.repository.root), "name")
+            return set() if self.match else {("Chart", self.part.unit.variant, name)}
+        return self.differing.keys() - (self.match.differing.keys() if self.match else ())
+
+    def described(self, value: object) -> object:
+        """Return a unit, or a value in it, in a form that does not depend on where the repository lies."""
+        match value:
+            case Path():
+                return self._place(value)
+            case Deployed():
+                return value.tool, value.object, value.options
+            case Text():
+                return _documents(value), value.namespace, value.depends_on
+            case Unknown():
+                return value.field
+            case tuple():
+                return [*map(self.described, value._replace(command="") if isinstance(value, Unit) else value)]
+        return value
+
+
+def _documents(text: Text) -> list[str]:
+    parts = NEXT_DOCUMENT.split(text.data.decode("utf-8", "replace"))
+    return [re.sub(r"\A(---\n)?(# Source: .*\n)?", "", part) for part in parts]
+
+
+class Counterparts:
+    """Two versions of a folder, and the absolute paths of the ``changed`` files in the new one."""
+
+    def __init__(self, new: Found, old: Found | None, checkout: Checkout, changed: Collection[Path]) -> None:
+        self.new, self.old, self.checkout = new, old, checkout
+        self._changed = {above for path in changed for above in (path, *path.parents)}
+        self._folders = [path for path in changed if path.is_dir()]
+        """Submodules and links."""
+        self._files = changed
+        self._now, self._then = _sides(new, real_path), _sides(old, checkout.new) if old else []
+        for way in range(4):
+            waiting: dict[object, list[_Side]] = {}
+            for side in (side for side in self._then if side.match is None and side.keys[way]):
+                waiting.setdefault(side.keys[way], []).append(side)
+            for side in (side for side in self._now if side.match is None and waiting.get(side.keys[way])):
+                side.match = waiting[side.keys[way]].pop(0)
+                side.match.match = side
+
+    @cached_property
+    def _edited(self) -> list[_Side]:
+        """Return the parts of both versions that are new or gone, or whose own files or settings have changed."""
+
+        def is_edited(side: _Side, other: _Side) -> bool:
+            if side.reads != other.reads or side.reads & self._changed:
+                return True
+            inside = any(folder in path.parents for folder in self._folders for path in side.reads)
+            return inside or side.described(side.part.unit) != other.described(other.part.unit)
+
+        edited = [side for side in self._now if side.match is None or is_edited(side, side.match)]
+        return edited + [side for side in self._then if side.match is None or side.match in edited]
+
+    @cached_property
+    def broken_deployers(self) -> int:
+        """Return by how many the mistakes have grown that hide other applications. It is negative for a repair."""
+        return sum(
+            mistakes_in(side.texts, side.match.texts) - mistakes_in(side.match.texts, side.texts)
+            for side in self._now
+            if side.match is not None and side in self._edited
+            if any(file.deployers & {*LEADERS} for file in (*side.part.files, *side.match.part.files))
+        )
+
+    @property
+    def separate(self) -> bool:
+        """Return whether the applications must be compared one by one, and not the folder as a whole."""
+        switched = any(side.match is not None and side.match.variant != side.variant for side in self._now)
+        return self.new.separate or switched or bool(self.old and self.old.separate)
+
+    def unread(self) -> list[Path]:
+        """Return the changed files that no application reads in either version."""
+        sides = [side for side in (*self._now, *self._then) if side.part.workloads or not self.new.has_all]
+        reads = {path for side in sides for path in side.reads}
+        return sorted(path for path in self._files if path not in reads and reads.isdisjoint(path.parents))
+
+    @cached_property
+    def _touched(self) -> list[_Side]:
+        """Return the edited parts, and those that may use an object that has changed in one of them."""
+        others, given = [side for side in self._now if side not in self._edited], real_path(self.new.repository.given)
+        if not others:
+            return self._edited
+        kinds, names = set[str](), set[bytes]()
+        for side in self._edited:
+            for (kind, _, name), tree in side.differing.items():
+                kinds |= {kind} if kind not in BY_SELECTOR or not side.part.workloads else set()
+                made = (word(tree, "spec", "secretName"), word(tree, "spec", "target", "name"))
+                names |= {each.encode() for each in (name, *made) if each and kind in (*BY_NAME, *_SOURCES)}
+        skipped = {real_path(path) for _, path in self.new.not_read}
+        for path in self.unread():  # a HelmRelease or a plugin may name it, or an object in it
+            names.add(path.name.encode(errors="replace"))
+            if given not in path.parents or skipped.isdisjoint((path, *path.parents)):
+                texts = [read(file) for file in (path, self.checkout.old(path)) if is_file(file)]
+                names |= {obj.name.encode() for obj in objects(texts, ("ConfigMap", "Secret", *_SOURCES))}
+        return self._edited + [side for side in others if _may_use(side.part, kinds, names)]
+
+    @cached_property
+    def _origins(self) -> Mapping[_Side, list[_Side]]:
+        """Return the old parts of each new one: its match, and those that its objects have moved from."""
+        origins = {side: [side.match] if side.match else [] for side in self._now}
+        for side in (side for side in self._now if side in self._edited):
+            others = [old for old in self._then if old in self._edited and old is not side.match]
+            others = [old for old in others if old.only_here & side.only_here]
+            gained = set(side.only_here) if others else set()
+            for old in sorted(others, key=lambda old: -SequenceMatcher(None, str(old.keys), str(side.keys)).ratio()):
+                shared = old.only_here & gained
+                if any(kind in (*WORKLOADS, "Chart") for kind, _, _ in shared) or (shared and old.match is None):
+                    origins[side].append(old)
+                    gained -= shared
+        return origins
+
+    def applications(self, narrow: bool) -> Iterator[Counterpart]:
+        """Yield the applications of both versions. With ``narrow``, the changed files are all that has changed."""
+        touched = self._touched if narrow else self._now
+        used = [old for origins in self._origins.values() for old in origins]
+        gone = [side for side in self._then if side not in used]
+        if self.broken_deployers > 0:  # what they deploy only seems to be gone, or to be deployed otherwise
+            same = (side for side in touched if side.match and side.keys[0] == side.match.keys[0])
+            touched, gone = list(same), []
+        by_unit = {id(side.part.unit): side for side in self._now}
+        given, applications = self.new.repository.given, [*self.new.applications, *self.new.variants]
+        idle = [side for side in gone if not (side.part.workloads or side.variant or self.new.has_all)]
+        if idle and all(each.name != REST for each in applications):
+            applications.append(Application(REST, given, (given.as_posix(),), REST, 0))
+        for application in applications:
+            sides = [by_unit[id(unit)] for unit in application.units]
+            chosen = [side for side in sides if side in touched]
+            olds = [old for side in chosen for old in self._origins[side]] + idle * (application.name == REST)
+            yield self._pair(application, chosen, list(dict.fromkeys(olds)), any(side.variant for side in sides))
+        names = [each.name for each in applications]
+        for side in (side for side in gone if side not in idle and (side.part.workloads or not self.new.has_all)):
+            (named,) = self.new.named([side.part._replace(place=join(given, side.place))], names)
+            names.append(named.name)
+            yield self._pair(named._replace(paths=(given.as_posix(),), app=named.name), [], [side], side.variant)
+
+    def again(self, pair: Counterpart) -> Counterpart | None:
+        """Return an application that was compared with another old version, with its counterpart in this one."""
+        if sides := [side for side in self._now if side.part.unit in pair.new.units]:
+            olds = dict.fromkeys(old for side in sides for old in self._origins[side])
+            return self._pair(pair.new, sides, list(olds), pair.variant)
+        return next((other for other in self.applications(narrow=False) if other.new.name == pair.new.name), None)
+
+    def differs(self, pair: Counterpart) -> bool:
+        """Return whether the two versions of an application render other documents."""
+        if not pair.touched or self.old is None:
+            return pair.touched
+        was, now = (
+            sorted((_documents(text), text.namespace, text.home, text.depends_on) for text in found.texts(application))
+            for found, application in ((self.old, pair.old), (self.new, pair.new))
+        )
+        return was != now
+
+    def _pair(self, application: Application, sides: list[_Side], olds: list[_Side], variant: bool) -> Counterpart:
+        new = application._replace(units=tuple(side.part.unit for side in sides))
+        units = tuple(_released_as(old.part.unit, new.units) for old in olds)
+        renamed = olds and application.name != REST and all(old.place != side.place for old in olds for side in sides)
+        folder = join(application.folder, olds[0].place) if renamed else application.folder
+        others = [side for side in self._now if side in self._edited and side not in sides]
+        lost = {name for old in olds if others and old in self._edited for name in old.only_here}
+        moved = {name for side in others if lost for name in side.only_here & lost}
+        moved |= {name for old in olds if old.match and old.match not in sides for name in _all_objects(old.match)}
+        return Counterpart(
+            new, new._replace(units=units, folder=folder), bool(sides or olds), variant, frozenset(moved)
+        )
+
+
+def _sides(found: Found, place: Callable[[Path], Path]) -> list[_Side]:
+    groups = ((found.parts, False), (found.variant_parts, True))
+    return [_Side(part, found, place, variant) for parts, variant in groups for part in parts]
+
+
+def _all_objects(side: _Side) -> Iterator[Name]:
+    kinds = {kind for text in side.texts for kind in KIND.findall(text.data.decode("utf-8", "replace"))}
+    return ((obj.kind, obj.namespace or obj.text.home, obj.name) for obj in objects(side.texts, kinds))
+
+
+def _released_as(old: Unit, new: Sequence[Unit]) -> Unit:
+    """Keep the name of a release whose folder is renamed, since kchaos has only guessed it from the folder."""
+    if len(new) == 1 and old.deployed.tool == new[0].deployed.tool == "helm":
+        was, now = old.sources[0], new[0].sources[0]
+        if isinstance(was, Chart) and isinstance(now, Chart):
+            return old._replace(sources=(was._replace(release=now.release), *old.sources[1:]))
+    return old
+
+
+def _may_use(part: Part, kinds: set[str], names: set[bytes]) -> bool:
+    """Return whether a part may depend on changed objects of these kinds or names."""
+    has_chart = any(isinstance(source, Chart) for source in part.unit.sources) or any(map(Path.is_dir, part.reads))
+    if part.workloads and (kinds & {*FOR_ALL, *BY_SELECTOR} or (has_chart and kinds & {*BY_NAME, _DEFINITION})):
+        return True
+    texts = (read(path).data for path in part.reads if names and is_file(path))
+    return any(name in data for data in texts for name in names)

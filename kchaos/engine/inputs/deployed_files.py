@@ -1,0 +1,100 @@
+"""Tells, without rendering or parsing anything, which changed files may be deployed. If in doubt, a file may be."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Iterable, Iterator
+from functools import cached_property
+from pathlib import Path
+
+from kchaos.engine.inputs.revisions import LINK, entries
+
+_DATA = re.compile(r"(?i)\.(ya?ml|json|gotmpl|tmpl|tpl|template|j2|erb|jsonnet|libsonnet)$|^Kustomization$")
+_ALWAYS = re.compile(
+    r"(?i)^(kchaos\.yaml|kustomization|chart\.|\.argocd-source|\.(git|source)ignore$)|helmfile|values.*\.y"
+)
+_OBJECT = re.compile(rb"""(?:kind|apiVersion)["']?\s*:|\0""")
+"""A null byte shows UTF-16."""
+_NAMES_FILES = re.compile(rb"argoproj\.io/|fluxcd\.io/|apiVersion: builtin")
+_OF_OTHER_TOOLS = {".github", ".circleci", ".kchaos", "node_modules", "site-packages", "__pycache__"}
+_OWN_FILES = (".scenario.json", "result.json", "history.json")
+HEAD = 16 << 20
+
+
+class DeployedFiles:
+    """The files of a checkout. ``named`` are the absolute paths on the command line."""
+
+    def __init__(self, top: Path, named: Collection[Path]) -> None:
+        self._top, self._named = top, named
+        self._modes = {name: mode for mode, _, name in entries(top)}
+
+    def are_tracked(self, paths: Iterable[Path]) -> bool:
+        """Return whether git knows a file at or below each path. If not, it can't tell what has changed there."""
+        names = (Path(os.path.relpath(path, self._top)).as_posix() + "/" for path in paths)
+        return all(start == "./" or any(f"{name}/".startswith(start) for name in self._modes) for start in names)
+
+    def among(self, changed: Collection[Path]) -> Iterator[Path]:
+        """Yield the changed files that may matter, also under the names that links give them."""
+        links = {self._top / name for name, mode in self._modes.items() if mode == LINK}
+        targets = {link: Path(os.path.realpath(link)) for link in links}
+        for path in changed:
+            real = Path(os.path.realpath(path)) if links else path
+            aliases = (
+                link / real.relative_to(target) for link, target in targets.items() if real.is_relative_to(target)
+            )
+            yield from filter(self._may_matter, {path, *aliases})
+
+    def _may_matter(self, path: Path) -> bool:
+        parts = path.relative_to(self._top).parts
+        if path in self._named or (path.name.endswith(".scenario.json") and self._was_tracked(path)):
+            return True
+        if path.name.endswith(_OWN_FILES):
+            return False
+        if path.is_dir() and any(named in path.parents or path in named.parents for named in self._named):
+            return True  # a submodule or a link
+        if _OF_OTHER_TOOLS.isdisjoint(parts) or any(_OF_OTHER_TOOLS & {*named.parts} for named in self._named):
+            if _ALWAYS.search(path.name) or any(self._in_chart(path, folder) for folder in path.parents[: len(parts)]):
+                return True
+            if _DATA.search(path.name) and (self._has_patterns or _may_hold_objects(path) or self._near_objects(path)):
+                return True
+        return os.fsencode(path.name) in self._references
+
+    def _was_tracked(self, path: Path) -> bool:
+        return not path.exists() or path.relative_to(self._top).as_posix() in self._modes
+
+    def _in_chart(self, path: Path, folder: Path) -> bool:
+        if not os.path.lexists(folder / "Chart.yaml"):
+            return False
+        is_manual = path.parent == folder and re.match(r"README|CHANGELOG|LICENSE", path.name)
+        return not is_manual or any(b".Files" in _content(file) for file in folder.glob("templates/**/*"))
+
+    def _near_objects(self, path: Path) -> bool:
+        """Return whether a file without objects may be a chart's values, or a manifest that has lost its content."""
+        charts = (chart for folder in path.parents[:2] for chart in folder.glob("*/Chart.yaml"))
+        return path.suffix != ".json" and (any(charts) or any(named in path.parents for named in self._named))
+
+    @cached_property
+    def _references(self) -> bytes:
+        """Return the content of all files that can name others: kustomizations, deployers' objects and settings."""
+        files = [self._top / name for name in self._modes if _DATA.search(name.rpartition("/")[2])]
+        contents = ((file, _content(file)) for file in files if file.suffix != ".json")
+        texts = [data for file, data in contents if _ALWAYS.search(file.name) or _NAMES_FILES.search(data)]
+        return b"\n".join([*texts, *map(_content, self._named)]).replace(b"\0", b"")
+
+    @cached_property
+    def _has_patterns(self) -> bool:
+        """Return whether files can be named by a pattern or a template."""
+        return b"ApplicationSet" in self._references or any("helmfile" in name for name in self._modes)
+
+
+def _may_hold_objects(path: Path) -> bool:
+    return not (data := _content(path).strip()) or _OBJECT.search(data) is not None
+
+
+def _content(path: Path) -> bytes:
+    """Return a file's beginning. One that is gone or can't be read counts as empty, which leaves a doubt."""
+    if not (os.path.isfile(path) and os.access(path, os.R_OK)):  # noqa: PTH113  (it never raises)
+        return b""
+    with path.open("rb") as file:
+        return file.read(HEAD)

@@ -1,0 +1,146 @@
+"""Finds what could be rendered or parsed in the old version, and can't be in the new one."""
+
+from __future__ import annotations
+
+import json
+import re
+import tomllib
+from base64 import b64decode
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import NamedTuple
+
+import yaml
+
+from kchaos.check.diagnosis import Evidence
+from kchaos.engine.request import OldVersion
+from kchaos.engine.upgrade.declared import NO_LONGER_PARSES
+from kchaos.models.api.container_settings import files_of
+from kchaos.models.api.ids import label
+from kchaos.models.api.tree import as_mapping
+from kchaos.models.manifests.loaded import Loaded, Manifest
+from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.pod_templates import pods_of
+from kchaos.models.manifests.source import Text
+
+_FORMATS = {"json": "JSON", "yaml": "YAML", "yml": "YAML", "toml": "TOML"}
+_PLACEHOLDER = re.compile(r"\{[{%]|\$[{(A-Z]|<%|%[A-Z_]+%|@[A-Z_]+@|__[A-Z_]+__")
+_STRING = r'("(?:\\.|[^"\\])*")'
+
+
+def touched_gaps(old: OldVersion, texts: Sequence[Text]) -> list[Text]:
+    """Return what was not rendered, unless the old version has it with the same inputs."""
+    before = {(text.depends_on, _owner(text)) for text in old.texts if text.unknown}
+    return [text for text in texts if text.unknown and (text.depends_on, _owner(text)) not in before]
+
+
+def _owner(text: Text) -> str:
+    return text.deployed.object if text.deployed else ""
+
+
+def is_about(note: Note, gap: Text) -> bool:
+    """Return whether a note is the one that reports a gap. Its deployer's object may have got a namespace since."""
+    if note.level != "unknown" or bool(note.object) != bool(_owner(gap)):
+        return False
+    same_object = note.object.split("/")[::2] == _owner(gap).split("/")[::2]
+    return same_object if note.object else (note.file, note.line) == (gap.name, gap.line)
+
+
+def newly_broken(old: OldVersion, texts: Sequence[Text]) -> Iterator[tuple[Text, Note]]:
+    """Yield an error for each gap that a mistake in the change has made, after the gap."""
+    was_broken = {_owner(text) for text in old.texts if text.mistake is not None}
+    for text in touched_gaps(old, texts):
+        if (mistake := text.mistake) is None or _owner(text) in was_broken:
+            continue
+        by = text.deployed
+        if mistake.lacks_values and not any(each.data for each in old.texts) and not (by and by.managed):
+            continue  # a new chart may get its values from a pipeline
+        why = mistake.why if len(mistake.why) <= 400 else f"{mistake.why[:150]} … {mistake.why[-240:]}"
+        summary = f"it does not render, so it can't be deployed: {why}"
+        yield text, Note("KC308", "error", mistake.file, mistake.line, summary, text.hint).caused_by("does not render")
+
+
+class _File(NamedTuple):
+    """An entry of a ConfigMap or Secret. Its content is never shown."""
+
+    manifest: Manifest
+    path: str
+
+    @property
+    def content(self) -> str:
+        text = self.manifest.text(self.path)
+        if self.manifest.obj["kind"] == "Secret" and self.path.startswith("data"):
+            with suppress(ValueError):  # the loader reports that
+                return b64decode(text).decode()
+        return text
+
+
+def unparsable_files(old: Loaded, new: Loaded) -> Iterator[Note]:
+    """Yield a note for each mounted file that was valid JSON, YAML or TOML, and no longer is."""
+    before, seen = dict(_mounted(old)), set[tuple[str, str]]()
+    for (workload, name), file in _mounted(new):
+        if (workload, name) not in before or (file.manifest.id, file.path) in seen:
+            continue
+        seen.add((file.manifest.id, file.path))
+        was, now = before[workload, name].content, file.content
+        if was == now or now.startswith("ENC["):
+            continue
+        stated = _FORMATS.get(name.rpartition(".")[2].lower()) or _FORMATS.get(file.path[:-2].rpartition(".")[2])
+        language = stated or _guessed_language(was)
+        if language and not _first_error(language, was) and (line := _first_error(language, now)):
+            summary = f"{name}, which {workload} mounts, was valid {language} and no longer is: see its line {line}"
+            doubt = _doubt(language, was, now) or ("" if stated else "its name does not say that it has to be")
+            note = file.manifest.note(NO_LONGER_PARSES, "error", file.path, summary + f" ({doubt})" * bool(doubt))
+            node = file.manifest.node_at(file.path)
+            in_block = file.manifest.origin is None and getattr(node, "style", "") == "|"
+            note = note._replace(
+                line=note.line + line * in_block, hint="correct the syntax in or just before that line"
+            )
+            yield note.caused_by("no longer parses", *[Evidence.GUESS] * bool(doubt))
+
+
+def _mounted(loaded: Loaded) -> Iterator[tuple[tuple[str, str], _File]]:
+    """Yield the files by workload and name, which stay the same if a generator renames the ConfigMap."""
+    by_id = {manifest.id: manifest for manifest in loaded.manifests}
+
+    def entries(space: str, kind: str, name: str) -> dict[str, _File]:
+        if (found := by_id.get(f"{kind}/{space}/{name}")) is None:
+            return {}
+        parts = ("data", "stringData")
+        return {key: _File(found, f'{part}["{key}"]') for part in parts for key in as_mapping(found.obj.get(part))}
+
+    for pods in pods_of((manifest.obj, manifest) for manifest in loaded.manifests):
+        for _, container in pods.containers():
+            for name, file in files_of(container, pods.spec, partial(entries, pods.space)):
+                yield (label(pods.owner), name), file
+
+
+def _guessed_language(text: str) -> str:
+    """Recognise a JSON object or a nested YAML mapping. TOML can't be told from an INI file."""
+    nested = re.match(r"(?:\s*(?:#.*|---)\n)*\s*[\w-]+:", text) and re.search(r"(?m):\n +(- |[\w-]+:)", text)
+    return "JSON" if text.lstrip().startswith(("{", "[")) else "YAML" if nested else ""
+
+
+def _first_error(language: str, text: str) -> int:
+    """Return the line at which parsing fails, or 0. The parser's words could quote a password."""
+    try:
+        if language == "YAML":
+            list(yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
+        else:
+            (json.loads if language == "JSON" else tomllib.loads)(text)
+    except yaml.MarkedYAMLError as error:
+        return min(error.problem_mark.line + 1 if error.problem_mark else 1, len(text.splitlines()))
+    except (ValueError, yaml.YAMLError, RecursionError) as error:
+        last = max(1, len(text.splitlines()))
+        return min(int([last, *re.findall(r"line (\d+),? column", str(error))][-1]), last)
+    return 0
+
+
+def _doubt(language: str, was: str, now: str) -> str:
+    """Return why the program may read a file all the same."""
+    if any(_PLACEHOLDER.search(line) for line in {*now.splitlines()} - {*was.splitlines()}):
+        return "unless something fills in its placeholders first"
+    for lenient in (r"//[^\n]*|/\*.*?\*/", r",(?=\s*[]}])") if language == "JSON" else ():
+        now = re.sub(f"(?s){_STRING}|{lenient}", r"\1", now)
+    return "" if _first_error(language, now) else "only some programs allow comments and trailing commas"

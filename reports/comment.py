@@ -1,0 +1,89 @@
+"""The Markdown of a run with --from: what a reviewer has to know about the change, and nothing about the rest."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
+from kchaos.engine.results.upgrade import UpgradeResult
+from kchaos.engine.upgrade.declared import WEAKENS_CHECK
+from kchaos.reports import upgrade
+from kchaos.reports.headline import first_few, object_label, plural, with_clusters
+from kchaos.reports.markdown import ICONS, LISTED, SENTENCE, TABLE, code, findings_table, prose
+from kchaos.reports.untouched import NOTHING_NEW
+
+_LINE = SENTENCE // 4
+
+
+def has_news(verdict: str, found: UpgradeResult, findings: Sequence[Finding]) -> bool:
+    """Return whether there is more to say than one line."""
+    told = (each.fails(Severity.WARNING) or each.triggered or each.id == WEAKENS_CHECK for each in findings)
+    return verdict != "pass" or bool(found.caveats) or any(told)
+
+
+def one_line(found: UpgradeResult) -> str:
+    """Return the whole comment on a change without news."""
+    parts = ["PASS: nothing new", upgrade.changes(found) or "No deployed object changes"]
+    parts += [f"Fixes {upgrade.fixes(found)}"] * bool(found.fixed)
+    left_out = [
+        f"{plural(len(found.unknown_before), 'untouched part')} that kchaos could not judge before either"
+    ] * bool(found.unknown_before)
+    left_out += [f"{first_few(found.skipped_files, 1)}, which no application includes"] * bool(found.skipped_files)
+    parts += [f"Not judged: {'; '.join(left_out)}"] * bool(left_out)
+    return f"{ICONS['pass']} **kchaos** {prose('. '.join(parts), SENTENCE)}. {NOTHING_NEW}\n"
+
+
+def news(
+    verdict: str, headline: str, found: UpgradeResult, findings: Sequence[Finding], reasons: Sequence[str]
+) -> list[str]:
+    """Return the caveats, the verdict, the new findings, and what the change sets off, fixes and costs."""
+    lines = [
+        f"**{prose(caveat[0].upper() + caveat[1:] if caveat.startswith('the ') else caveat, _LINE)}.**\n"
+        for caveat in found.caveats[:LISTED]
+    ]
+    new = _once([each for each in findings if each.fails(Severity.WARNING)])
+    lines += [
+        f"### {ICONS['warning' if verdict == 'pass' else verdict]} {prose(headline, _LINE)}",
+        "",
+        *findings_table(new, TABLE // 2),
+    ]
+    unknown = [each for each in findings if each.figures.get("unknown") and each.fails(Severity.INFO)]
+    groups = {
+        "Not judged": [*map(_told, _once(unknown))] or [prose(reason, _LINE) for reason in reasons],
+        "Known, and this change can set it off": [*map(_told, _once([each for each in findings if each.triggered]))],
+        "Allowed for this commit": [_told(each) for each in findings if each.id == WEAKENS_CHECK and each.accepted],
+    }
+    for title, items in groups.items():
+        lines += [f"- **{title}:** {item}" for item in items[:LISTED]]
+        lines += [f"- **{title}:** {len(items) - LISTED} more, which the report lists"] * (len(items) > LISTED)
+    return [*lines, *(f"- **{title}:** {prose(words, _LINE)}" for title, words in upgrade.summary(found)), ""]
+
+
+def notes(found: UpgradeResult, footer: Sequence[str]) -> list[str]:
+    """Return what was assumed and run, collapsed."""
+    remarks = [f"Note: {prose(line)}.\n" for line in upgrade.remarks(found)[: 2 * LISTED]]
+    return ["<details><summary>What was assumed and run</summary>", "", *remarks, *footer, "</details>", ""]
+
+
+def _told(finding: Finding) -> str:
+    about = f"{finding.id} {object_label(finding)}: " if finding.triggered else ""
+    advice = f" → {prose(finding.advice, _LINE)}" if finding.advice and not finding.accepted else ""
+    return f"{code(finding.changed_at or finding.file)}: {prose(about + with_clusters(finding), _LINE)}{advice}"
+
+
+def _once(findings: Sequence[Finding]) -> list[Finding]:
+    """Tell a finding that one line brings into several variants once, with the names of them all."""
+    groups: dict[object, list[Finding]] = {}
+    for each in findings:
+        same = groups.setdefault(
+            (each.id, each.severity, each.diagnosis.kind, each.file, each.line, each.changed_at), []
+        )
+        apart = any(other.application == each.application for other in same)
+        (groups.setdefault((each.fingerprint, each.summary), []) if apart else same).append(each)
+    return [
+        replace(some[0], application=first_few([*dict.fromkeys(each.application for each in some)]))
+        for some in groups.values()
+    ]
