@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import os
 import re
 from collections.abc import Iterable
 
@@ -41,6 +42,22 @@ def meant_by(name: str, names: Iterable[str], cutoff: float = 0.75) -> str:
 
     score, best = max(((likeness(other), other) for other in names), default=(0.0, ""))
     return best if score >= cutoff else ""
+
+
+def is_slip(name: str, other: str) -> bool:
+    """Return whether two names differ by one letter in a long word, or by two swapped ones."""
+    if abs(len(name) - len(other)) > 1 or len(ours := words_in(name)) != len(theirs := words_in(other)):
+        return False
+    differing = [pair for pair in zip(ours, theirs, strict=True) if pair[0] != pair[1]]
+    if len(differing) != 1 or min(map(len, differing[0])) < 5:
+        return False
+    first, second = differing[0]
+    for _ in range(2):  # without their common beginning, and then their common end
+        same = len(os.path.commonprefix([first, second]))  # noqa: RUF071  (they are no paths)
+        first, second = first[same:][::-1], second[same:][::-1]
+    return (first + second).isalpha() and (
+        max(len(first), len(second)) == 1 or (len(first) == 2 and first == second[::-1])
+    )
 
 
 def did_you_mean(name: str, names: Iterable[str], otherwise: str | None = None) -> str:

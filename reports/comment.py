@@ -77,13 +77,14 @@ def _told(finding: Finding) -> str:
 def _once(findings: Sequence[Finding]) -> list[Finding]:
     """Tell a finding that one line brings into several variants once, with the names of them all."""
     groups: dict[object, list[Finding]] = {}
+    twins: dict[tuple[str, str], list[Finding]] = {}
     for each in findings:
         same = groups.setdefault(
             (each.id, each.severity, each.diagnosis.kind, each.file, each.line, each.changed_at), []
         )
         apart = any(other.application == each.application for other in same)
-        (groups.setdefault((each.fingerprint, each.summary), []) if apart else same).append(each)
+        twins.setdefault((each.fingerprint, each.summary), [] if apart else same).append(each)
     return [
         replace(some[0], application=first_few([*dict.fromkeys(each.application for each in some)]))
-        for some in groups.values()
+        for some in {id(group): group for group in twins.values()}.values()
     ]

@@ -48,6 +48,7 @@ from kchaos.engine.results.unknown import unknown_reasons
 from kchaos.engine.results.user_properties import undecided_in, user_property_results
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.judging import built_in
+from kchaos.engine.upgrade.bystanders import for_faults, without_bystanders
 from kchaos.engine.upgrade.changed_lines import at_changed_lines
 from kchaos.engine.upgrade.known import Compared, compare
 from kchaos.engine.upgrade.regressions import is_about
@@ -99,6 +100,7 @@ def execute(request: RunRequest, listener: Listener | None = None) -> RunOutput:
     listener = listener or Listener()
     budget = request.budget.started()
     request = request._replace(budget=budget if request.upgrade.old is None else budget.part(WITH_OLD_VERSION))
+    request = without_bystanders(request)
     return _conclude(request, *_run_campaign(request, listener), listener)
 
 
@@ -125,7 +127,6 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
     )
     corpus, skipped = cases(earlier, system)
     replayed = request.shard.part([one for one in earlier if one.file not in skipped])
-    listener.planned(len(plan.level1), planned(plan, budget, drawn, request.shard) + len(replayed))
 
     before = request.baseline[1].findings if request.baseline is not None else ()
     checked = [*built_in(system.members).values(), *system.properties]
@@ -149,12 +150,15 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
     ]:
         (listener.found if finding.severity is Severity.ERROR and finding.examples else tell)(finding)
     if request.upgrade.narrow and plan.level1 and not request.triggers:
+        prepared, rehearsed = for_faults(request, prepared, rehearsed) if not corpus else (prepared, rehearsed)
+        system, booted = prepared.system, prepared.booted
+        variants = Variants(system, booted, request.seed, request.cache)
         plan, drawn = (
             sweep(system, booted, None, request.seed, rehearsed.reach.covers),
             drawn if system.properties else None,
         )
         corpus, replayed, drawn = ([], [], None) if rehearsed.reach.is_restart else (corpus, replayed, drawn)
-        listener.planned(len(plan.level1), planned(plan, budget, drawn) + len(replayed))
+    listener.planned(len(plan.level1), planned(plan, budget, drawn, request.shard) + len(replayed))
 
     def ran(one: Example) -> None:
         listener.ran(one)
@@ -241,6 +245,7 @@ def _conclude(
     try:
         if not done.interrupted:
             found = found._replace(compared=compare(request, prepared, found.rehearsed, done, found.notes))
+            found = found._replace(notes=[note for note in found.notes if note not in found.compared.void])
     except KeyboardInterrupt as stop:
         stopped = stop
     shown, result = build_result(request, prepared, found)

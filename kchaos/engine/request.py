@@ -87,6 +87,8 @@ class UpgradeOptions(NamedTuple):
     fail_on_known: bool = False
     narrow: bool = False
     """Whether only those faults are tried whose outcome the change can affect."""
+    left_out: Sequence[str] = ()
+    """The objects that are taken out of both versions, because the change has nothing to do with them."""
 
 
 class RunRequest(NamedTuple):
@@ -147,7 +149,10 @@ class RunRequest(NamedTuple):
         """Return loaded objects with what their operators make. Raises InvalidScenario."""
         around = (*context.manifests, *context.custom) if context else ()
         own, stated = self.settings.own_recipes(), self.settings.custom_resources
-        return with_recipes(loaded, around, own, stated, self.features.minor)
+        loaded = with_recipes(loaded, around, own, stated, self.features.minor)
+        if left_out := set(self.upgrade.left_out):
+            return loaded._replace(manifests=tuple(one for one in loaded.manifests if one.id not in left_out))
+        return loaded
 
     def in_its_cluster(self, inputs: dict[str, Any], manifests: Iterable[Manifest]) -> dict[str, Any]:
         """Return a scenario's inputs with the state of the real cluster, if there is one."""

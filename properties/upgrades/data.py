@@ -10,6 +10,7 @@ from kchaos.history.record import Mark
 from kchaos.models.api.ids import given_name, given_namespace, named
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.deploy.release import DEFINITION, Release, Version, definition_of
+from kchaos.models.manifests.operated import operated
 from kchaos.models.manifests.pod_templates import CLAIM, pods_of
 from kchaos.properties.upgrades.base import DuringUpgrade, some
 
@@ -90,6 +91,12 @@ class Data(DuringUpgrade):
             lost = f"every {get(obj, 'spec', 'names', 'kind')} in the cluster is deleted"
         elif kind == "PersistentVolume" or (policy == "Delete" and get(obj, "spec", "volumeClaimTemplates")):
             users, lost = [], "its claims lose their data"
+        elif (
+            (made := operated(obj))
+            and get(obj, "spec", "volumeClaimTemplates")
+            and made.resource not in self.after.objects
+        ):
+            ident, users, lost = made.resource, [], "its operator may delete its volumes with the data"
         else:
             return
         stays = f". The new version still has {some(map(named, users))}" if users else ""

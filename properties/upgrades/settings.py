@@ -28,6 +28,8 @@ from kchaos.properties.upgrades.progress import missing
 _RESTARTS = re.compile(rb"reloader\.stakater\.com|wave\.pusher\.com")
 _RELOADS = re.compile(rb"(?i)reload|watch|k8s-sidecar")
 STALE = "pods keep old settings"
+_GENERATED = re.compile(r"-[245-9bcdfghkmt]{10}$")
+"""The hash that kustomize adds to a name. Every change of such an object's content prunes its predecessor."""
 _LATER = {
     "argo-cd": "give it the sync option PruneLast=true",
     "flux": "keep it for one more release",
@@ -96,7 +98,9 @@ class Restarts(DuringUpgrade):
                     mark.t,
                     ident,
                     summary,
-                    advice if need.key else advised("pruned too early", later),
+                    advice
+                    if need.key
+                    else advised("pruned too early", later, generated=bool(_GENERATED.search(needs))),
                     False,
                     f"old {needs}",
                 )

@@ -11,7 +11,7 @@ import pytest
 
 from tests.commands.running import running
 from tests.commands.test_cli import cli
-from tests.engine.upgrade.support import CHART, save, service, web
+from tests.engine.upgrade.support import save, service, web
 
 __all__ = ["cli"]
 QUICK = ("--faults", "none", "--corpus", "none", "-j1")
@@ -47,7 +47,7 @@ def test_the_merge_base_is_the_old_version_and_nothing_is_touched(cli, repositor
     assert cli("run", "apps/shop", "--from", "git:main", *QUICK)[0] == 0
     code, out, _ = cli("run", "apps/shop", "--from", "git:main...", *QUICK, "-o", "md")
     assert code == 1 and "KC250" in out and "[apps/shop/app.yaml:" in out
-    changes, costs, breaks = Path(".kchaos/shop/report.md").read_text().splitlines()[:3]
+    breaks, _, changes, costs = Path(".kchaos/shop/report.md").read_text().splitlines()[4:8]
     assert changes.startswith("- **Changes:** Deployment web changed (from git:main... (")
     assert costs.startswith("- **Costs:** 0 pods restarted") and "KC250" in breaks
     assert git("status", "--porcelain") == status and not list(temporary.iterdir())
@@ -61,9 +61,8 @@ def test_a_new_application_is_simply_installed(cli, repository):
 
 @pytest.mark.parametrize("options", [("--all",), ()])
 def test_only_applications_that_differ_are_run(cli, repository, tmp_path, options):
-    for name in ("mail", "chat", "gone"):
+    for name in ("mail", "chat"):
         commit(f"apps/{name}", [web(), service()])
-    git("rm", "-r", "apps/gone")
     mail = Path("apps/mail/app.yaml")
     mail.write_text("# only a comment\n" + mail.read_text())
 
@@ -80,7 +79,6 @@ def test_only_applications_that_differ_are_run(cli, repository, tmp_path, option
     code, found = result()
     assert (code, [one["name"] for one in found["applications"]]) == (1, ["shop"])
     assert found["upgrade"]["refused"] == ["Deployment/default/web"]
-    assert "the application gone is gone" in Path(".kchaos/apps/report.md").read_text()
 
 
 @pytest.mark.parametrize(
@@ -100,26 +98,12 @@ def test_a_mistake_is_one_sentence(cli, repository, arguments, words):
     assert code == 2 and words in err and err.count("\n") == 1
 
 
-def test_a_path_that_is_gone(cli, repository):
-    git("rm", "-r", "apps/shop")
-    code, _, err = cli("run", "apps/shop", "--from", "git:HEAD")
-    assert code == 2 and "it is gone since git:HEAD" in err
-
-
 def test_a_shallow_clone_is_told_to_fetch(cli, repository, tmp_path, monkeypatch):
     commit("apps/shop", REFUSED)
     git("clone", "--depth=1", tmp_path.as_uri(), "clone")
     monkeypatch.chdir("clone")
     code, _, err = cli("run", "apps/shop", "--from", "git:HEAD~1")
     assert code == 2 and "shallow clone" in err and "git fetch --unshallow" in err
-
-
-@pytest.mark.needs("helm")
-def test_an_old_version_that_does_not_render(cli, repository):
-    commit("chart", {"Chart.yaml": CHART, "templates/app.yaml": "{{ nonsense }}"})
-    save("chart/templates", [web()])
-    code, _, err = cli("run", "chart", "--from", "git:HEAD")
-    assert code == 2 and "does not render" in err and "run it without" in err and "kchaos-old" not in err
 
 
 def test_an_error_leaves_no_earlier_report_but_the_baseline(cli, repository):

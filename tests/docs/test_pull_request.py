@@ -38,6 +38,8 @@ class Job:
 
     def __init__(self, api, folder):
         self.api, self.folder, self.work = api, folder, folder / "work"
+        self.event = {f"github.event.{name}": "" for name in ("action", "label.name", "pull_request.head.sha")}
+        self.event["steps.python.outputs.python-path"] = sys.executable
         program = folder / "kchaos/bin/kchaos"
         program.parent.mkdir(parents=True)
         program.write_text(KCHAOS, encoding="utf-8")
@@ -77,14 +79,19 @@ class Job:
     def run(self, fake, args="", **inputs):
         """Run all that follows the installation."""
         if self.api.service == "gitlab":
+            self.variables |= {f"KCHAOS_{name.upper().replace('-', '_')}": value for name, value in inputs.items()}
             (script,) = document("gitlab-ci.yaml")["kchaos"]["script"]
-            return self.bash(script, self.work, FAKE=fake, KCHAOS_ARGS=f"k8s/ {args}", CI_JOB_NAME="job")
+            return self.bash(
+                script, self.work, FAKE=fake, KCHAOS_ARGS=f"{inputs.get('paths', 'k8s/')} {args}", CI_JOB_NAME="job"
+            )
         given = {name: one["default"] for name, one in ACTION["inputs"].items()}
         given |= {"paths": "k8s/", "args": args, "token": TOKEN, **inputs}
-        values = {f"inputs.{name}": value for name, value in given.items()}
+        values = {f"inputs.{name}": value for name, value in given.items()} | self.event
+        log = ""
         for step in ACTION["runs"]["steps"][2:]:
             variables = {name: values[value.strip("${ }")] for name, value in step["env"].items()}
             done = self.bash(step["run"], self.work, **{"FAKE": fake, "GITHUB_TOKEN": "", **variables})
+            done.stdout = log = log + done.stdout
             if done.returncode:
                 break
             values |= {f"steps.run.outputs.{k}": v for k, v in re.findall("(.*)=(.*)", self.read("GITHUB_OUTPUT"))}
@@ -141,6 +148,28 @@ def test_the_inputs_for_the_comment(job):
     job.clone()
     assert job.run("0", comment="false").returncode == 0 and job.api.asked == []
     assert job.run("0", key="a b").returncode == 0 and job.api.comments[0][1].startswith("<!-- kchaos:a%20b -->")
+
+
+def test_the_input_for_pull_requests_and_the_label(job):
+    def options():
+        assert "notice" not in job.run("0", **{"pull-request": "true"}).stdout
+        return " ".join(job.read("arguments").split())
+
+    job.clone()
+    assert "notice" in job.run("0").stdout and "--pull-request" not in job.read("arguments")
+    job.event |= {"github.event.label.name": "kchaos-trust-settings", "github.event.pull_request.head.sha": "abc"}
+    job.variables |= {"CI_COMMIT_SHA": "abc", "CI_MERGE_REQUEST_LABELS": "kchaos-trust-abcd"}
+    assert "--pull-request" in options() and "--trust-settings" not in options()
+    job.event["github.event.action"], job.variables["CI_MERGE_REQUEST_LABELS"] = "labeled", "bug,kchaos-trust-abc"
+    assert "--pull-request --trust-settings abc " in options()
+
+
+def test_nothing_new_is_posted_only_over_an_earlier_comment(job):
+    job.clone()
+    inputs = {"pull-request": "true", "comment": "news", "paths": "."}
+    assert job.run("", **inputs).returncode == 0 and job.comments() == []
+    assert [job.run(code, **inputs).returncode for code in ("1", "")] == [1, 0]
+    assert ["PASS" in comment for comment in job.comments()] == [True]
 
 
 @pytest.mark.slow

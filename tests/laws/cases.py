@@ -109,8 +109,11 @@ def write(folder, objects, layout=LAYOUTS[0]):
     return str(folder)
 
 
-def answer(case, whole=False):
-    """Run every single fault of the case's kinds. Only a ``whole`` run has stories, and knows old findings."""
+def answer(case, whole=False, narrow=None):
+    """Run every single fault of the case's kinds. Only a ``whole`` run has stories, and knows old findings.
+
+    With ``narrow`` given, it is the default campaign with its pairs, or that of a pull request.
+    """
     with tempfile.TemporaryDirectory() as name:
         folder, layout = Path(name), case.layout if case.deployer else "chart"
 
@@ -130,7 +133,8 @@ def answer(case, whole=False):
         request = reader.request()._replace(faults=case.faults, budget=BudgetOption(1, level1=True), smaller=False)
         if case.old:
             old = OldVersion("old", read_paths([write(folder / "old/app", case.old, layout)], reader.helm))
-            request = request._replace(upgrade=request.upgrade._replace(old=old))
+            request = request._replace(upgrade=request.upgrade._replace(old=old, narrow=bool(narrow)))
+        request = request if narrow is None else request._replace(budget=BudgetOption())
         return without_bugs(execute(request).result if whole else execute_verdict_only(request))
 
 

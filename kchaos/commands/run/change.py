@@ -24,6 +24,7 @@ from kchaos.engine.inputs.deploy.units import HelmOptions
 from kchaos.engine.inputs.files import read_paths
 from kchaos.engine.inputs.revisions import GIT, base_commit, commit_named, entries, git
 from kchaos.engine.inputs.trust import Trust
+from kchaos.engine.upgrade.sides import charts_in, is_unchanged
 from kchaos.harness.budget import BudgetOption
 from kchaos.harness.pools.pool import Pool
 from kchaos.harness.system.cache import cache_folder
@@ -58,7 +59,7 @@ class Change:
     def chosen(self, found: Found, helm: HelmOptions, together: bool = False) -> Chosen:
         """Return what has to be run of a folder. ``together``: only other variants may run apart from the rest."""
         side, both = self.side.counterparts(found, helm, self.stack)
-        self.review = self.review.with_skipped(both)
+        self.review = self.review.with_folder(both)
         given, options = found.repository.given, side.options
         if not (found.has_all or side.checkout.commit or side.checkout.old(given).is_dir() or found.separate):
             return Chosen(side, self.review, [], [], side.of_paths(helm, options.paths))  # --from names files
@@ -75,7 +76,12 @@ class Change:
         reading = reading or reading_of(options)
         if old is None:
             reading, old = self._both_versions(reading)
-        return read_job(options, pool, reading, old, budget)._replace(review=self.review.added_to)
+        job = read_job(options, pool, reading, old, budget)._replace(review=self.review.added_to)
+        question, upgrade = job.question, job.question.upgrade
+        if upgrade.narrow and upgrade.old is not None and charts_in(question.texts) and is_unchanged(question):
+            # What the chart draws anew at each rendering is not part of the change.
+            upgrade = upgrade._replace(old=upgrade.old._replace(texts=question.texts, render=None), render=None)
+        return job._replace(question=question._replace(upgrade=upgrade))
 
     def _both_versions(self, reading: Reading) -> tuple[Reading, ReadOld]:
         options, helm = self.side.options, reading.helm
@@ -130,6 +136,7 @@ def change_of(options: RunOptions) -> Iterator[Change | None]:
             stack.enter_context(_empty_cache())
             review = review._replace(remarks=["git tracks files of the cache, so an empty cache is used"])
         options = replace(options, trust=trust._replace(invalid=frozenset(reviewer.invalid)))
+        review = review._replace(accepts=reviewer.accepts)
         yield Change(side._replace(options=options, without=own_files(options)), review, stack)
 
 

@@ -13,7 +13,7 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, with_consequences
 from kchaos.commands.run.old_side import OldSide
 from kchaos.commands.shared.printing import encodable
-from kchaos.engine.findings.grouping import accepted, findings_from_notes
+from kchaos.engine.findings.grouping import accepted, findings_from_notes, unknowns
 from kchaos.engine.inputs.counterparts import Counterparts
 from kchaos.engine.inputs.deploy.bounds import join, real_path
 from kchaos.engine.inputs.deploy.documents import SUFFIXES, is_file
@@ -29,7 +29,8 @@ from kchaos.engine.results.corpus import FOLDER as CORPUS
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.upgrade import UpgradeResult, merge_upgrades
 from kchaos.engine.upgrade.changed_lines import changed_lines
-from kchaos.engine.upgrade.declared import NOT_LISTED, WEAKENS_CHECK
+from kchaos.engine.upgrade.declared import NEW_NAMES, NOT_LISTED, WEAKENS_CHECK
+from kchaos.engine.upgrade.new_names import NewNames
 from kchaos.errors import InvalidScenario
 from kchaos.harness.words import listed
 from kchaos.models.api.ids import named
@@ -58,26 +59,33 @@ class Review(NamedTuple):
     remarks: Sequence[str] = ()
     skipped: Sequence[str] = ()
     trusted: bool = False
+    accepts: Sequence[Accept] = ()
 
-    def with_skipped(self, both: Counterparts) -> Review:
-        """Add the changed manifests in a folder that no application includes."""
+    def with_folder(self, both: Counterparts) -> Review:
+        """Add the changed manifests in a folder that no application includes, and what the others newly name."""
         given, reasons = both.new.repository.given, {real_path(path): why for why, path in both.new.not_read}
         inside = (path for path in both.unread() if real_path(given) in path.parents and path.suffix in SUFFIXES)
         files = {path: encodable(join(given, path).as_posix()) for path in inside if look_at(path).kinds}
         if both.broken_deployers > 0 or not both.new.parts:
             return self
         forgotten = [
-            name for path, name in files.items() if reasons.get(path) == UNLISTED and _is_forgotten(path, both)
+            name
+            for path, name in files.items()
+            if reasons.get(path, UNLISTED) == UNLISTED and _is_forgotten(path, both)
         ]
         what = "this file is new, but the kustomization beside it does not list it, so it is not deployed"
         hint = "add it to `resources` or `patches`, unless something else applies it"
         notes = [Note(NOT_LISTED, "warning", name, 1, what, hint) for name in forgotten]
+        names = NewNames(both.new, both.checkout)
+        notes += [note for path in both.edited_files() for note in names.notes(join(given, path))]
         skipped = [name for name in files.values() if name not in forgotten]
         return self._replace(notes=[*self.notes, *notes], skipped=[*self.skipped, *skipped])
 
     def findings(self, others: Sequence[Finding]) -> Iterator[Finding]:
         """Yield its findings. ``others`` are those of the applications, which a new ``accept`` may hide."""
-        for finding, _ in findings_from_notes(self.notes, ()):
+        told = {(other.file, other.line) for other in with_consequences(others) if other.fails(Severity.WARNING)}
+        notes = [note for note in self.notes if (note.file, note.line) not in told or note.rule != NEW_NAMES]
+        for finding, _ in findings_from_notes(notes, self.accepts):
             yield replace(finding, changed_at=f"{finding.file}:{finding.line}".removesuffix(":0"))
         for file, line, (_, what, hides, accept), used in self.weakenings:
             hides = _hidden_by(accept, others) if accept else hides
@@ -111,7 +119,7 @@ class Review(NamedTuple):
             [*own, *result.findings],
             key=lambda one: (bool(one.accepted), one.please_report, one.known, one.severity.rank),
         )
-        reasons = (*result.reasons, *(note.message for note in self.notes if note.level == "unknown"))
+        reasons = (*result.reasons, *unknowns(own))
         verdict = decide_verdict(findings, Severity(result.fail_on), bool(reasons))
         return replace(
             result, findings=tuple(findings), reasons=reasons, verdict=verdict.value, exit_code=int(verdict.exit_code)
@@ -149,6 +157,8 @@ class Reviewer:
         self._caveats: list[str] = []
         self.invalid: set[Path] = set()
         """The old settings that can't be read, and that the change edits."""
+        self.accepts: list[Accept] = []
+        """Those of the old settings."""
 
     def review(self) -> Review:
         """Return what was found. Raises InvalidScenario."""
@@ -190,10 +200,20 @@ class Reviewer:
         for root in self._roots:
             named = (path for path in self._side.changed if path.name == FILE or path.suffix == ".py")
             for folder in sorted({join(root, path.parent) for path in named if real_path(root) in path.parents}):
+                if not folder.exists() or self._was_renamed(folder / FILE):
+                    continue
                 pairs.append(
                     [nearest_file(folder, root, place) or file for place, file in zip(places, usual, strict=True)]
                 )
         return dict.fromkeys((was, now) for was, now in pairs if was or now)
+
+    def _was_renamed(self, file: Path) -> bool:
+        gone = (self._old(path) for path in self._side.changed if path.name == FILE and not path.parent.exists())
+        return (
+            is_file(file)
+            and not self._old(file.parent).exists()
+            and any(is_file(old) and old.read_bytes() == file.read_bytes() for old in gone)
+        )
 
     def _compare(self, was: Path | None, now: Path | None) -> None:
         old = new = Settings()
@@ -229,6 +249,7 @@ class Reviewer:
                 self._trust.settings is not Path
             )
             return
+        self.accepts += old.accept
         where = now if now and (was is None or is_file(was)) else was
         assert where is not None
         for change in (*loosened(old, new), *self._exclusions(old, new)):

@@ -77,8 +77,8 @@ def _fails(budget: Obj) -> bool:
     return any(one.get("reason") == "SyncFailed" for one in get(budget, "status", "conditions", default=()))
 
 
-def members_of_groups(booted: Boot) -> dict[Key, str]:
-    """Return the group of each object that has one."""
+def members_of_groups(booted: Boot, strict: bool = False) -> dict[Key, str]:
+    """Return the group of each object that has one. If ``strict``, mere preferences and common images join none."""
     tables = booted.image.store.tables
     tops = _tops(tables)
     workloads = {key: tables[key[0]][key[1]] for key in dict.fromkeys(tops.values())}
@@ -90,7 +90,10 @@ def members_of_groups(booted: Boot) -> dict[Key, str]:
             key = above
         return key
 
-    for touching in _touching(workloads, tops, booted):
+    for touching in (
+        *_touching(workloads, tops, booted, strict),
+        *(() if strict else _pulling_the_same(workloads, booted)),
+    ):
         for key in touching:
             leader[find(key)] = find(touching[0])
     for key, top in tops.items():
@@ -126,7 +129,7 @@ def _tops(tables: Tables) -> dict[Key, Key]:
     return tops
 
 
-def _touching(workloads: Mapping[Key, Obj], tops: Mapping[Key, Key], booted: Boot) -> Iterator[list[Key]]:
+def _touching(workloads: Mapping[Key, Obj], tops: Mapping[Key, Key], booted: Boot, strict: bool) -> Iterator[list[Key]]:
     """Yield lists of objects that belong to one group."""
     tables = booted.image.store.tables
     labelled: dict[str, list[tuple[Key, Mapping[str, str]]]] = {}
@@ -151,18 +154,21 @@ def _touching(workloads: Mapping[Key, Obj], tops: Mapping[Key, Key], booted: Boo
     for key, obj in workloads.items():
         if obj["spec"].get("selector"):
             yield [key, *selected(selector_of(obj), namespace(obj))]
-        for term in _terms(get(pod_template(obj), "spec", default={})):
+        for term in placement_terms(get(pod_template(obj), "spec", default={}), strict):
             spaces = labelled if "namespaceSelector" in term else term.get("namespaces") or [namespace(obj)]
             yield [key, *selected(compile_selector(term.get("labelSelector")), *spaces)]
-    yield from _pulling_the_same(workloads, booted)
 
 
-def _terms(spec: Obj) -> Iterator[Obj]:
-    """Yield all that selects pods in a pod's affinity, anti-affinity and spread constraints."""
-    yield from spec.get("topologySpreadConstraints") or ()
+def placement_terms(spec: Obj, required: bool) -> Iterator[Obj]:
+    """Yield all that selects pods in a pod's affinity, anti-affinity and spread constraints, or only what must hold."""
+    for rule in spec.get("topologySpreadConstraints") or ():
+        if not required or rule.get("whenUnsatisfiable") != "ScheduleAnyway":
+            yield rule
     for kind in ("podAffinity", "podAntiAffinity"):
         for terms in get(spec, "affinity", kind, default={}).values():
-            yield from (term.get("podAffinityTerm", term) for term in terms or ())
+            yield from (
+                term.get("podAffinityTerm", term) for term in terms or () if not (required and "weight" in term)
+            )
 
 
 def _data_stores(system: System, workloads: Mapping[Key, Obj], tables: Tables) -> list[Key]:

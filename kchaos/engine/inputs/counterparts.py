@@ -23,11 +23,14 @@ from kchaos.engine.inputs.deploy.documents import (
     word,
 )
 from kchaos.engine.inputs.deploy.find import LEADERS, Part
+from kchaos.engine.inputs.deploy.kustomizations import KUSTOMIZATION
 from kchaos.engine.inputs.deploy.neighbours import BY_NAME, BY_SELECTOR, FOR_ALL
 from kchaos.engine.inputs.deploy.render import own_texts
 from kchaos.engine.inputs.deploy.units import Application, Chart, Tree, Unit, Unknown
 from kchaos.engine.inputs.revisions import Checkout
+from kchaos.models.api.tree import as_mapping, get
 from kchaos.models.manifests.source import Deployed, Text
+from kchaos.models.manifests.text import decode
 
 Name = tuple[str, str, str]
 """Kind, namespace and name."""
@@ -171,25 +174,30 @@ class Counterparts:
         reads = {path for side in sides for path in side.reads}
         return sorted(path for path in self._files if path not in reads and reads.isdisjoint(path.parents))
 
+    def edited_files(self) -> list[Path]:
+        """Return the changed files that an application reads as they are. A chart's are not among them."""
+        return sorted({path for side in self._now for path in side.reads if path in self._files and is_file(path)})
+
     @cached_property
     def _touched(self) -> list[_Side]:
         """Return the edited parts, and those that may use an object that has changed in one of them."""
         others, given = [side for side in self._now if side not in self._edited], real_path(self.new.repository.given)
         if not others:
             return self._edited
-        kinds, names = set[str](), set[bytes]()
-        for side in self._edited:
-            for (kind, _, name), tree in side.differing.items():
-                kinds |= {kind} if kind not in BY_SELECTOR or not side.part.workloads else set()
-                made = (word(tree, "spec", "secretName"), word(tree, "spec", "target", "name"))
-                names |= {each.encode() for each in (name, *made) if each and kind in (*BY_NAME, *_SOURCES)}
+        signs = [
+            sign
+            for side in self._edited
+            for name, tree in side.differing.items()
+            if (name[0] not in BY_SELECTOR or not side.part.workloads) and (sign := _sign_of_use(name, tree))
+        ]
         skipped = {real_path(path) for _, path in self.new.not_read}
         for path in self.unread():  # a HelmRelease or a plugin may name it, or an object in it
-            names.add(path.name.encode(errors="replace"))
+            texts = [read(file) for file in (path, self.checkout.old(path)) if is_file(file)]
+            signs += [_Sign("", "", re.escape(path.name))] * (path.name not in KUSTOMIZATION)
             if given not in path.parents or skipped.isdisjoint((path, *path.parents)):
-                texts = [read(file) for file in (path, self.checkout.old(path)) if is_file(file)]
-                names |= {obj.name.encode() for obj in objects(texts, ("ConfigMap", "Secret", *_SOURCES))}
-        return self._edited + [side for side in others if _may_use(side.part, kinds, names)]
+                found = objects(texts, ("ConfigMap", "Secret", *_SOURCES))
+                signs += filter(None, (_sign_of_use((obj.kind, "", obj.name), obj.tree) for obj in found))
+        return self._edited + [side for side in others if signs and _may_use(side.part, set(signs))]
 
     @cached_property
     def _origins(self) -> Mapping[_Side, list[_Side]]:
@@ -201,7 +209,9 @@ class Counterparts:
             gained = set(side.only_here) if others else set()
             for old in sorted(others, key=lambda old: -SequenceMatcher(None, str(old.keys), str(side.keys)).ratio()):
                 shared = old.only_here & gained
-                if any(kind in (*WORKLOADS, "Chart") for kind, _, _ in shared) or (shared and old.match is None):
+                if any(kind in (*WORKLOADS, "Chart") for kind, _, _ in shared) or (
+                    shared and not (old.match or old.part.workloads)
+                ):
                     origins[side].append(old)
                     gained -= shared
         return origins
@@ -280,10 +290,42 @@ def _released_as(old: Unit, new: Sequence[Unit]) -> Unit:
     return old
 
 
-def _may_use(part: Part, kinds: set[str], names: set[bytes]) -> bool:
-    """Return whether a part may depend on changed objects of these kinds or names."""
-    has_chart = any(isinstance(source, Chart) for source in part.unit.sources) or any(map(Path.is_dir, part.reads))
-    if part.workloads and (kinds & {*FOR_ALL, *BY_SELECTOR} or (has_chart and kinds & {*BY_NAME, _DEFINITION})):
-        return True
-    texts = (read(path).data for path in part.reads if names and is_file(path))
-    return any(name in data for data in texts for name in names)
+class _Sign(NamedTuple):
+    """What the files of a part must have to use an object: its namespace, if that is known, and a pattern."""
+
+    kind: str
+    namespace: str
+    pattern: str
+
+
+def _sign_of_use(name: Name, tree: Tree) -> _Sign | None:
+    kind, space, own = name
+    if kind in FOR_ALL:
+        return _Sign(kind, "", "(?i)volumeClaim")
+    if kind == _DEFINITION:
+        return _Sign(kind, "", r"\.Capabilities")
+    if kind in BY_SELECTOR:
+        selector = get(tree, "spec", "selector")
+        labels = as_mapping(selector if kind == "Service" else get(selector, "matchLabels"))
+        values = [word(tree, "spec", "scaleTargetRef", "name"), *map(str, labels.values())]
+    elif kind in (*BY_NAME, *_SOURCES):
+        values = [own, word(tree, "spec", "secretName"), word(tree, "spec", "target", "name")]
+    else:
+        return None
+    pattern = "|".join(rf"(?<![\w.-]){re.escape(value)}(?![\w.-])" for value in values if value)
+    return _Sign(kind, "" if space == "default" or kind in _SOURCES else space, pattern)
+
+
+def _may_use(part: Part, signs: Collection[_Sign]) -> bool:
+    """Return whether a part may depend on some changed objects. A chart can make any name."""
+    charts_in_it = [path for path in part.reads if path.is_dir()]
+    files = [*part.reads, *(file for chart in charts_in_it for file in chart.rglob("*.*"))]
+    text = "\n".join([repr(part.unit), *(decode(read(file).data)[0] for file in files if is_file(file))])
+    releases = any(file.deployers for file in part.files)
+    templated = bool(charts_in_it) or releases or any(isinstance(source, Chart) for source in part.unit.sources)
+    for kind, space, pattern in signs:
+        if space not in text or not (part.workloads or releases) or (kind in _SOURCES and not releases):
+            continue
+        if (templated and part.workloads and kind in (*BY_NAME, *BY_SELECTOR)) or re.search(pattern, text):
+            return True
+    return False

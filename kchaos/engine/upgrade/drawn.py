@@ -69,6 +69,6 @@ RULES = (
         "renders-alike",
         "A chart draws no new password or setting at each upgrade.",
         "https://helm.sh/docs/chart_template_guide/functions_and_pipelines/#using-the-lookup-function",
-        Traits(distance=15),
+        Traits(distance=15, at_upgrade=True),
     ),
 )

@@ -27,6 +27,7 @@ from kchaos.engine.upgrade.rehearsal import Rehearsed, first_install, provided_t
 from kchaos.engine.upgrade.sides import as_upgrade, with_hooks
 from kchaos.errors import InvalidScenario
 from kchaos.harness.pools.pool import IN_PROCESS
+from kchaos.models.api.ids import object_id
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.manifests.notes import Note
 
@@ -45,9 +46,13 @@ class Compared(NamedTuple):
     fixed: Sequence[str] = ()
     unread: Sequence[str] = ()
     """Reasons for an unknown verdict: the changed files that can be read in neither version."""
+    void: Sequence[Note] = ()
+    """The notes that may only be there because untouched objects were left out of both versions."""
 
     def _is_triggered(self, rule: str, name: str) -> bool:
         traits = traits_of(rule)
+        if traits.at_upgrade:
+            return bool(self.reach.restarted)
         return (traits.at_restart and name in self.reach.restarted) or (
             traits.at_new_image and name in self.reach.exposed
         )
@@ -119,22 +124,34 @@ def compare(
     same, gone = _matched([_as_new(given, note) for note in old_notes], notes)
     changed = _Unknowns(given, request, old, new)
     same = [note for note in same if not changed.is_touched(note)]
-    runs = _OldRuns(Variants(old.system, old.booted, request.seed, request.cache))
-    known = set(runs.known(done.examples, {*result.added, *result.changed, *reach.objects}, reach))
+    small = rehearsed.old_for_faults or old
+    runs = _OldRuns(Variants(small.system, small.booted, request.seed, request.cache))
+    fixed = [(note.rule, note.object or note.file) for note in gone if note.level != "unknown"]
+    fixed += runs.fixed(done.examples, reach) if done.complete and request.budget.seconds is None else ()
+    known = set(runs.known(done.examples, result.added, {*result.changed, *reach.objects}, reach))
     known |= _keys(each for each in rehearsed.findings if each.cause and any(each.cause == note.cause for note in same))
     known |= _keys(each for each in rehearsed.findings if each.fingerprint in rehearsed.usual)
+    known |= _keys(each for each in rehearsed.findings if each.diagnosis.values.get("generated"))
     if rehearsed.of_install:
         had = first_install(earlier, old, whole, provided_to(earlier, old, old_notes)).findings
         known |= _keys(had) & _keys(each for each in rehearsed.findings if each.fingerprint in rehearsed.of_install)
-    fixed = [(note.rule, note.object or note.file) for note in gone if note.level != "unknown"]
-    fixed += runs.fixed(done.examples, reach) if done.complete else ()
     present = {
         *(each.id for each in (*new.loaded.manifests, *new.loaded.custom)),
         *(text.name for text in request.texts),
     }
     present -= {note.object or note.file for note in notes if note.level == "error" and note not in same}
     lines = dict.fromkeys(f"{rule} {name}" for rule, name in fixed if name in present)
-    return Compared(known, same, reach, list(lines), list(changed.still_unread(same)))
+    void = [
+        note
+        for note in notes
+        if request.upgrade.left_out
+        and note.level != "unknown"
+        and note.object not in result.changed
+        and (note in same or note.level == "info")
+    ]
+    return Compared(
+        known, [note for note in same if note not in void], reach, list(lines), list(changed.still_unread(same)), void
+    )
 
 
 def _keys(findings: Iterable[Finding]) -> set[Key]:
@@ -208,11 +225,15 @@ class _OldRuns:
         self._seen: dict[Key, tuple[str, Violation]] = {}
         self._tried: list[Case] = []
 
-    def known(self, examples: Sequence[Example], touched: Collection[str], reach: Reach) -> Iterator[Key]:
+    def known(
+        self, examples: Sequence[Example], added: Collection[str], touched: Collection[str], reach: Reach
+    ) -> Iterator[Key]:
         """Yield what the old version has as severely. One untouched object stands for all that share its finding."""
         of_untouched: dict[tuple[str, Severity], bool] = {}
         for key, (example, violation) in _clearest(examples).items():
-            if violation.object in touched:
+            if violation.object in added:
+                had = False
+            elif violation.object in touched:
                 had = self._had(key, example, violation)
             elif len(example.steps) > 1 or (violation.diagnosis.depends_on_placement and not reach.everything):
                 had = True  # chance decides that, and not the change
@@ -225,8 +246,8 @@ class _OldRuns:
 
     def fixed(self, examples: Sequence[Example], reach: Reach) -> Iterator[tuple[str, str]]:
         """Yield the rules and objects that only the old version violates, in some of the new one's scenarios."""
-        near = reach._replace(everything=False)
-        for example in (each for each in examples if reach.objects and each.case.sort is CaseKind.LEVEL1):
+        near, before = reach._replace(everything=False), {*map(object_id, self._variants.base.objects)}
+        for example in (each for each in examples if before & {*reach.objects} and each.case.sort is CaseKind.LEVEL1):
             if not example.steps or (example.steps[0].do in _FOR_FIXES and near.covers(example.steps)):
                 self._run(example.case)
         alarms = [pair for each in examples for pair in each.violations if pair[1].severity is not Severity.INFO]
@@ -244,19 +265,23 @@ class _OldRuns:
         def is_seen() -> bool:
             return key in self._seen and self._seen[key][1].severity.rank <= violation.severity.rank
 
-        for case in self._attempts(example.case):
+        for case in self._attempts(example.case, violation.diagnosis.depends_on_placement):
             if not is_seen():
                 self._run(case)
         return is_seen()
 
-    def _attempts(self, case: Case) -> Iterator[Case]:
-        """Yield the case, and then its fault on each other node or zone, since pods may lie elsewhere."""
+    def _attempts(self, case: Case, by_chance: bool) -> Iterator[Case]:
+        """Yield the case, then its fault on each other node or zone, or with other seeds: pods may lie elsewhere."""
         yield case
         kinds, steps = catalog(self._variants.system(case.masters).members), case.scenario.steps
         if len(steps) == 1 and kinds.get(steps[0].do).target in ("node", "zone"):
             for target in targets_of(steps[0].do, *self._variants.of(case), kinds):
                 step = replace(steps[0], args={**steps[0].args, "target": target})
                 yield case._replace(scenario=replace(case.scenario, steps=(step,)))
+        elif by_chance:
+            yield from (
+                case._replace(scenario=replace(case.scenario, seed=case.scenario.seed + more)) for more in range(1, 4)
+            )
 
     def _run(self, case: Case) -> None:
         try:

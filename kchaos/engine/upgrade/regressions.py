@@ -23,6 +23,7 @@ from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.pod_templates import pods_of
 from kchaos.models.manifests.source import Text
+from kchaos.models.manifests.variables import unmasked
 
 _FORMATS = {"json": "JSON", "yaml": "YAML", "yml": "YAML", "toml": "TOML"}
 _PLACEHOLDER = re.compile(r"\{[{%]|\$[{(A-Z]|<%|%[A-Z_]+%|@[A-Z_]+@|__[A-Z_]+__")
@@ -69,7 +70,7 @@ class _File(NamedTuple):
 
     @property
     def content(self) -> str:
-        text = self.manifest.text(self.path)
+        text: str = unmasked(self.manifest.text(self.path))
         if self.manifest.obj["kind"] == "Secret" and self.path.startswith("data"):
             with suppress(ValueError):  # the loader reports that
                 return b64decode(text).decode()

@@ -67,6 +67,8 @@ class Rehearsed(NamedTuple):
     unfinished: Sequence[str] = ()
     """What the budget left out."""
     reach: Reach = Reach()
+    old_for_faults: Prepared | None = None
+    """The old version without the workloads that the faults leave out."""
     usual: Collection[str] = ()
     """The fingerprints of the findings that any rollout of the old version has."""
     explained: Sequence[Text] = ()
@@ -275,12 +277,19 @@ def _removal(before: Version, after: Version, prune: bool) -> Version:
 
 
 def _usual(request: RunRequest, trials: Trials, findings: Sequence[Finding], reach: Reach) -> tuple[set[str], float]:
-    """Return the warnings that any rollout of the same workloads has in the old version, and its lost requests."""
-    warnings = [one for one in findings if one.id in _OF_ANY_ROLLOUT and one.severity is Severity.WARNING]
+    """Return the findings that any rollout of the same workloads has in the old version, and its lost requests.
+
+    A rollout that is certain to hang stays an error, since this very change will not arrive.
+    """
+    warnings = [
+        one
+        for one in findings
+        if one.id in _OF_ANY_ROLLOUT and (one.severity is Severity.WARNING or one.diagnosis.depends_on_placement)
+    ]
     if request.upgrade.fail_on_known or not (warnings or trials.cost().lost_requests):
         return set(), 0.0
-    if reach.is_restart and not findings:
-        return set(), trials.cost().lost_requests
+    if reach.is_restart and all(one.diagnosis.depends_on_placement for one in findings):
+        return {one.fingerprint for one in warnings}, trials.cost().lost_requests
     restart = trials.restart(reach.restarted)
     if any(one.id != rules.ENDS for one in warnings):
         restart.disturb()

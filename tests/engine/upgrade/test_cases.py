@@ -44,7 +44,7 @@ def outcome(result):
 def test_the_cause_is_among_the_first_findings(cli, name):
     case = CASES[name]
     result = result_of(cli, case, "new")
-    first = [one for one in result["findings"] if not one["known"]][:3]
+    first = [one for one in result["findings"] if (one["triggered"] or not one["known"])][:3]
     shown = [f"{one['severity']} {one['id']} {one['object']} {one['summary']} [{one['file']}]" for one in first]
     assert any(
         LEVELS.index(one["severity"]) <= LEVELS.index(case.expect.severity)

@@ -63,11 +63,14 @@ class Part(NamedTuple):
 class Finder:
     """Looks through one repository. Of variants it takes production, or with ``variants`` all.
 
-    With ``every``, it passes over no variant either, but in all else decides as it does by default.
+    Given the ``usual`` finder, it passes over no variant either, but in all else decides as that does, and reuses its
+    work.
     """
 
-    def __init__(self, repository: Repository, variants: bool, every: bool = False) -> None:
-        self._every = every
+    def __init__(self, repository: Repository, variants: bool, usual: Finder | None = None) -> None:
+        self._every = usual is not None
+        self._parts: dict[str, Part] = usual._parts if usual else {}
+        self._led: dict[str, tuple[list[Declared], list[Declared], list[Unit]]] = usual._led if usual else {}
         self.free: dict[Path, list[File]] = {}
         """The files that no tool reads, by folder, with those of other variants."""
         self._repository, self._all, self._top = repository, variants, repository.top
@@ -240,10 +243,13 @@ class Finder:
         return found
 
     def _follow(self, holder: Part, above: Sequence[Declared], seen: set[str], depth: int) -> Iterator[Part]:
-        texts = own_texts(holder.unit, self._repository)
-        found, beside = deployers(texts, LEADERS), [*objects(texts, flux.NAMED), *above]
+        if (key := repr((holder.unit, [(one.id, one.text.deployed) for one in above]))) not in self._led:
+            texts = own_texts(holder.unit, self._repository)
+            found, beside = deployers(texts, LEADERS), [*objects(texts, flux.NAMED), *above]
+            self._led[key] = found, beside, units_of(found, self._repository, beside)
+        found, beside, units = self._led[key]
         self.followed += found
-        units = [one for one in units_of(found, self._repository, beside) if is_new(one, seen, depth)]
+        units = [one for one in units if is_new(one, seen, depth)]
         for part in self._one_of_each([self.part(one) for one in units]):
             yield part
             if _leaders(part.files):
@@ -259,6 +265,11 @@ class Finder:
 
     def part(self, unit: Unit) -> Part:
         """Return what a unit reads, and about how many workloads it has."""
+        if (key := repr(unit)) not in self._parts:
+            self._parts[key] = self._part(unit)
+        return self._parts[key]
+
+    def _part(self, unit: Unit) -> Part:
         places: list[Path] = []
         paths: list[Path] = []
         found: list[Path | RemoteChart] = []

@@ -97,7 +97,7 @@ def build(
         copy = _Copy(Path(folder), options, wanted)
         staged = copy.folder(top, source.root, ())
         try:
-            built = copy.built(staged, source.folder.as_posix(), source.folder)
+            return [*copy.built(staged, source.folder.as_posix(), source.folder), *copy.gaps]
         except InvalidScenario as error:
             files = (file for one in closure for file in one.files if is_file(file) and is_within(file, source.root))
             syntax = next(syntax_mistakes([*map(read, files), *copy.overrides]), None)
@@ -108,24 +108,22 @@ def build(
                     _refuse_bad_yaml(file for one in closure for file in one.files if is_file(file) and wanted(file))
                 raise
             return [depending_on(text, source) for text in copy.gaps]  # its patches need what is missing
-    edits = list(_for_other_objects(closure, source.root)) if any(text.unknown for text in copy.gaps) else []
-    return [*built, *(depending_on(text, edits) for text in copy.gaps)]
 
 
-def _for_other_objects(closure: Sequence[Kustomization], root: Path) -> Iterator[object]:
-    """Yield the edits of some kustomizations, apart from those that name an object or image in their own files."""
-    local = [read(file) for each in closure for file in each.files if is_within(file, root) and is_file(file)]
-    for each in closure:
-        yield from (each.tree[key] for key in _FOR_ALL_OBJECTS if each.tree.get(key) and (each.remote or each.below))
-        for entry in (*items(each.tree, "images"), *items(each.tree, "replicas")):
-            yield from [] if any(word(entry, "name").encode() in text.data for text in local) else [entry]
-        for entry in (entry for key in _PATCHES for entry in items(each.tree, key)):
-            given = word(entry) or word(entry, "patch") or word(entry, "path")
-            file = each.folder / given
-            for patch in documents(read(file).data if is_file(file) and is_within(file, root) else given.encode()):
-                target = get(entry, "target") or {"kind": word(patch, "kind"), "name": word(patch, "metadata", "name")}
-                if all(own.name != word(target, "name") for own in objects(local, [word(target, "kind")])):
-                    yield target, patch
+def _for_other_objects(top: Kustomization, root: Path) -> Iterator[object]:
+    """Yield the edits of a kustomization, apart from those that name an object or image in its own files."""
+    files = (file for each in included(top, root) for file in each.files)
+    local = [read(file) for file in files if is_within(file, root) and is_file(file)]
+    yield from (top.tree[key] for key in _FOR_ALL_OBJECTS if top.tree.get(key))
+    for entry in (*items(top.tree, "images"), *items(top.tree, "replicas")):
+        yield from [] if any(word(entry, "name").encode() in text.data for text in local) else [entry]
+    for entry in (entry for key in _PATCHES for entry in items(top.tree, key)):
+        given = word(entry) or word(entry, "patch") or word(entry, "path")
+        file = top.folder / given
+        for patch in documents(read(file).data if is_file(file) and is_within(file, root) else given.encode()):
+            target = get(entry, "target") or {"kind": word(patch, "kind"), "name": word(patch, "metadata", "name")}
+            if all(own.name != word(target, "name") for own in objects(local, [word(target, "kind")])):
+                yield target, patch
 
 
 def _refuse_bad_yaml(files: Iterable[Path]) -> None:
@@ -274,6 +272,8 @@ class _Copy:
         tree = with_files(tree, change)
         if len(self.gaps) > gaps:
             tree["patches"], tree["patchesStrategicMerge"] = list(_aimed(tree, staged)), []
+            if edits := self._options.compares and list(_for_other_objects(one, root)):
+                self.gaps[gaps:] = [depending_on(text, edits) for text in self.gaps[gaps:]]
         for key in PLUGINS:
             tree[key] = [json.dumps(with_files(each, change)) for each in self._plugins(one, key, root)]
         self.overrides.append(own)

@@ -15,7 +15,7 @@ from kchaos.engine.inputs.deploy.units import Chart, Unit
 def other_variants(repository: Repository, usual: Finder, units: Sequence[Unit], has_all: bool) -> Iterator[Part]:
     """Yield the parts besides the ``units`` that are taken. ``has_all``: the finder has passed over no folder."""
     if usual.passed or any(unit.deployed.tool == "helmfile" for unit in units):
-        every = Finder(repository, has_all, every=True)
+        every = Finder(repository, has_all, usual)
         taken = [_identity(unit) for unit in units]
         plain = [part for part in every.parts if part.unit.deployed.tool == "kubectl"]
         yield from (part for part in every.parts if part not in plain and _identity(part.unit) not in taken)
