@@ -46,6 +46,7 @@ nav:
       - applications/clusters.md
       - applications/karmada.md
       - applications/many-runs.md
+      - applications/pull-requests.md
       - applications/ci.md
       - applications/pytest.md
       - applications/state-machines.md
@@ -142,3 +143,4 @@ nav:
           - adr/0031-diagnosis.md
           - adr/0032-tests-that-drive-a-cluster.md
           - adr/0033-drawn-applications.md
+          - adr/0034-pull-requests.md

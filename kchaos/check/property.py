@@ -53,7 +53,7 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     includes: str = ""
     """The rule whose finding this one includes. Accepting that one also accepts this one."""
     at_upgrade: bool = False
-    """Every upgrade sets it off, and does harm once pods restart."""
+    """Every upgrade sets it off."""
     at_restart: bool = False
     """Any change that replaces the pods of its object sets it off."""
     at_new_image: bool = False

@@ -37,7 +37,7 @@ from tests.bench.simulation import (
     reporting,
 )
 from tests.bench.up import kube_api, up_creates, up_lists, up_starts, up_watches
-from tests.bench.upgrade import upgrades
+from tests.bench.upgrade import pull_requests, upgrades
 from tests.bench.wal import wal
 from tests.bench.wide import cost_per_workload, many_workloads
 from tests.bench.workers import after_the_examples, two_workers
@@ -68,6 +68,7 @@ MEASURES = {
         many_workloads,
         many_applications,
         upgrades,
+        pull_requests,
         cost_per_workload,
         two_workers,
         after_the_examples,

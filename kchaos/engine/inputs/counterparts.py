@@ -187,6 +187,9 @@ class Counterparts:
         signs = [
             sign
             for side in self._edited
+            if not any(
+                text.mistake for each in (side, side.match) if each for text in each.texts
+            )  # all would seem gone
             for name, tree in side.differing.items()
             if (name[0] not in BY_SELECTOR or not side.part.workloads) and (sign := _sign_of_use(name, tree))
         ]
@@ -223,7 +226,7 @@ class Counterparts:
         gone = [side for side in self._then if side not in used]
         if self.broken_deployers > 0:  # what they deploy only seems to be gone, or to be deployed otherwise
             same = (side for side in touched if side.match and side.keys[0] == side.match.keys[0])
-            touched, gone = list(same), []
+            touched, gone = [side for side in same if side.reads & self._changed], []
         by_unit = {id(side.part.unit): side for side in self._now}
         given, applications = self.new.repository.given, [*self.new.applications, *self.new.variants]
         idle = [side for side in gone if not (side.part.workloads or side.variant or self.new.has_all)]

@@ -52,7 +52,7 @@ class Compared(NamedTuple):
     def _is_triggered(self, rule: str, name: str) -> bool:
         traits = traits_of(rule)
         if traits.at_upgrade:
-            return bool(self.reach.restarted)
+            return True
         return (traits.at_restart and name in self.reach.restarted) or (
             traits.at_new_image and name in self.reach.exposed
         )
