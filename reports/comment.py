@@ -9,9 +9,10 @@ from msgspec.structs import replace
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.upgrade import UpgradeResult
+from kchaos.engine.rules import traits_of
 from kchaos.engine.upgrade.declared import WEAKENS_CHECK
 from kchaos.reports import upgrade
-from kchaos.reports.headline import first_few, object_label, plural, with_clusters
+from kchaos.reports.headline import first_few, object_label, plural, rule_label, with_clusters
 from kchaos.reports.markdown import ICONS, LISTED, SENTENCE, TABLE, code, findings_table, prose
 from kchaos.reports.untouched import NOTHING_NEW
 
@@ -20,14 +21,21 @@ _LINE = SENTENCE // 4
 
 def has_news(verdict: str, found: UpgradeResult, findings: Sequence[Finding]) -> bool:
     """Return whether there is more to say than one line."""
-    told = (each.fails(Severity.WARNING) or each.triggered or each.id == WEAKENS_CHECK for each in findings)
+    told = (each.fails(Severity.WARNING) or is_particular(each) or each.id == WEAKENS_CHECK for each in findings)
     return verdict != "pass" or bool(found.caveats) or any(told)
 
 
-def one_line(found: UpgradeResult) -> str:
+def is_particular(finding: Finding) -> bool:
+    """Return whether this change can set off a known finding that other rollouts do not. Only that is news."""
+    return finding.triggered and traits_of(finding.id).at_new_image
+
+
+def one_line(found: UpgradeResult, findings: Sequence[Finding]) -> str:
     """Return the whole comment on a change without news."""
     parts = ["PASS: nothing new", upgrade.changes(found) or "No deployed object changes"]
     parts += [f"Fixes {upgrade.fixes(found)}"] * bool(found.fixed)
+    usual = dict.fromkeys(f"{rule_label(each)} in {object_label(each)}" for each in findings if each.triggered)
+    parts += [f"Known, as in every rollout: {first_few(list(usual), 2)}"] * bool(usual)
     left_out = [
         f"{plural(len(found.unknown_before), 'untouched part')} that kchaos could not judge before either"
     ] * bool(found.unknown_before)

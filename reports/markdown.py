@@ -93,7 +93,7 @@ def _on_change(result: Result, found: UpgradeResult) -> str:
 
     bugs, asked = [one for one in result.findings if one.please_report], result.alerts or result.snapshot
     if not (comment.has_news(result.verdict, found, result.findings) or bugs or asked or result.examples.interrupted):
-        return comment.one_line(found)
+        return comment.one_line(found, result.findings)
     title = headline(replace(result, reasons=()))  # they follow
     parts = comment.news(result.verdict, title, found, result.findings, result.reasons)
     parts += [*_nested(snapshots.lines(result)[: 3 * LISTED]), *_baseline(result), *_please_report(bugs)]

@@ -111,7 +111,7 @@ def _markdown(result: RepositoryResult) -> bytes:
     footer = [f"{words.what_ran(result)}.\n", f"Command: {markdown.code(result.command)}\n"]
     if (found := result.upgrade) is not None:
         if not comment.has_news(result.verdict, found, findings := words.all_findings(result)):
-            return comment.one_line(found).encode()
+            return comment.one_line(found, findings).encode()
         parts = comment.news(result.verdict, words.headline(result), found, findings, words.all_reasons(result))
         return "\n".join([*parts, *comment.notes(found, footer)]).encode()
     parts = [f"### {markdown.ICONS[result.verdict]} {prose(words.headline(result))}", ""]

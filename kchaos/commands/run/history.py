@@ -49,7 +49,7 @@ from kchaos.harness.system.output import terminal_safe, unwritable, write_atomic
 from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
 from kchaos.harness.words import counted, first_clause
 from kchaos.reports import upgrade
-from kchaos.reports.comment import has_news
+from kchaos.reports.comment import has_news, is_particular
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.headline import object_label, with_clusters
 from kchaos.reports.repository.words import all_findings, all_reasons
@@ -173,7 +173,7 @@ def _check(options: RunOptions, clone: Checkout, commit: CommitResult, run: Run)
         f"{'known ' * each.known}{each.severity.value} {each.id} {object_label(each) or each.file}: "
         f"{first_clause(with_clusters(each))}"
         for each in findings
-        if each.fails(Severity.WARNING) or each.triggered
+        if each.fails(Severity.WARNING) or is_particular(each)
     )
     says = (
         *result.upgrade.caveats,

@@ -212,9 +212,7 @@ class Counterparts:
             gained = set(side.only_here) if others else set()
             for old in sorted(others, key=lambda old: -SequenceMatcher(None, str(old.keys), str(side.keys)).ratio()):
                 shared = old.only_here & gained
-                if any(kind in (*WORKLOADS, "Chart") for kind, _, _ in shared) or (
-                    shared and not (old.match or old.part.workloads)
-                ):
+                if any(kind in (*WORKLOADS, "Chart") for kind, _, _ in shared) or (shared and not old.part.workloads):
                     origins[side].append(old)
                     gained -= shared
         return origins

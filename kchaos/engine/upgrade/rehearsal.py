@@ -229,6 +229,12 @@ def _from_old(
     findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
     result = _result(given.label, before, after, trials, remarks)
     usual, lost = _usual(request, trials, findings, reach)
+    written = {*result.added, *result.changed}  # the deployer may also wait for what was stuck before
+    usual |= {
+        one.fingerprint
+        for one in findings
+        if one.id == rules.ENDS and one.severity is Severity.WARNING and written.isdisjoint(one.affected)
+    }
     result = replace(result, known_lost_requests=lost, caveats=tuple(given.caveats))
     tried = len(trials.examples)
     unfinished = f"only {tried} of {tried + trials.left_out} examples of the upgrade ran: give a larger --budget"

@@ -23,7 +23,8 @@ def other_variants(repository: Repository, usual: Finder, units: Sequence[Unit],
         for variant, instead in usual.variants.items():
             # Plain files take the place of those of production, beside the files that all variants share.
             own = {path for path in files & usual.passed if path.is_relative_to(variant)}
-            shared = {path for path in files - usual.passed if not path.is_relative_to(instead)}
+            beside = (path for path in files - usual.passed if path.is_relative_to(Path(variant).parent))
+            shared = {path for path in beside if not path.is_relative_to(instead)}
             for part in every.plain_parts((own | shared).__contains__) if own else ():
                 if part.reads & own:
                     yield part if part.place.is_relative_to(variant) else part._replace(place=Path(variant))
