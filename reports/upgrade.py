@@ -22,7 +22,7 @@ def three_lines(upgrade: UpgradeResult, findings: Sequence[Finding]) -> list[tup
 def summary(upgrade: UpgradeResult) -> list[tuple[str, str]]:
     """Return what changes and, if there is something to say, what that costs and fixes."""
     by = f", by {' and '.join(upgrade.deployers)}" if upgrade.deployers else ""
-    what = changes(upgrade) or "no object that could be read"
+    what = changes(upgrade) or "no rendered object"
     lines = {"Changes": f"{what} (from {upgrade.old}{by})", "Costs": _costs(upgrade), "Fixes": fixes(upgrade)}
     return [(title, words) for title, words in lines.items() if words]
 

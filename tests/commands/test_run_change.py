@@ -11,7 +11,19 @@ import yaml
 
 from tests.commands.test_cli import cli
 from tests.commands.test_run_from import REFUSED, commit, git, repository
-from tests.engine.upgrade.support import CHART, claim, findings, obj, save, service, settings, web, with_claim
+from tests.engine.upgrade.support import (
+    CHART,
+    claim,
+    findings,
+    obj,
+    postgres,
+    reads,
+    save,
+    service,
+    settings,
+    web,
+    with_claim,
+)
 
 __all__ = ["cli", "repository"]
 pytestmark = pytest.mark.needs("git", "helm", "kubectl")
@@ -290,6 +302,43 @@ def test_a_new_dependency_of_flux_that_does_not_exist(cli, repository):
     commit("cluster", {"shop.yaml": flux("shop", "./apps/shop")})
     save("cluster", {"shop.yaml": flux("shop", "./apps/shop", dependsOn=[{"name": "database"}])})
     assert [*check(cli, ".", "--pull-request")["news"]] == ["KC365"]
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {".helmignore": "app.yaml"},
+        {"templates/app.yaml": f"{{{{ if .Values.enabeld }}}}\n{APP}{{{{ end }}}}"},
+        {"templates/app.yaml": SHOP["templates/app.yaml"].replace("replicas: 2", "replicas: 0")},
+    ],
+)
+def test_an_application_does_not_stop_silently(cli, repository, files):
+    commit("chart", SHOP)
+    save("chart", files)
+    assert [*check(cli, "chart", "--pull-request")["news"]] == ["KC366"]
+
+
+@pytest.mark.parametrize(("left", "rule"), [(service("api"), "KC255"), (settings(), "KC365")])
+def test_what_is_removed_may_be_used_by_another_application(cli, repository, left, rule):
+    commit("apps/shop", [web(env=[{"name": "API_URL", "value": "http://api:80"}], **reads())])
+    commit("apps/api", [web("api"), service("api"), settings()])
+    commit("cluster", {f"{name}.yaml": flux(name, f"./apps/{name}") for name in ("api", "shop")})
+    save("apps/api", [web("api"), left])
+    assert findings(check(cli, ".", "--pull-request", "--faults=none"), rule)
+
+
+def test_the_removal_of_an_operators_database_is_told(cli, repository):
+    commit("apps/shop", [web(), postgres()])
+    save("apps/shop", [web()])
+    assert [found["object"] for found in findings(check(cli, "apps", "--faults=none"), "KC253")] == [
+        "Cluster/default/db"
+    ]
+
+
+def test_a_new_neighbour_makes_no_error_of_an_untouched_warning(cli, repository):
+    commit("apps/shop", [web(), service("sandbox")])
+    save("apps/shop", [web(), service("sandbox"), web("sandbox-3")])
+    assert [found["known"] for found in findings(check(cli, "apps", "--faults=none"), "KC310")] == [True]
 
 
 def test_the_first_commit_is_an_install(cli):

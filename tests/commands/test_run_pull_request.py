@@ -125,6 +125,13 @@ def test_invalid_settings(cli, repository):
     assert repaired["exit_code"] == 0 and "default settings" in repaired["upgrade"]["caveats"][0]
 
 
+def test_broken_python_of_the_base_can_be_repaired(cli, repository):
+    commit(".", {"checks.py": "import nothing_here"})
+    save(".", {"checks.py": CHECKS})
+    result = check(cli, "apps", *GATE, "--properties=checks.py")
+    assert result["exit_code"] == 0 and "left out" in result["upgrade"]["caveats"][0]
+
+
 def test_a_cache_that_git_tracks_is_not_read(cli, repository, monkeypatch):
     monkeypatch.setenv("KCHAOS_CACHE", ".cache")
     monkeypatch.delenv("KCHAOS_NO_CACHE", raising=False)

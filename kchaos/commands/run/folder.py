@@ -91,7 +91,11 @@ def _found(found: Found) -> str:
 
 
 def _is_idle_rest(one: ApplicationResult) -> bool:
-    return one.name == REST and one.result is not None and not (one.result.findings or one.result.workloads)
+    return (
+        one.name == REST
+        and one.result is not None
+        and not (one.result.findings or one.result.workloads or one.result.upgrade)
+    )
 
 
 class _Report(NamedTuple):

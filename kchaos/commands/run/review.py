@@ -18,10 +18,11 @@ from kchaos.engine.inputs.counterparts import Counterparts
 from kchaos.engine.inputs.deploy.bounds import join, real_path
 from kchaos.engine.inputs.deploy.documents import SUFFIXES, is_file
 from kchaos.engine.inputs.deploy.find import UNLISTED
-from kchaos.engine.inputs.deploy.inventory import Patterns, look_at, scan
+from kchaos.engine.inputs.deploy.inventory import Patterns, is_ignored, look_at, scan
 from kchaos.engine.inputs.deploy.repository import top_of
 from kchaos.engine.inputs.document import read_document
 from kchaos.engine.inputs.settings.loosened import Loosened, loosened
+from kchaos.engine.inputs.settings.properties import trusted_declarations
 from kchaos.engine.inputs.settings.read import FILE, Accept, Settings, load_settings, nearest_file, usual_file
 from kchaos.engine.inputs.trust import Place, Trust
 from kchaos.engine.results.baseline import decide_verdict
@@ -64,20 +65,27 @@ class Review(NamedTuple):
     def with_folder(self, both: Counterparts) -> Review:
         """Add the changed manifests in a folder that no application includes, and what the others newly name."""
         given, reasons = both.new.repository.given, {real_path(path): why for why, path in both.new.not_read}
-        inside = (path for path in both.unread() if real_path(given) in path.parents and path.suffix in SUFFIXES)
+        inside = (
+            path
+            for path in both.unread()
+            if path.suffix in SUFFIXES and (real_path(given) in path.parents or look_at(path).deployers)
+        )
         files = {path: encodable(join(given, path).as_posix()) for path in inside if look_at(path).kinds}
         if both.broken_deployers > 0 or not both.new.parts:
             return self
         forgotten = [
             name
             for path, name in files.items()
-            if reasons.get(path, UNLISTED) == UNLISTED and _is_forgotten(path, both)
+            if real_path(given) in path.parents
+            and reasons.get(path, UNLISTED) == UNLISTED
+            and _is_forgotten(path, both)
         ]
         what = "this file is new, but the kustomization beside it does not list it, so it is not deployed"
         hint = "add it to `resources` or `patches`, unless something else applies it"
         notes = [Note(NOT_LISTED, "warning", name, 1, what, hint) for name in forgotten]
         names = NewNames(both.new, both.checkout)
         notes += [note for path in both.edited_files() for note in names.notes(join(given, path))]
+        notes += [note for gone in both.gone_services() for note in names.callers(*gone)]
         skipped = [name for name in files.values() if name not in forgotten]
         return self._replace(notes=[*self.notes, *notes], skipped=[*self.skipped, *skipped])
 
@@ -166,11 +174,21 @@ class Reviewer:
         for was, now in self._settings_files() if changed else ():
             self._compare(was, now)
         self._python(options.python, options.python, Path())
+        for file in (file for file in options.python if options.pull_request and real_path(file) in changed):
+            try:
+                trusted_declarations(file, self._trust)
+            except InvalidScenario as error:
+                self.invalid.add(real_path(file))
+                self._caveats.append(f"{file} of the base is invalid ({error.message}), so it is left out")
         for file in (path for path in sorted(changed) if path.name == ".gitignore"):
             hidden = self._visible(partial(self._only_old, file)) - self._visible(Path)
             # git does not deploy what it ignores, unless it tracks it
             if hidden := {path for path in hidden if self._old(path).exists() or real_path(path) in changed}:
                 self._add(file, Loosened("", "adds an ignore rule", _files(hidden)), self._trust.rules)
+        for file in (path for path in sorted(changed) if path.name == ".sourceignore"):
+            before, after = (partial(is_ignored, patterns=Patterns.of(file, place)) for place in (self._old, Path))
+            if hidden := self._visible(Path, before) - self._visible(Path, after):
+                self._add(file, Loosened("", "adds an ignore rule for Flux", _files(hidden)), Path)
         corpus, named_files = real_path(Path(options.corpus or CORPUS)), (options.baseline, options.topology)
         for path in (path for path in sorted(changed) if corpus in path.parents and is_file(self._old(path))):
             self._add(

@@ -169,10 +169,27 @@ class Counterparts:
         return self.new.separate or switched or bool(self.old and self.old.separate)
 
     def unread(self) -> list[Path]:
-        """Return the changed files that no application reads in either version."""
-        sides = [side for side in (*self._now, *self._then) if side.part.workloads or not self.new.has_all]
+        """Return the changed files that no application of the new version reads."""
+        sides = [side for side in self._now if side.part.workloads or not self.new.has_all]
         reads = {path for side in sides for path in side.reads}
         return sorted(path for path in self._files if path not in reads and reads.isdisjoint(path.parents))
+
+    def gone_services(self) -> Iterator[tuple[str, str, list[Part]]]:
+        """Yield the namespace and name of each Service that is removed, with the other applications of its cluster."""
+        edited = [side for side in self._edited if self.separate or self.new.has_all]
+        gained = {name for side in edited if side in self._now for name in side.only_here}
+        for old in (side for side in edited if side in self._then and not side.variant):
+            if not (
+                old.match and (any(text.unknown for text in old.match.texts) or mistakes_in(old.match.texts, old.texts))
+            ):
+                others = [
+                    side.part
+                    for side in self._now
+                    if side is not old.match and not side.variant and side.part.unit.cluster == old.part.unit.cluster
+                ]
+                yield from (
+                    (space, name, others) for kind, space, name in sorted(old.only_here - gained) if kind == "Service"
+                )
 
     def edited_files(self) -> list[Path]:
         """Return the changed files that an application reads as they are. A chart's are not among them."""
@@ -194,7 +211,9 @@ class Counterparts:
             if (name[0] not in BY_SELECTOR or not side.part.workloads) and (sign := _sign_of_use(name, tree))
         ]
         skipped = {real_path(path) for _, path in self.new.not_read}
-        for path in self.unread():  # a HelmRelease or a plugin may name it, or an object in it
+        was_read = {path for side in self._then for path in side.reads}
+        for path in (path for path in self.unread() if was_read.isdisjoint((path, *path.parents))):
+            # A HelmRelease or a plugin may name it, or an object in it.
             texts = [read(file) for file in (path, self.checkout.old(path)) if is_file(file)]
             signs += [_Sign("", "", re.escape(path.name))] * (path.name not in KUSTOMIZATION)
             if given not in path.parents or skipped.isdisjoint((path, *path.parents)):

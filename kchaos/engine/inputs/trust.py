@@ -26,7 +26,7 @@ class Trust(NamedTuple):
     python: Place | None = Path
     """None if no Python is run."""
     invalid: frozenset[Path] = frozenset()
-    """The absolute paths of the settings that count as empty, because the change has to repair them."""
+    """The absolute paths of the settings and Python files that count as empty, because the change repairs them."""
 
     def named_file(self, path: Path) -> Path:
         """Return what is read for a file that an option names. If the trusted tree lacks it, the job has made it."""
@@ -38,7 +38,7 @@ class Trust(NamedTuple):
 
     def python_file(self, path: Path) -> Path | None:
         """Return the file to run for one that is named; None if it is left out."""
-        if self.python is None:
+        if self.python is None or real_path(path) in self.invalid:
             return None
         names = (path, path.resolve())  # a link may lead into the working tree
         trusted = next((self.python(name) for name in names if self.python(name) != name), path)

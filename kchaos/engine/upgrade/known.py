@@ -121,7 +121,7 @@ def compare(
     old_notes, whole = InputNotes(earlier, old).after(done), with_hooks(earlier, given.texts, old.loaded)
     if rehearsed.renders_otherwise:
         old_notes += as_upgrade(earlier, whole, given.texts, booted=old.booted).notes
-    same, gone = _matched([_as_new(given, note) for note in old_notes], notes)
+    same, gone = _matched([_as_new(given, note) for note in old_notes], notes, {*result.added, *result.changed})
     changed = _Unknowns(given, request, old, new)
     same = [note for note in same if not changed.is_touched(note)]
     small = rehearsed.old_for_faults or old
@@ -162,10 +162,11 @@ def _as_new(given: OldVersion, note: Note) -> Note:
     return note._replace(file=given.shown(note.file), input=given.shown(note.input), message=given.shown(note.message))
 
 
-def _matched(old: Sequence[Note], new: Sequence[Note]) -> tuple[list[Note], list[Note]]:
+def _matched(old: Sequence[Note], new: Sequence[Note], written: Collection[str]) -> tuple[list[Note], list[Note]]:
     """Return the new notes that an old one stands for, and the old ones of which nothing like them is left.
 
-    Equal notes are paired first. The others may differ in their words, which hold lines, tags and generated names.
+    Equal notes are paired first. The others may differ in their words, which hold lines, tags and generated names. A
+    warning that becomes an error is new only if the change has ``written`` its object.
     """
 
     def subject(note: Note) -> tuple[object, ...]:
@@ -182,7 +183,10 @@ def _matched(old: Sequence[Note], new: Sequence[Note]) -> tuple[list[Note], list
     subjects = set(map(subject, left))
     for exact in (True, False):
         for note in list(left):
-            alike = (each for each in waiting.get(subject(note), ()) if each.level in ("error", note.level))
+            untouched = note.object and {note.object, note.diagnosis.object}.isdisjoint(written)
+            alike = (
+                each for each in waiting.get(subject(note), ()) if untouched or each.level in ("error", note.level)
+            )
             if found := next(
                 (each for each in alike if detail(each._replace(level=note.level), exact) == detail(note, exact)), None
             ):
@@ -202,9 +206,8 @@ class _Unknowns:
         contents = {text.data for text in given.texts}
         self._files = {text.name for text in request.texts if text.data and text.data not in contents}
         specs = [(each.id, {**each.obj, "metadata": None}) for each in old.loaded.custom]
-        opaque = (
-            each for each in new.loaded.custom if not each.unread
-        )  # a gap's hash has all that matters of its object
+        # The hash of a gap has all that matters of its deployer's object.
+        opaque = (each for each in new.loaded.custom if not each.unread)
         self._objects = {each.id for each in opaque if (each.id, {**each.obj, "metadata": None}) not in specs}
 
     def is_touched(self, note: Note) -> bool:

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from kchaos.check.diagnosis import Evidence
 from kchaos.engine.inputs.applications import Found
-from kchaos.engine.inputs.deploy.documents import Declared, is_file, items, line_with, objects, read, word
+from kchaos.engine.inputs.deploy.documents import WORKLOADS, Declared, is_file, items, line_with, objects, read, word
+from kchaos.engine.inputs.deploy.find import Part
 from kchaos.engine.inputs.deploy.inventory import look_at
-from kchaos.engine.inputs.deploy.render import DEPLOYERS
+from kchaos.engine.inputs.deploy.render import DEPLOYERS, own_texts
 from kchaos.engine.inputs.revisions import Checkout
 from kchaos.engine.upgrade.declared import NEW_NAMES
 from kchaos.hints import did_you_mean, is_slip, words_in
@@ -22,10 +23,10 @@ from kchaos.models.manifests.text import decode
 
 _NAME = re.compile(r"(?<![\w.-])[a-z][a-z0-9]*(?:[-.][a-z0-9]+)*(?![\w-])")
 _DECLARED = re.compile(r"""(?m)(?:^  name|\b(?:host|hostname|namespace|secretName)): *["']?([a-z][a-z0-9.-]{5,})""")
+_HOSTS = re.compile(r"(?i)(hosts?|hostnames?|url|uri|addr|address|endpoint|server)$")
 _REFERS = re.compile(
-    r"(?i)(refs?|secret|configmap|services?|middlewares|cluster)\.name$"
-    r"|(hosts?|hostnames?|url|uri|addr|address|endpoint|server|namespace|existing(secret|claim|configmap))$"
-    r"|((secret|claim|service|class|account)name)$"
+    rf"{_HOSTS.pattern}|(refs?|secret|configmap|services?|middlewares|cluster)\.name$"
+    r"|(namespace|existing(secret|claim|configmap)|(secret|claim|service|class|account)name)$"
 )
 """The ends of the fields and variables that name another object or a host."""
 
@@ -70,6 +71,21 @@ class NewNames:
                     what = f"names {name}, which is new to this repository and looks like a misspelling"
                     yield _note(obj, name, what, f"did you mean {meant}?", MISSPELT)
 
+    def callers(self, space: str, service: str, parts: Sequence[Part]) -> Iterator[Note]:
+        """Yield a warning for each object of these parts that names a removed Service, unless they have it too."""
+        near = (part for part in parts if any(service in _text(file.path) for file in part.files))
+        found = [
+            obj
+            for part in near
+            for obj in objects(own_texts(part.unit, self._repository), (*WORKLOADS, "ConfigMap", "Service"))
+        ]
+        local = [obj for obj in found if (obj.namespace or obj.text.home) == space]
+        for obj in () if any((obj.kind, obj.name) == ("Service", service) for obj in local) else found:
+            hosts = {name.split(".svc")[0] for name in _references(obj.tree, "", _HOSTS)}
+            if f"{service}.{space or 'default'}" in hosts or (service in hosts and obj in local):
+                what = f"names Service {service}, which this change removes from another application"
+                yield _note(obj, service, what, "keep that Service until nothing calls it", NOT_IN_INPUT)
+
     @cached_property
     def _in_use(self) -> set[tuple[str, str]]:
         """Return what Flux's objects named before. A bootstrap or a prefix makes names that no file declares."""
@@ -105,14 +121,14 @@ def _flux_references(obj: Declared) -> Iterator[tuple[str, str]]:
         )
 
 
-def _references(tree: Any, path: str) -> Iterator[str]:
+def _references(tree: Any, path: str, fields: re.Pattern[str] = _REFERS) -> Iterator[str]:
     """Yield the names in the values that refer to something. Of a URL, only the host counts."""
-    if isinstance(tree, str) and _REFERS.search(path) and "\n" not in tree:
+    if isinstance(tree, str) and fields.search(path) and "\n" not in tree:
         yield from _NAME.findall(re.split("[/?]", tree.rpartition("@")[2].rpartition("://")[2])[0])
     for item in tree if isinstance(tree, list) else ():
-        yield from _references(item, path)
+        yield from _references(item, path, fields)
     for key, value in as_mapping(tree).items():
-        yield from _references(value, word(tree, "name") if key == "value" else f"{path}.{key}")
+        yield from _references(value, word(tree, "name") if key == "value" else f"{path}.{key}", fields)
 
 
 def _note(obj: Declared, name: str, what: str, hint: str, cause: str) -> Note:

@@ -1,4 +1,4 @@
-"""Finds what could be rendered or parsed in the old version, and can't be in the new one."""
+"""Finds what was rendered, parsed or running in the old version, and is not in the new one."""
 
 from __future__ import annotations
 
@@ -15,10 +15,13 @@ import yaml
 
 from kchaos.check.diagnosis import Evidence
 from kchaos.engine.request import OldVersion
-from kchaos.engine.upgrade.declared import NO_LONGER_PARSES
+from kchaos.engine.upgrade.declared import NO_LONGER_PARSES, STOPPED
+from kchaos.harness.words import listed
 from kchaos.models.api.container_settings import files_of
 from kchaos.models.api.ids import label
-from kchaos.models.api.tree import as_mapping
+from kchaos.models.api.tree import Obj, as_mapping, get
+from kchaos.models.api.workloads import ROLLED
+from kchaos.models.deploy.release import Version
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.pod_templates import pods_of
@@ -58,8 +61,35 @@ def newly_broken(old: OldVersion, texts: Sequence[Text]) -> Iterator[tuple[Text,
         if mistake.lacks_values and not any(each.data for each in old.texts) and not (by and by.managed):
             continue  # a new chart may get its values from a pipeline
         why = mistake.why if len(mistake.why) <= 400 else f"{mistake.why[:150]} … {mistake.why[-240:]}"
+        hint = f"correct {text.field}, or add what it names" if text.field else text.hint
         summary = f"it does not render, so it can't be deployed: {why}"
-        yield text, Note("KC308", "error", mistake.file, mistake.line, summary, text.hint).caused_by("does not render")
+        yield text, Note("KC308", "error", mistake.file, mistake.line, summary, hint).caused_by("does not render")
+
+
+def stopped_workloads(
+    given: OldVersion, before: Version, after: Version, old: Loaded, texts: Sequence[Text]
+) -> Iterator[Note]:
+    """Yield a warning if no workload is left running, or if one is gone although its own file still has it."""
+    was, now = ({ident for ident, obj in side.objects.items() if _runs(obj)} for side in (before, after))
+    gone = [each for each in old.manifests if each.id in was - now and each.id not in after.provided]
+    if now:
+        read = {each.name for text in texts for each in (text, *text.sources)}
+        edited, replaced = {line.file for line in given.lines if line.file in read or not line.line}, bool(now - was)
+        gone = [
+            each
+            for each in gone
+            if given.lines and not replaced and each.id not in after.objects and given.shown(each.file) not in edited
+        ]
+    if gone:
+        names = listed([label(each.written.obj) for each in gone], 3)
+        why = "though the file that declares it is still there" if now else "so nothing of this application runs"
+        hint = "if that is not meant, check the conditions, lists and ignore rules that decide what is deployed"
+        summary = f"the new version has no pods of {names}, {why}"
+        yield Note(STOPPED, "warning", given.shown(gone[0].file), 0, summary, hint, root=gone[0].id)
+
+
+def _runs(obj: Obj) -> bool:
+    return obj["kind"] in ROLLED and get(obj, "spec", "replicas") != 0
 
 
 class _File(NamedTuple):

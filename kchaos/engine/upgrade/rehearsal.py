@@ -20,7 +20,7 @@ from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.system import build
 from kchaos.engine.upgrade.reach import Reach, reach_of
-from kchaos.engine.upgrade.regressions import newly_broken, touched_gaps, unparsable_files
+from kchaos.engine.upgrade.regressions import newly_broken, stopped_workloads, touched_gaps, unparsable_files
 from kchaos.engine.upgrade.sides import (
     as_its_operator_would,
     as_upgrade,
@@ -38,6 +38,7 @@ from kchaos.engine.upgrade.versions import version_of_files
 from kchaos.errors import InvalidScenario
 from kchaos.harness.words import listed
 from kchaos.models.api.ids import label, named, object_id
+from kchaos.models.api.tree import get
 from kchaos.models.deploy.phases import phases
 from kchaos.models.deploy.release import DEFINITION, Version, definition_of, is_served
 from kchaos.models.manifests.loaded import Loaded, Manifest
@@ -96,7 +97,8 @@ def rehearse(
     whole = with_hooks(request, request.texts, new.loaded)
     provided = provided_to(request, new, notes)
     if request.upgrade.old is not None:
-        upgraded = _from_old(request, request.upgrade.old, new, whole, provided, is_over)
+        lacking = {note.object for note in notes if (note.rule, note.level) == ("KC319", "warning")}
+        upgraded = _from_old(request, request.upgrade.old, new, whole, provided, lacking, is_over)
     else:
         upgraded = _to_itself(request, new, whole, provided)
     return upgraded if request.cluster else upgraded.plus(first_install(request, new, whole, provided))
@@ -168,6 +170,7 @@ def _from_old(
     new: Prepared,
     whole: Loaded,
     provided: set[str],
+    lacking: set[str],
     is_over: Callable[[], bool],
 ) -> Rehearsed:
     loaded = loaded_with(request, given.texts, new.loaded.stand_ins, all_hooks=False)
@@ -195,7 +198,7 @@ def _from_old(
     rendered = as_upgrade(request, whole, given.texts, booted=booted)
     absent = {object_id(one.obj): one for one in old.booted.refused}
     borrowed = {text.name for text in given.texts if text.only is not None}
-    provided |= {one.id for one in loaded.manifests if one.input in borrowed}
+    provided |= {one.id for one in loaded.manifests if one.input in borrowed} - lacking  # their owner has dropped those
     provided |= _moved_away(given, old_whole) - _ids(whole)
     dropped = _ids(old_whole) - _ids(rendered.loaded)
     if dropped and (unread := _unread(new.loaded, given.texts, request.texts)):
@@ -227,6 +230,11 @@ def _from_old(
     found = _explained(request, trials, rendered.loaded, ids)
     files = {one.id: _as_old(given, one.file) for one in old_whole.manifests}  # for what is gone
     findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
+    findings = [
+        one
+        for one in findings
+        if one.id != rules.INTERRUPTED or get(after.objects.get(one.object), "spec", "replicas") != 0
+    ]
     result = _result(given.label, before, after, trials, remarks)
     usual, lost = _usual(request, trials, findings, reach)
     written = {*result.added, *result.changed}  # the deployer may also wait for what was stuck before
@@ -240,7 +248,13 @@ def _from_old(
     unfinished = f"only {tried} of {tried + trials.left_out} examples of the upgrade ran: give a larger --budget"
     found = found._replace(unfinished=[unfinished] if trials.left_out else [])
     notes = [*rendered.notes, *unsupported_changes(old_whole, rendered.loaded), *errors.notes]
-    notes += unparsable_files(loaded, new.loaded) if request.cluster is None else ()
+    if request.cluster is None:
+        notes += unparsable_files(loaded, new.loaded)
+        notes += (
+            ()
+            if any(one.id == rules.DATA for one in findings)
+            else stopped_workloads(given, before, after, old_whole, request.texts)
+        )
     found = found._replace(reach=reach, usual=usual, explained=errors.explained)
     found = found._replace(renders_otherwise=any(note.level != "info" for note in rendered.notes))
     return found._replace(findings=findings, notes=notes, result=result, old=old)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from typing import Any, NamedTuple
@@ -24,6 +25,8 @@ from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.models.needs.plan import COMING, NEEDS, Stored, stored
 
 _FIXED = ("volumeClaimTemplates", "serviceName", "podManagementPolicy")
+_ONLY_IN_UPGRADES = re.compile(rb"(?i)\b(lookup|IsUpgrade|IsInstall|Revision)\b")
+"""An edit of a template with these may not show in what an install renders."""
 _FILLED_IN = ("persistentvolumeclaims", "services")
 
 
@@ -147,6 +150,12 @@ def is_unchanged(request: RunRequest) -> bool:
     """Return whether both versions give the same objects, but for values that differ at each rendering anyway."""
     old, render, stand_ins = request.upgrade.old, request.upgrade.render, StandIns()
     if old is None or not old.texts or old.caveats or touched_gaps(old, request.texts):
+        return False
+    was, now = (
+        {source.data for text in charts_in(side) for source in text.sources} for side in (old.texts, request.texts)
+    )
+    edited = (*(was ^ now), *(" ".join(line.words).encode() for line in old.lines if line.file.endswith(".tpl")))
+    if any(map(_ONLY_IN_UPGRADES.search, edited)):
         return False
     sides = [
         sorted((text.data, text.unknown, text.namespace, text.home) for text in side)
