@@ -40,6 +40,8 @@ def one_line(found: UpgradeResult, findings: Sequence[Finding]) -> str:
         f"{plural(len(found.unknown_before), 'untouched part')} that kchaos could not judge before either"
     ] * bool(found.unknown_before)
     left_out += [f"{first_few(found.skipped_files, 1)}, which no application includes"] * bool(found.skipped_files)
+    kinds = dict.fromkeys(ident.partition("/")[0] for ident in found.unvalidated)
+    left_out += [f"the content of {first_few(list(kinds))}"] * bool(kinds)
     parts += [f"Not judged: {'; '.join(left_out)}"] * bool(left_out)
     return f"{ICONS['pass']} **kchaos** {prose('. '.join(parts), SENTENCE)}. {NOTHING_NEW}\n"
 

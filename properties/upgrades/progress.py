@@ -28,6 +28,8 @@ from kchaos.properties.upgrades.refusals import explained
 
 _DELETES = re.compile(r"delete\W+pods?\b")
 
+UNUSED_CLAIM = "unused claim"
+
 
 class Order(DuringUpgrade):
     """Reports a phase that waits for something of a later one."""
@@ -152,7 +154,7 @@ class _Stalls(DuringUpgrade):
             return _Stall(f"{why}, because {blocked.words}", advice, blocked.cause, evidence=blocked.evidence)
         if obj["kind"] == CLAIM:
             advice = advised(
-                "unused claim", "remove the claim if no pod mounts it, or give it a StorageClass that binds at once"
+                UNUSED_CLAIM, "remove the claim if no pod mounts it, or give it a StorageClass that binds at once"
             )
             return _Stall(
                 "no pod mounts it, and most StorageClasses bind a claim only for its first pod",

@@ -341,6 +341,18 @@ def test_a_new_neighbour_makes_no_error_of_an_untouched_warning(cli, repository)
     assert [found["known"] for found in findings(check(cli, "apps", "--faults=none"), "KC310")] == [True]
 
 
+def test_values_that_no_longer_parse_need_no_chart(cli, repository):
+    commit("apps", {"redis-values.yaml": "a: 1\nb: 2\n"})
+    edit("apps/redis-values.yaml", "b: 2", "b: c: 2")
+    assert check(cli, "apps", "--pull-request")["news"] == {"KC308": "apps/redis-values.yaml:2"}
+
+
+def test_the_one_line_names_the_resources_that_are_not_judged(cli, repository):
+    save("apps/shop", [web(), obj("Middleware", "limit", api="traefik.io/v1alpha1", spec={"nonsense": 1})])
+    result = check(cli, "apps", "--pull-request")
+    assert is_one_line(result) and "Not judged: the content of Middleware" in result["comment"]
+
+
 def test_the_first_commit_is_an_install(cli):
     git("init")
     save("k8s", [web()])

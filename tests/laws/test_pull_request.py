@@ -16,7 +16,11 @@ from tests.laws.test_laws import examples
 def changes(draw):
     topology = draw(st.none() | st.none() | st.none() | kst.topologies())
     old = draw(
-        kst.applications(min_workloads=draw(st.sampled_from([1, 3])), topology=topology, healthy=draw(st.booleans()))
+        kst.applications(
+            min_workloads=draw(st.sampled_from([1, 3])),
+            topology=topology,
+            healthy=topology is None and draw(st.booleans()),
+        )
     )
     return Case(draw(kst.edits(old)), None, old, draw(st.sampled_from(DEPLOYERS)), [topology] if topology else ())
 

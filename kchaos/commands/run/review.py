@@ -16,7 +16,7 @@ from kchaos.commands.shared.printing import encodable
 from kchaos.engine.findings.grouping import accepted, findings_from_notes, unknowns
 from kchaos.engine.inputs.counterparts import Counterparts
 from kchaos.engine.inputs.deploy.bounds import join, real_path
-from kchaos.engine.inputs.deploy.documents import SUFFIXES, is_file
+from kchaos.engine.inputs.deploy.documents import SUFFIXES, is_file, read, syntax_mistakes
 from kchaos.engine.inputs.deploy.find import UNLISTED
 from kchaos.engine.inputs.deploy.inventory import Patterns, is_ignored, look_at, scan
 from kchaos.engine.inputs.deploy.repository import top_of
@@ -30,7 +30,7 @@ from kchaos.engine.results.corpus import FOLDER as CORPUS
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.upgrade import UpgradeResult, merge_upgrades
 from kchaos.engine.upgrade.changed_lines import changed_lines
-from kchaos.engine.upgrade.declared import NEW_NAMES, NOT_LISTED, WEAKENS_CHECK
+from kchaos.engine.upgrade.declared import NOT_LISTED, WEAKENS_CHECK
 from kchaos.engine.upgrade.new_names import NewNames
 from kchaos.errors import InvalidScenario
 from kchaos.harness.words import listed
@@ -86,13 +86,14 @@ class Review(NamedTuple):
         names = NewNames(both.new, both.checkout)
         notes += [note for path in both.edited_files() for note in names.notes(join(given, path))]
         notes += [note for gone in both.gone_services() for note in names.callers(*gone)]
+        notes += _broken_values(both)
         skipped = [name for name in files.values() if name not in forgotten]
         return self._replace(notes=[*self.notes, *notes], skipped=[*self.skipped, *skipped])
 
     def findings(self, others: Sequence[Finding]) -> Iterator[Finding]:
         """Yield its findings. ``others`` are those of the applications, which a new ``accept`` may hide."""
         told = {(other.file, other.line) for other in with_consequences(others) if other.fails(Severity.WARNING)}
-        notes = [note for note in self.notes if (note.file, note.line) not in told or note.rule != NEW_NAMES]
+        notes = [note for note in self.notes if not note.line or (note.file, note.line) not in told]
         for finding, _ in findings_from_notes(notes, self.accepts):
             yield replace(finding, changed_at=f"{finding.file}:{finding.line}".removesuffix(":0"))
         for file, line, (_, what, hides, accept), used in self.weakenings:
@@ -132,6 +133,19 @@ class Review(NamedTuple):
         return replace(
             result, findings=tuple(findings), reasons=reasons, verdict=verdict.value, exit_code=int(verdict.exit_code)
         )
+
+
+def _broken_values(both: Counterparts) -> Iterator[Note]:
+    """Yield an error for each values file that no longer parses, which no rendering shows if its chart is unknown."""
+    for path in (path for path in sorted(both.files) if "values" in path.name and path.suffix in (".yaml", ".yml")):
+        old, given = both.checkout.old(path), both.new.repository.given
+        if is_file(path) and is_file(old) and real_path(given) in path.parents and both.new.repository.wanted(path):
+            was, now = read(old), read(join(given, path))
+            for mistake in () if any(syntax_mistakes([was])) else syntax_mistakes([now]):
+                if not any(b"{{" in row for row in {*now.data.splitlines()} - {*was.data.splitlines()}):  # no template
+                    yield Note(
+                        "KC308", "error", mistake.file, mistake.line, f"these values are no longer YAML: {mistake.why}"
+                    )
 
 
 def _is_forgotten(path: Path, both: Counterparts) -> bool:

@@ -129,7 +129,7 @@ class Counterparts:
         self._changed = {above for path in changed for above in (path, *path.parents)}
         self._folders = [path for path in changed if path.is_dir()]
         """Submodules and links."""
-        self._files = changed
+        self.files = changed
         self._now, self._then = _sides(new, real_path), _sides(old, checkout.new) if old else []
         for way in range(4):
             waiting: dict[object, list[_Side]] = {}
@@ -172,7 +172,7 @@ class Counterparts:
         """Return the changed files that no application of the new version reads."""
         sides = [side for side in self._now if side.part.workloads or not self.new.has_all]
         reads = {path for side in sides for path in side.reads}
-        return sorted(path for path in self._files if path not in reads and reads.isdisjoint(path.parents))
+        return sorted(path for path in self.files if path not in reads and reads.isdisjoint(path.parents))
 
     def gone_services(self) -> Iterator[tuple[str, str, list[Part]]]:
         """Yield the namespace and name of each Service that is removed, with the other applications of its cluster."""
@@ -193,7 +193,7 @@ class Counterparts:
 
     def edited_files(self) -> list[Path]:
         """Return the changed files that an application reads as they are. A chart's are not among them."""
-        return sorted({path for side in self._now for path in side.reads if path in self._files and is_file(path)})
+        return sorted({path for side in self._now for path in side.reads if path in self.files and is_file(path)})
 
     @cached_property
     def _touched(self) -> list[_Side]:

@@ -44,6 +44,8 @@ class UpgradeResult(msgspec.Struct, frozen=True, kw_only=True):
     """Findings that only the old version has, each as a rule and an object or file: ``KC203 Deployment/shop/web``."""
     unknown_before: tuple[str, ...] = ()
     """Objects and files that could be judged in neither version, and that the change has not touched."""
+    unvalidated: tuple[str, ...] = ()
+    """New and changed custom resources that have no pods, and whose content has no effect on a simulation."""
     skipped_files: tuple[str, ...] = ()
     """Changed manifests that no application includes."""
     caveats: tuple[str, ...] = ()

@@ -14,6 +14,7 @@ from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.findings.grouping import FindingWithExample, findings_from_examples
 from kchaos.engine.findings.replays import Replay, build_stories
+from kchaos.engine.inputs.deploy.render import DEPLOYERS
 from kchaos.engine.preparation import assemble, nodes_for, scenario_inputs
 from kchaos.engine.request import OldVersion, Prepared, RunRequest
 from kchaos.engine.results.upgrade import UpgradeResult
@@ -46,6 +47,7 @@ from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.source import Text
 from kchaos.properties.messages import Reason
 from kchaos.properties.upgrades import declared as rules
+from kchaos.properties.upgrades.progress import UNUSED_CLAIM
 
 _OF_AN_INSTALL = (rules.ORDER, rules.RESTARTS, rules.REFUSED)
 _OF_A_NEW_NUMBER = (rules.REFUSED, rules.ORDER, rules.DATA, rules.REQUESTS)
@@ -99,9 +101,16 @@ def rehearse(
     if request.upgrade.old is not None:
         lacking = {note.object for note in notes if (note.rule, note.level) == ("KC319", "warning")}
         upgraded = _from_old(request, request.upgrade.old, new, whole, provided, lacking, is_over)
+        upgraded = upgraded._replace(result=upgraded.result and _with_unvalidated(upgraded.result, new))
     else:
         upgraded = _to_itself(request, new, whole, provided)
     return upgraded if request.cluster else upgraded.plus(first_install(request, new, whole, provided))
+
+
+def _with_unvalidated(result: UpgradeResult, new: Prepared) -> UpgradeResult:
+    written = {*result.added, *result.changed} - {*map(object_id, new.system.inputs.get("custom", ()))}
+    opaque = (one for one in new.loaded.custom if not (one.pods or one.recipe or one.obj["kind"] in DEPLOYERS))
+    return replace(result, unvalidated=tuple(one.id for one in opaque if one.id in written))
 
 
 def provided_to(request: RunRequest, prepared: Prepared, notes: Sequence[Note]) -> set[str]:
@@ -235,6 +244,8 @@ def _from_old(
         for one in findings
         if one.id != rules.INTERRUPTED or get(after.objects.get(one.object), "spec", "replicas") != 0
     ]
+    if any(text.unknown for text in request.texts):  # the pods that mount it may be in there
+        findings = [one for one in findings if one.diagnosis.kind != UNUSED_CLAIM]
     result = _result(given.label, before, after, trials, remarks)
     usual, lost = _usual(request, trials, findings, reach)
     written = {*result.added, *result.changed}  # the deployer may also wait for what was stuck before
