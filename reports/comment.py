@@ -16,6 +16,7 @@ from kchaos.reports.headline import first_few, object_label, plural, rule_label,
 from kchaos.reports.markdown import ICONS, LISTED, SENTENCE, TABLE, code, findings_table, prose
 from kchaos.reports.untouched import NOTHING_NEW
 
+_ALLOWED = "Allowed for this commit"
 _LINE = SENTENCE // 4
 
 
@@ -64,11 +65,12 @@ def news(
     groups = {
         "Not judged": [*map(_told, _once(unknown))] or [prose(reason, _LINE) for reason in reasons],
         "Known, and this change can set it off": [*map(_told, _once([each for each in findings if each.triggered]))],
-        "Allowed for this commit": [_told(each) for each in findings if each.id == WEAKENS_CHECK and each.accepted],
+        _ALLOWED: [_told(each) for each in findings if each.id == WEAKENS_CHECK and each.accepted],
     }
     for title, items in groups.items():
-        lines += [f"- **{title}:** {item}" for item in items[:LISTED]]
-        lines += [f"- **{title}:** {len(items) - LISTED} more, which the report lists"] * (len(items) > LISTED)
+        most = 4 * LISTED if title == _ALLOWED else LISTED
+        lines += [f"- **{title}:** {item}" for item in items[:most]]
+        lines += [f"- **{title}:** {len(items) - most} more, which the report lists"] * (len(items) > most)
     return [*lines, *(f"- **{title}:** {prose(words, _LINE)}" for title, words in upgrade.summary(found)), ""]
 
 

@@ -80,4 +80,9 @@ def remarks(upgrade: UpgradeResult) -> list[str]:
         "changed, but no application includes them": upgrade.skipped_files,
         "not run, because their objects are the same": upgrade.unchanged,
     }
-    return [*(f"{why}: {first_few(names)}" for why, names in lists.items() if names), *upgrade.remarks]
+    faults = [f"not run, because the change can't affect them: {plural(upgrade.faults_left_out, 'single fault')}"]
+    return [
+        *faults * bool(upgrade.faults_left_out),
+        *(f"{why}: {first_few(names)}" for why, names in lists.items() if names),
+        *upgrade.remarks,
+    ]

@@ -153,9 +153,10 @@ def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, Ca
         prepared, rehearsed = for_faults(request, prepared, rehearsed) if not corpus else (prepared, rehearsed)
         system, booted = prepared.system, prepared.booted
         variants = Variants(system, booted, request.seed, request.cache)
-        plan, drawn = (
-            sweep(system, booted, None, request.seed, rehearsed.reach.covers),
-            drawn if system.properties else None,
+        all_single, plan = len(plan.level1), sweep(system, booted, None, request.seed, rehearsed.reach.covers)
+        left_out, drawn = max(0, all_single - len(plan.level1)), drawn if system.properties else None
+        rehearsed = rehearsed._replace(
+            result=rehearsed.result and msgspec.structs.replace(rehearsed.result, faults_left_out=left_out)
         )
         corpus, replayed, drawn = ([], [], None) if rehearsed.reach.is_restart else (corpus, replayed, drawn)
     listener.planned(len(plan.level1), planned(plan, budget, drawn, request.shard) + len(replayed))

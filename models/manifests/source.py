@@ -79,5 +79,7 @@ class Text(NamedTuple):
     """A hash of the whole chart and its values, which may render otherwise for an upgrade. Only with a cache."""
     depends_on: str = ""
     """If it is unknown: a hash of what it would have been rendered from."""
+    absent: bool = False
+    """Whether it was skipped because the file is not there."""
     mistake: Mistake | None = None
     """If it is unknown because the files are wrong."""

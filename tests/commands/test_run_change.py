@@ -353,6 +353,23 @@ def test_the_one_line_names_the_resources_that_are_not_judged(cli, repository):
     assert is_one_line(result) and "Not judged: the content of Middleware" in result["comment"]
 
 
+def test_a_deleted_file_is_no_secret_that_is_kept_out_of_git(cli, repository):
+    listed = {"kustomization.yaml": "resources: [app.yaml, secret.yaml]\n"}
+    commit("apps/shop", listed | {"secret.yaml": yaml.safe_dump(settings(kind="Secret"))})
+    commit("cluster", {"shop.yaml": flux("shop", "./apps/shop")})
+    git("rm", "apps/shop/secret.yaml")
+    result = check(cli, ".", "--pull-request")
+    assert (result["exit_code"], result["news"]) == (1, {"KC308": "apps/shop/secret.yaml"})
+
+
+def test_a_folder_without_objects_is_a_removal_or_a_mistake(cli, repository):
+    Path("apps/shop/app.yaml").unlink()
+    assert [*check(cli, "apps")["news"]] == ["KC366"]
+    commit("apps", {"notes.yaml": "a: 1"})
+    code, _, err = cli("run", "apps", "--from=git:HEAD")
+    assert code == 2 and "nothing to run" in err
+
+
 def test_the_first_commit_is_an_install(cli):
     git("init")
     save("k8s", [web()])

@@ -174,6 +174,7 @@ def test_a_tag_needs_no_fault_unless_options_or_the_catalogue_ask(cli, repositor
     edit("apps/shop/app.yaml", ":1.7", ":1.8")
     result = check(cli, "apps", "--pull-request")
     assert is_one_line(result) and not result["faults"] and result["upgrade"]["examples"] == 1
+    assert result["upgrade"]["faults_left_out"]
     assert [fault["name"] for fault in check(cli, "apps", "--pull-request", "--faults=drain")["faults"]] == ["drain"]
     assert "KC203" in check(cli, "apps", "--pull-request", "--fail-on-known")["news"]
     edit("apps/shop/app.yaml", ":1.8", ":2.0")

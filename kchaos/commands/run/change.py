@@ -14,7 +14,8 @@ from typing import NamedTuple
 
 from kchaos.commands.run.old_side import OldSide, ReadOld, old_side
 from kchaos.commands.run.one import Job, own_files, read_job
-from kchaos.commands.run.review import Review, Reviewer
+from kchaos.commands.run.review import Review
+from kchaos.commands.run.reviewer import Reviewer
 from kchaos.commands.shared.application import Reading, reading_of
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.engine.inputs.applications import Found, find_applications

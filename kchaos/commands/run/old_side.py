@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
-from glob import has_magic
+from glob import glob, has_magic
 from pathlib import Path
 from typing import NamedTuple
 
@@ -99,7 +99,8 @@ class OldSide(NamedTuple):
         if self.options.old is not None and not self.options.old.startswith(GIT) and paths == self.options.paths:
             old = [self.options.old]
         else:
-            old = [moved for moved in map(self.checkout.moved, paths) if has_magic(moved) or Path(moved).exists()]
+            moved = map(self.checkout.moved, paths)
+            old = [name for name in moved if Path(name).exists() or glob(name, recursive=True)]  # noqa: PTH207
         if len(old) == 1 and Path(old[0]).is_dir():
             without = [*map(self.checkout.old, self.without)]
             return self._version(partial(find_applications(Path(old[0]), self._helm(helm), without).texts, None))
@@ -122,8 +123,6 @@ class OldSide(NamedTuple):
         try:
             return OldVersion(self.label, render(None), self.shown, render=render)
         except InvalidScenario as error:
-            if error.message.startswith(("no .yaml", "no file matches")):
-                return OldVersion(self.label, ())
             why = self.shown(" ".join(error.message.split()))
             return OldVersion(self.label, (), caveats=[unchecked(self.label, why)])
 

@@ -222,7 +222,7 @@ class Found:
             else:
                 groups.append(own_texts(unit, repository))
         texts = [text for own in groups for text in with_deployed(own, repository, self._finder.followed)]
-        if not parts and not self.skipped:
+        if not (parts or self.skipped or repository.options.compares):
             raise InvalidScenario("no .yaml, .yml or .json file in this folder", location=Location(str(self._given)))
         return each_once([*self._in_their_namespace(texts), *self.skipped])
 

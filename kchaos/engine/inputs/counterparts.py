@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from kchaos.engine.inputs.applications import REST, Found
 from kchaos.engine.inputs.deploy import charts
-from kchaos.engine.inputs.deploy.bounds import join, real_path
+from kchaos.engine.inputs.deploy.bounds import is_within, join, real_path
 from kchaos.engine.inputs.deploy.documents import (
     KIND,
     NEXT_DOCUMENT,
@@ -193,7 +193,8 @@ class Counterparts:
 
     def edited_files(self) -> list[Path]:
         """Return the changed files that an application reads as they are. A chart's are not among them."""
-        return sorted({path for side in self._now for path in side.reads if path in self.files and is_file(path)})
+        paths = {path for side in self._now for path in side.reads if path in self.files}
+        return sorted(path for path in paths if is_file(path) and is_within(path, self.new.repository.root))
 
     @cached_property
     def _touched(self) -> list[_Side]:

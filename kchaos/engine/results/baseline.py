@@ -76,6 +76,7 @@ def was_retried(one: Finding, before: Result, now: Result) -> bool:
     counts = now.examples
     unfinished = counts.interrupted or counts.stopped_early or counts.level1_done < counts.level1
     unfinished |= any(not part.judged for part in now.applications if one.application in ("", part.name))
+    unfinished |= bool(now.upgrade and (now.upgrade.faults_left_out or one.application in now.upgrade.unchanged))
     if now.shard or unfinished or now.seed != before.seed:
         return False
     if one.fingerprint in now.corpus.get("passed", ()):

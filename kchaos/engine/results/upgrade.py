@@ -38,6 +38,8 @@ class UpgradeResult(msgspec.Struct, frozen=True, kw_only=True):
     """Fingerprints of the findings that the old version had too, unless ``--fail-on-known`` is given."""
     unchanged: tuple[str, ...] = ()
     """In a folder of several applications: those that were not run, because their objects are the same."""
+    faults_left_out: int = 0
+    """With ``--pull-request``: how many single faults did not run, because the change can't affect them."""
     known_lost_requests: float = 0.0
     """How many of ``lost_requests`` a mere restart of the same workloads loses in the old version."""
     fixed: tuple[str, ...] = ()

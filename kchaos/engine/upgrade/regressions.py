@@ -66,6 +66,15 @@ def newly_broken(old: OldVersion, texts: Sequence[Text]) -> Iterator[tuple[Text,
         yield text, Note("KC308", "error", mistake.file, mistake.line, summary, hint).caused_by("does not render")
 
 
+def deleted_inputs(old: OldVersion, texts: Sequence[Text]) -> Iterator[Note]:
+    """Yield a note for each file that is still named, and was there. Else it is taken for a secret outside git."""
+    had = {old.shown(each.name) for text in old.texts for each in (text, *text.sources, *text.overrides) if each.data}
+    for text in (text for text in texts if text.absent and text.name in had):
+        summary = "the change deletes this file, but a kustomization still names it, and does not render without it"
+        from_git = text.deployed is not None and text.deployed.managed
+        yield Note("KC308", "error" if from_git else "warning", text.name, 0, summary, "remove the entry too")
+
+
 def stopped_workloads(
     given: OldVersion, before: Version, after: Version, old: Loaded, texts: Sequence[Text]
 ) -> Iterator[Note]:

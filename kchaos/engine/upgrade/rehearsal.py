@@ -15,13 +15,19 @@ from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.findings.grouping import FindingWithExample, findings_from_examples
 from kchaos.engine.findings.replays import Replay, build_stories
 from kchaos.engine.inputs.deploy.render import DEPLOYERS
-from kchaos.engine.preparation import assemble, nodes_for, scenario_inputs
+from kchaos.engine.preparation import NothingToRun, assemble, nodes_for, scenario_inputs
 from kchaos.engine.request import OldVersion, Prepared, RunRequest
 from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.system import build
 from kchaos.engine.upgrade.reach import Reach, reach_of
-from kchaos.engine.upgrade.regressions import newly_broken, stopped_workloads, touched_gaps, unparsable_files
+from kchaos.engine.upgrade.regressions import (
+    deleted_inputs,
+    newly_broken,
+    stopped_workloads,
+    touched_gaps,
+    unparsable_files,
+)
 from kchaos.engine.upgrade.sides import (
     as_its_operator_would,
     as_upgrade,
@@ -184,7 +190,10 @@ def _from_old(
 ) -> Rehearsed:
     loaded = loaded_with(request, given.texts, new.loaded.stand_ins, all_hooks=False)
     remarks, broken = list(given.remarks), list(newly_broken(given, request.texts))
-    errors = Rehearsed(notes=[note for _, note in broken], explained=[gap for gap, _ in broken])
+    errors = Rehearsed(
+        notes=[*(note for _, note in broken), *deleted_inputs(given, request.texts)],
+        explained=[gap for gap, _ in broken],
+    )
     try:
         old = assemble(request._replace(texts=given.texts), loaded, new.context)
     except InvalidScenario as error:
@@ -194,6 +203,8 @@ def _from_old(
         ) from error
     if not (loaded.manifests or loaded.custom):
         added, caveats = tuple(one.id for one in (*new.loaded.manifests, *new.loaded.custom)), tuple(given.caveats)
+        if not (added or request.part or any(note.level != "info" for note in (*loaded.notes, *new.loaded.notes))):
+            raise NothingToRun(new.loaded.notes, [text.name for text in request.texts])
         if added and not caveats and (unread := _unread(loaded, request.texts, given.texts)):
             caveats = (unchecked(given.label, _as_old(given, unread)),)
         elif added and not caveats:
@@ -239,21 +250,10 @@ def _from_old(
     found = _explained(request, trials, rendered.loaded, ids)
     files = {one.id: _as_old(given, one.file) for one in old_whole.manifests}  # for what is gone
     findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
-    findings = [
-        one
-        for one in findings
-        if one.id != rules.INTERRUPTED or get(after.objects.get(one.object), "spec", "replicas") != 0
-    ]
-    if any(text.unknown for text in request.texts):  # the pods that mount it may be in there
-        findings = [one for one in findings if one.diagnosis.kind != UNUSED_CLAIM]
+    findings = [one for one in findings if not _is_void(one, after, request.texts)]
     result = _result(given.label, before, after, trials, remarks)
     usual, lost = _usual(request, trials, findings, reach)
-    written = {*result.added, *result.changed}  # the deployer may also wait for what was stuck before
-    usual |= {
-        one.fingerprint
-        for one in findings
-        if one.id == rules.ENDS and one.severity is Severity.WARNING and written.isdisjoint(one.affected)
-    }
+    usual |= _stuck_before(findings, result)
     result = replace(result, known_lost_requests=lost, caveats=tuple(given.caveats))
     tried = len(trials.examples)
     unfinished = f"only {tried} of {tried + trials.left_out} examples of the upgrade ran: give a larger --budget"
@@ -305,6 +305,19 @@ def _removal(before: Version, after: Version, prune: bool) -> Version:
     """Return the version without the application. Only Flux is sure to delete what is no longer in the files."""
     prunes = prune or all(release.prune and release.deployer.startswith("flux") for release in before.releases)
     return replace(after, releases=tuple(replace(release, objects=(), prune=prunes) for release in before.releases))
+
+
+def _is_void(finding: Finding, after: Version, texts: Sequence[Text]) -> bool:
+    """No fault is to blame if a workload is scaled to zero, and a chart that is not at hand may mount a claim."""
+    if finding.id == rules.INTERRUPTED:
+        return bool(get(after.objects.get(finding.object), "spec", "replicas") == 0)
+    return finding.diagnosis.kind == UNUSED_CLAIM and any(text.unknown for text in texts)
+
+
+def _stuck_before(findings: Sequence[Finding], result: UpgradeResult) -> set[str]:
+    """Return the warnings that the deployer waits for an object which it has not written."""
+    waits = (one for one in findings if one.id == rules.ENDS and one.severity is Severity.WARNING)
+    return {one.fingerprint for one in waits if {*result.added, *result.changed}.isdisjoint(one.affected)}
 
 
 def _usual(request: RunRequest, trials: Trials, findings: Sequence[Finding], reach: Reach) -> tuple[set[str], float]:

@@ -312,7 +312,9 @@ class _Copy:
                     raise
                 return Text(one.file.as_posix(), b"")  # such as a dashboard
         if not os.path.lexists(path) and (_ONLY_SECRETS.search(keys + path.name) or keys.endswith(".envs")):
-            self.gaps.append(Text(path.as_posix(), b"", "it is not there; taken for a secret that is kept out of git"))
+            self.gaps.append(
+                Text(path.as_posix(), b"", "it is not there; taken for a secret that is kept out of git", absent=True)
+            )
             return Text(path.as_posix(), b"")
         text = read(_checked(one, path, root))
         if keys.startswith(".pat"):
