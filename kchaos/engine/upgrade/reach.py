@@ -29,8 +29,11 @@ from kchaos.models.node.assumptions import DEFAULTS, prestop_s, shutdown_delay_s
 from kchaos.models.programs.containers import Container, configs_by_namespace
 from kchaos.scenario import Step
 
-_STAMP = re.compile(r"(?i)checksum|hash|sha\d*$|restart|version|revision|rollme|commit|change-cause|description")
-"""Annotations that only tell releases apart."""
+_STAMP = re.compile(
+    r"(?i)checksum|hash|sha\d*$|restart|version|revision|rollme|commit|change-cause|description"
+    r"|^(prometheus\.io|cert-manager\.io|external-dns\.alpha\.kubernetes\.io|gethomepage\.dev)/"
+)
+"""Annotations that only tell releases apart, or are for programs that kchaos does not simulate."""
 _SETTINGS = ("ConfigMap", "Secret")
 _RIGHTS = ("ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
 _NO_EFFECT = ("Namespace", "CustomResourceDefinition", "NetworkPolicy")
