@@ -11,7 +11,7 @@ from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import active, condition, controller_of, labels, ready, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.models.controllers.daemonset_decide import should_run, target_of, with_tolerations
+from kchaos.models.controllers.daemonset_decide import should_run, surges, target_of, with_tolerations
 from kchaos.properties.causes import because, refused
 from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, owned
 from kchaos.properties.pending_reasons import CreateFailures
@@ -43,13 +43,16 @@ class _Daemons(BaseMonitor):
         for daemon in self.context.view.table("daemonsets").values():
             status = daemon.get("status") or {}
             want, have = status.get("desiredNumberScheduled", 0), status.get("numberAvailable", 0)
-            per_node: dict[str, int] = {}
+            per_node: dict[str, list[str | None]] = {}
             for pod in owned(self.context, "pods", daemon):
                 where = target_of(pod)  # a pending pod counts: other properties report it
                 if active(pod) and where:
-                    per_node[where] = per_node.get(where, 0) + 1
+                    per_node.setdefault(where, []).append(labels(pod).get(REVISION))
             placed = min(status.get("currentNumberScheduled", 0), len(per_node))
-            twice = [node for node, count in sorted(per_node.items()) if count > 1]
+            most = 2 if surges(daemon) else 1  # with maxSurge, the new pod starts beside the old one
+            twice = [
+                node for node, revisions in sorted(per_node.items()) if len(revisions) > min(most, len({*revisions}))
+            ]
             if twice:
                 yield Violation(t=t, object=short_id(daemon), summary=f"two pods on {twice[0]}", root="two per node")
             elif placed < want:

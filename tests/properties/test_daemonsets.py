@@ -34,6 +34,15 @@ def two_daemons_on_one_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _agents("node-1", "node-2", "node-2" if bad else "node-3", want=2 if bad else 3, reported=2 if bad else 3)
 
 
+@CASES.bug("KC031", "two per node")
+def a_surge_with_two_pods_of_one_revision(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    spec = {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}}
+    agent = obj("apps/v1", "DaemonSet", "agent", spec, {"desiredNumberScheduled": 1, "currentNumberScheduled": 1})
+    old = pod("agent-0", "node-1", True, agent, labels={"controller-revision-hash": "old"})
+    new = pod("agent-1", "node-1", True, agent, labels={"controller-revision-hash": "old" if bad else "new"})
+    return History(agent, old, new).end()
+
+
 # -- updates -----------------------------------------------------------------------------------------------------------
 
 
