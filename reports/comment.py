@@ -13,7 +13,7 @@ from kchaos.engine.rules import traits_of
 from kchaos.engine.upgrade.declared import WEAKENS_CHECK
 from kchaos.reports import upgrade
 from kchaos.reports.headline import first_few, object_label, plural, rule_label, with_clusters
-from kchaos.reports.markdown import ICONS, LISTED, SENTENCE, TABLE, code, findings_table, prose
+from kchaos.reports.markdown_parts import ICONS, LISTED, SENTENCE, TABLE, code, findings_table, prose
 from kchaos.reports.untouched import NOTHING_NEW
 
 _ALLOWED = "Allowed for this commit"

@@ -1,8 +1,4 @@
-"""The result as Markdown, for a pull request comment or a step summary.
-
-GitHub rejects comments over 65,536 characters. Names come from the user's files, so they are escaped: none may become
-markup, a link, a mention or a reference. Source: https://github.github.com/gfm/
-"""
+"""The result as Markdown, for a pull request comment or a step summary."""
 
 from __future__ import annotations
 
@@ -16,12 +12,10 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.harness.replay_command import replay_command
-from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import alerts, change, load, snapshots
+from kchaos.reports import alerts, change, comment, load, snapshots
 from kchaos.reports.etcd import cluster_summary
 from kchaos.reports.headline import (
-    entries,
     first_few,
     gaps,
     headline,
@@ -31,27 +25,22 @@ from kchaos.reports.headline import (
     tone,
     what_ran,
 )
+from kchaos.reports.markdown_parts import (
+    ICONS,
+    LIMIT,
+    LISTED,
+    REASONS,
+    SENTENCE,
+    code,
+    fence_for,
+    findings_table,
+    full_sentence,
+    prose,
+)
 
-LIMIT = 60_000
-TABLE = 35_000
-"""Maximum characters for the table of findings."""
-CELL = 300
-"""Maximum characters of a name or a detail."""
-SENTENCE = 2_000
-"""Maximum escaped characters of a headline, reason, summary or advice. Only absurdly long names reach it."""
 DIFF = 10_000
 """Maximum characters of a diff. A longer one is replaced by a list of edits."""
-REASONS = 5
-LISTED = 5
-"""Maximum entries in the lists of known and fixed findings."""
-ICONS = {"pass": "✅", "warning": "⚠️", "fail": "❌", "unknown": "❔"}
-_MARKUP = re.compile(r"([\\`*_\[\]#|~$])")
-_FIRST = re.compile(r"^([-+=:])|^(\d+)(?=[.)](?:\s|$))")
-"""Characters that start a list, a rule or a heading at the beginning of a line."""
 _NUMBERED = re.compile(r"^\d+\. ")
-_INVALID_CHARACTERS = re.compile("[\ud800-\udfff\ufffe\uffff]")
-_BREAKS = (("@", "@\u200b"), ("://", ":\u200b//"), ("www.", "www\u200b."), ("WWW.", "WWW\u200b."))
-"""GitHub turns plain text into mentions and links too. A zero-width space prevents that."""
 
 
 def markdown(result: Result) -> str:
@@ -59,13 +48,13 @@ def markdown(result: Result) -> str:
     if result.upgrade is not None:
         return _on_change(result, result.upgrade)
     parts = [
-        f"### {ICONS[tone(result)]} {_sentence(headline(result))}",
+        f"### {ICONS[tone(result)]} {full_sentence(headline(result))}",
         "",
         *_nested(result.values.lines() if result.values else []),
         *_nested(snapshots.lines(result)[: 3 * LISTED]),
     ]
     if result.verdict != "pass" and result.reasons:
-        parts += [*(f"- {_sentence(one)}" for one in result.reasons[:REASONS]), ""]
+        parts += [*(f"- {full_sentence(one)}" for one in result.reasons[:REASONS]), ""]
     judged = [f for f in result.findings if not f.please_report]
     findings = open_findings(result)
     parts += findings_table(findings)
@@ -89,8 +78,6 @@ def markdown(result: Result) -> str:
 
 
 def _on_change(result: Result, found: UpgradeResult) -> str:
-    from kchaos.reports import comment  # it builds on this module
-
     bugs, asked = [one for one in result.findings if one.please_report], result.alerts or result.snapshot
     if not (comment.has_news(result.verdict, found, result.findings) or bugs or asked or result.examples.interrupted):
         return comment.one_line(found, result.findings)
@@ -104,7 +91,10 @@ def _on_change(result: Result, found: UpgradeResult) -> str:
 
 
 def _footer(result: Result) -> list[str]:
-    return [f"{_sentence(what_ran(result))}.\n", *([f"Command: {code(result.command)}\n"] if result.command else [])]
+    return [
+        f"{full_sentence(what_ran(result))}.\n",
+        *([f"Command: {code(result.command)}\n"] if result.command else []),
+    ]
 
 
 def _ended(result: Result, parts: list[str], footer: list[str]) -> str:
@@ -119,7 +109,7 @@ def _ended(result: Result, parts: list[str], footer: list[str]) -> str:
 def _nested(lines: Sequence[str]) -> list[str]:
     """Return indented lines as a list. Those of the third level are commands."""
     items = [
-        f"{line.removesuffix(text)}- {code(text) if line.startswith(' ' * 4) else _sentence(text)}"
+        f"{line.removesuffix(text)}- {code(text) if line.startswith(' ' * 4) else full_sentence(text)}"
         for line, text in zip(lines, map(str.lstrip, lines), strict=True)
     ]
     return [*items, ""] if items else []
@@ -129,9 +119,9 @@ def change_section(fix: ChangeResult | None, room: int) -> list[str]:
     """Return the lines of "What to change". A diff of more than ``room`` characters is replaced by a list of edits."""
     if fix is None:
         return []
-    out = ["#### What to change", "", _sentence(change.headline(fix)), ""]
+    out = ["#### What to change", "", full_sentence(change.headline(fix)), ""]
     if fix.diff and len(fix.diff) <= room:
-        fence = _fence(fix.diff, 3)
+        fence = fence_for(fix.diff, 3)
         out += [f"{fence}diff", fix.diff.rstrip("\n"), fence, ""]
     else:
         out += [*(f"- {prose(one)}" for one in fix.edits[:20]), ""]
@@ -149,7 +139,7 @@ def _clusters(result: Result, room: int) -> list[str]:
     from kchaos.reports.clusters import words  # one cluster need not load it
 
     said = [*words.in_short(result.clusters), *result.assumptions.get("clusters", ())]
-    head = ["#### If a cluster is lost", "", *(f"{_sentence(one)}\n" for one in said)]
+    head = ["#### If a cluster is lost", "", *(f"{full_sentence(one)}\n" for one in said)]
     rows = [words.cells(one) for one in words.ranked(result.clusters)]
     lines = [f"| {' | '.join(map(prose, row))} |" for row in (words.TITLES, *rows)]
     out = [*head, lines[0], "|---" * len(words.TITLES) + "|", *lines[1:], ""]
@@ -176,7 +166,7 @@ def _alerts(result: Result, room: int) -> list[str]:
     head = ["#### Alerts", "", f"{prose(alerts.headline(result.alerts))}.", ""]
     rows = [f"| {' | '.join(map(prose, (r.word, r.failure, r.harm, r.alerts)))} |" for r in alerts.rows(result.alerts)]
     table = ["| | Failure | Harm | Alerts, from the fault |", "|---|---|---|---|", *rows, ""] if rows else []
-    notes = [f"- {title}: {_sentence(text)}" for title, text in alerts.notes(result.alerts)]
+    notes = [f"- {title}: {full_sentence(text)}" for title, text in alerts.notes(result.alerts)]
     out = [
         *head,
         *table,
@@ -194,9 +184,9 @@ def _store(result: Result) -> list[str]:
     rows = [*cluster_summary.figures(result.store), *cluster_summary.levels(result, result.store)]
     notes = [cluster_summary.SCOPE, *gaps(result, cluster_summary.LISTED)]
     return [
-        *(f"- **{label}**: {_sentence(text)}" for label, text in rows),
+        *(f"- **{label}**: {full_sentence(text)}" for label, text in rows),
         "",
-        *(f"{_sentence(one)}\n" for one in notes),
+        *(f"{full_sentence(one)}\n" for one in notes),
     ]
 
 
@@ -226,28 +216,6 @@ def _please_report(findings: list[Finding]) -> list[str]:
     return [f"**Please report**: {prose(PLEASE_REPORT)}.", "", *lines, *more, ""]
 
 
-def findings_table(findings: list[Finding], room: int = TABLE) -> list[str]:
-    """Return the lines of a table with a row for each cause, of at most ``room`` characters."""
-    if not findings:
-        return []
-    rows = ["| | Rule | Where | What breaks, and what to change |", "|---|---|---|---|"]
-    size = shown = 0
-    for entry in entries(findings):
-        one, others = entry
-        where = one.changed_at or (f"{one.file}:{one.line}" if one.line else one.file or one.owner)
-        lines = [(f"{prose(object_label(one))}: " if one.object else "") + _sentence(entry.summary)]
-        if one.changed_at and one.file and not one.changed_at.startswith(one.file):
-            lines[0] += f" (see {cell(f'{one.file}:{one.line}'.removesuffix(':0'))})"
-        lines += [*map(_sentence, entry.below), *(f"→ {_sentence(advice)}" for advice in entry.advice)]
-        row = f"| {one.severity.value} | {prose(one.id)} | {cell(where) if where else ''} | {'<br>'.join(lines)} |"
-        size += len(row) + 1
-        if size > room:
-            return [*rows, "", f"… and {len(findings) - shown} more findings, no worse than these.", ""]
-        rows.append(row)
-        shown += 1 + len(others)
-    return [*rows, ""]
-
-
 def _story(finding: Finding, result: Result, room: int) -> list[str]:
     """Return a finding's story, collapsed, with as many lines as fit into ``room`` characters."""
     out = [f"<details><summary>How {prose(finding.id)} happened: {prose(object_label(finding))}</summary>", ""]
@@ -263,46 +231,3 @@ def _story(finding: Finding, result: Result, room: int) -> list[str]:
     if finding.replay:
         out.append(f"{replay_label(result)}: {code(replay_command(finding.replay, result.again_of(finding)))}\n")
     return out
-
-
-def _sentence(text: str) -> str:
-    """Escape text that must be read in full. It is cut only beyond :data:`SENTENCE`, to keep within GitHub's limit."""
-    escaped = prose(text, SENTENCE)
-    return escaped if len(escaped) <= SENTENCE else prose(text)
-
-
-def prose(text: str, limit: int = CELL) -> str:
-    """Return up to ``limit`` characters of text on one line, with all markup escaped."""
-    # A zero-width space breaks GitLab's quick actions (/merge) and references (!1, %m, &1, ~l, $1), and GitHub's GH-1.
-    content = re.sub(r'(?i)^(?=/)|(?<=[!&$])(?=\d)|(?<=[%~])(?=[\w"])|(?<=\bGH-)(?=\d)', "\u200b", _cut(text, limit))
-    content = content.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
-    content = _MARKUP.sub(r"\\\1", content)
-    for found, instead in _BREAKS:
-        content = content.replace(found, instead)
-    return _FIRST.sub(lambda first: f"\\{first[1]}" if first[1] else f"{first[2]}\\", content).replace(
-        "\\#", "\\#\u200b"
-    )
-
-
-def code(text: str) -> str:
-    """Return text as a code span that its content cannot close."""
-    content = _cut(text)
-    fence = _fence(content, 1)
-    return (
-        f"{fence} {content} {fence}" if content.startswith("`") or content.endswith("`") else f"{fence}{content}{fence}"
-    )
-
-
-def cell(text: str) -> str:
-    """Return text as a code span for a table cell, where ``|`` must be escaped even in code."""
-    return code(text).replace("|", "\\|")
-
-
-def _fence(text: str, minimum: int) -> str:
-    """Return a run of backticks that is longer than any in the text."""
-    return "`" * max([minimum, *(len(run) + 1 for run in re.findall("`+", text))])
-
-
-def _cut(text: str, limit: int = CELL) -> str:
-    plain = _INVALID_CHARACTERS.sub("\ufffd", replace_controls(" ".join(text.split())))
-    return plain if len(plain) <= limit else plain[: limit - 1] + "…"

@@ -11,8 +11,9 @@ from urllib.parse import quote
 from xml.etree import ElementTree
 
 from kchaos.engine.results.repository import ApplicationResult, RepositoryResult
-from kchaos.reports import comment, junit, markdown, sarif, upgrade
+from kchaos.reports import comment, junit, sarif, upgrade
 from kchaos.reports import headline as summary
+from kchaos.reports import markdown_parts as markdown
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.html_page import render_page
 from kchaos.reports.repository import words

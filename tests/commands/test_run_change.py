@@ -341,6 +341,13 @@ def test_a_new_neighbour_makes_no_error_of_an_untouched_warning(cli, repository)
     assert [found["known"] for found in findings(check(cli, "apps", "--faults=none"), "KC310")] == [True]
 
 
+@pytest.mark.parametrize(("field", "known"), [("replicaz", True), ("strategi", False)])
+def test_an_old_error_does_not_excuse_another_of_its_rule(cli, repository, field, known):
+    commit("apps/shop", [web(spec={"replicaz": 2})])
+    save("apps/shop", [web(spec={field: 2, "minReadySeconds": 1})])
+    assert [found["known"] for found in findings(check(cli, "apps", "--faults=none"), "KC304")] == [known]
+
+
 def test_values_that_no_longer_parse_need_no_chart(cli, repository):
     commit("apps", {"redis-values.yaml": "a: 1\nb: 2\n"})
     edit("apps/redis-values.yaml", "b: 2", "b: c: 2")

@@ -8,7 +8,8 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.reports.markdown import LIMIT, cell, code, markdown, prose
+from kchaos.reports.markdown import markdown
+from kchaos.reports.markdown_parts import LIMIT, cell, code, prose
 from tests.reports.hostile import NASTY, finding, large, result
 
 

@@ -13,7 +13,7 @@ from rich.console import Console
 
 from kchaos.engine.results.repository import BROKEN, NOT_RUN, ApplicationResult, RepositoryResult, together
 from kchaos.reports.formats import FORMATS
-from kchaos.reports.markdown import LIMIT
+from kchaos.reports.markdown_parts import LIMIT
 from kchaos.reports.repository.formats import render
 from kchaos.reports.repository.terminal import show
 from tests.reports.hostile import NASTY, finding, result

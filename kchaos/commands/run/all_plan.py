@@ -11,12 +11,9 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-import click
-
 from kchaos.commands.run.change import Change, Chosen
 from kchaos.commands.run.old_side import OldSide, ReadOld
 from kchaos.commands.run.one import named_after, own_files
-from kchaos.commands.run.options import run
 from kchaos.commands.shared.application import reading_of
 from kchaos.commands.shared.option_values import RunOptions
 from kchaos.commands.shared.printing import encodable
@@ -202,11 +199,13 @@ def _folders(arguments: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
 
 def option_words(options: RunOptions) -> Iterator[str]:
     """Yield the words of the command line for the options that differ from their defaults."""
-    for one in run.params:
-        if not isinstance(one, click.Option) or one.name is None or one.name in _NOT_REPEATED:
+    for name, flag, default in options.declared:
+        if name in _NOT_REPEATED:
             continue
-        value = getattr(options, one.name)
+        value = getattr(options, name)
         if value is True:
-            yield one.opts[-1]
-        elif value not in (None, False, (), one.default):
-            yield from (word for each in (value if one.multiple else (value,)) for word in (one.opts[-1], str(each)))
+            yield flag
+        elif value not in (None, False, (), default):
+            yield from (
+                word for each in (value if isinstance(value, tuple) else (value,)) for word in (flag, str(each))
+            )

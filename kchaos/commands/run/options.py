@@ -203,7 +203,12 @@ def run(**options: Any) -> int:
         from kchaos.commands.run.untouched import pass_untouched, untouched_since
         from kchaos.commands.shared.option_values import RunOptions
 
-        if base := untouched_since(given := RunOptions(**options)):
+        declared = tuple(
+            (str(option.name), option.opts[-1], option.to_info_dict()["default"])
+            for option in run.params
+            if isinstance(option, click.Option)
+        )
+        if base := untouched_since(given := RunOptions(**options, declared=declared)):
             return pass_untouched(given, base, began)
         from kchaos.commands.run.command import run as do
 

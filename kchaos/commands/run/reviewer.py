@@ -194,7 +194,10 @@ class Reviewer:
             document = read_document(file)[1]
             line = line_of(document.node, change.field) if document else 0
         elif is_file(file):
-            was, now = (path.read_text("utf-8", "replace") if is_file(path) else "" for path in (self._old(file), file))
+            was, now = (
+                path.read_text(encoding="utf-8", errors="replace") if is_file(path) else ""
+                for path in (self._old(file), file)
+            )
             line = next((each.line for each in changed_lines("", was, now)), 0)
         self._weakenings.append(Weakening(self._name(file), line, change, used=place is Path))
 

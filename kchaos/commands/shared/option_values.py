@@ -113,6 +113,8 @@ class RunOptions(_WithEtcd):
     pull_request: bool = False
     trust_settings: str | None = None
     history: int | None = None
+    declared: tuple[tuple[str, str, object], ...] = ()
+    """The name, flag and default of each option, to write a command line in a process that has not parsed one."""
     compared: tuple[str, Result] | None = None
     """With two versions in --kubernetes: the file and the result of the run on the first."""
 

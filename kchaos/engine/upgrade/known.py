@@ -165,16 +165,18 @@ def _as_new(given: OldVersion, note: Note) -> Note:
 def _matched(old: Sequence[Note], new: Sequence[Note], written: Collection[str]) -> tuple[list[Note], list[Note]]:
     """Return the new notes that an old one stands for, and the old ones of which nothing like them is left.
 
-    Equal notes are paired first. The others may differ in their words, which hold lines, tags and generated names. A
-    warning that becomes an error is new only if the change has ``written`` its object.
+    Equal notes are paired first. The others may differ in their words, which hold lines, tags and generated names, but
+    an error only if it is about the same field. A warning that becomes an error is new only if the change has
+    ``written`` its object.
     """
 
     def subject(note: Note) -> tuple[object, ...]:
         return note.rule, note.root or note.object or note.file, note.level == "unknown"
 
     def detail(note: Note, exact: bool) -> str:
-        loosely = re.sub(r"\d+", "", note.diagnosis.field or note.message) if note.level == "error" else ""
-        return note.message if exact else loosely
+        if exact or (note.level == "error" and not note.diagnosis.field):
+            return note.message
+        return re.sub(r"\d+", "", note.diagnosis.field) if note.level == "error" else ""
 
     waiting: dict[tuple[object, ...], list[Note]] = {}
     for note in (note for note in old if note.level != "info"):
