@@ -40,9 +40,11 @@ def _news_apart(group: list[FindingWithExample]) -> list[list[FindingWithExample
     """Split a group if known findings would hide new or triggered ones. Milder effects of a known cause are no news."""
     worst = min(finding.severity.rank for finding, _ in group)
     is_new = any(finding.severity.rank == worst and not finding.known for finding, _ in group)
+    cause = min((finding for finding, _ in group), key=_clarity)
     parts: dict[tuple[bool, bool], list[FindingWithExample]] = {}
     for shown in group:
-        parts.setdefault((is_new and shown.finding.known, shown.finding.triggered), []).append(shown)
+        would_be_hidden = shown.finding.triggered and not cause.triggered
+        parts.setdefault((is_new and shown.finding.known, would_be_hidden), []).append(shown)
     return list(parts.values())
 
 
