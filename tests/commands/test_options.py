@@ -24,7 +24,7 @@ def test_each_option_has_a_field(name: str, typed: type[ApplicationOptions], apa
     declared = cli.commands[name].make_context(name, ["a.yaml"]).params
     options = typed(**{key: value for key, value in declared.items() if key not in apart})
     assert options.given() == {}
-    not_typed = {"compared", *(one.name for one in fields(ApplicationOptions))}
+    not_typed = {"compared", "declared", *(one.name for one in fields(ApplicationOptions))}
     assert {one.name for one in fields(typed)} <= {*declared, *not_typed}
 
 
