@@ -49,6 +49,19 @@ class FaultStep(msgspec.Struct, frozen=True):
     """What it acts on."""
 
 
+class Place(msgspec.Struct, frozen=True, kw_only=True):
+    """Where to make the change that a finding advises."""
+
+    object: str = ""
+    """The object to change, as ``Kind/namespace/name``."""
+    file: str = ""
+    """The file to edit: a manifest, a kustomize patch, a chart's values, or else its template."""
+    line: int = 0
+    """Line in that file."""
+    key: str = ""
+    """The key to set, if the file holds the values of a chart."""
+
+
 class Finding(msgspec.Struct, frozen=True, kw_only=True):
     """All violations of one property that have the same root cause, and what else that cause leads to."""
 
@@ -74,6 +87,8 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
     """Line in that file."""
     set_by: str = ""
     """Which value of a chart, or which patch, sets the field to change, with file and line; empty if not known."""
+    change_in: Place | None = None
+    """Where to make the advised change. That may be another object or file than the one at fault."""
     owner: str = ""
     """In a real cluster: the helm release or Argo CD application of ``object``; empty if it shows none."""
     owners: tuple[str, ...] = ()
