@@ -350,6 +350,7 @@ def build_result(
         digest=done.digest(),
         kubernetes=request.kubernetes,
         topology=nodes.words,
+        assumed_nodes=nodes.assumed,
         examples=counts(done),
         objects=len(loaded.manifests) + len(loaded.custom),
         workloads=workloads(booted, done, manifests, notes, plan),

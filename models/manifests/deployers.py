@@ -8,7 +8,7 @@ from kchaos.models.api.tree import get
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import group_of, pod_creator, signs_of_pods, why_no_pods
 from kchaos.models.manifests.loaded import Manifest
-from kchaos.models.manifests.notes import UNFETCHED, Note
+from kchaos.models.manifests.notes import UNFETCHED, UNREAD, Note
 from kchaos.models.manifests.source import Text
 
 RENDER_IT = "render it elsewhere and give the output"
@@ -48,7 +48,7 @@ def unread_note(ident: str, text: Text, file: str, line: int) -> Note:
     """Return the note that says why what a deployer's object deploys was not read."""
     message = replace_controls(f"{ident.partition('/')[0]} {ident.rpartition('/')[2]}: {text.skipped}")
     note = Note("KC311", "unknown", file, line, message, replace_controls(text.hint or RENDER_IT), ident)
-    return note.caused_by(UNFETCHED if text.remote else "not read", why=replace_controls(text.skipped))
+    return note.caused_by(UNFETCHED if text.remote else UNREAD, why=replace_controls(text.skipped))
 
 
 def podless_note(why: str, several: Sequence[Manifest], ident: str) -> Note:

@@ -34,7 +34,7 @@ from kchaos.models.manifests.loaded import Loaded as Loaded
 from kchaos.models.manifests.loaded import Manifest as Manifest
 from kchaos.models.manifests.lookalikes import in_row
 from kchaos.models.manifests.non_objects import SKIPPED_KUSTOMIZATION, explain_non_object, is_configuration
-from kchaos.models.manifests.notes import UNFETCHED, Note
+from kchaos.models.manifests.notes import UNFETCHED, UNREAD, Note
 from kchaos.models.manifests.openshift import is_template, process
 from kchaos.models.manifests.origin import Origin
 from kchaos.models.manifests.parts import Part, parts
@@ -186,7 +186,7 @@ class _Loader:
                 self._note("KC301", "info", source.name, source.line, f"skipped: {source.skipped}", source.hint)
             elif not (source.deployed and source.deployed.object):
                 self._note("KC311", "unknown", source.name, source.line, source.skipped, source.hint or RENDER_IT)
-                self._notes[-1] = self._notes[-1].caused_by(UNFETCHED if source.remote else "not read")
+                self._notes[-1] = self._notes[-1].caused_by(UNFETCHED if source.remote else UNREAD)
             return
         if source.deployed and (not source.data or source.data.isspace()):
             return

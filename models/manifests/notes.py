@@ -105,7 +105,7 @@ UNBOUNDED = "CronJobs without a deadline"
 """The cause of KC357."""
 UNGUARDED = "replicas with no budget and no spread"
 """The cause of that kind of KC329."""
-UNFETCHED, NOT_IN_INPUT, MISSPELT = "not fetched", "not in the input", "misspelt name"
+UNFETCHED, UNREAD, NOT_IN_INPUT, MISSPELT = "not fetched", "not read", "not in the input", "misspelt name"
 """Kinds of cause that several checks give."""
 FIXABLE = ("KC327", "KC328", "KC329")
 """The rules for which --fix has a recipe. No scenario shows their findings."""

@@ -90,6 +90,7 @@ class Variables:
         self._texts, self._namespace = texts, namespace
         self._ports: dict[str, int] = {}
         self._shown: dict[str, str] = {}
+        self._made_up: dict[str, None] = {}
         self._first: Note | None = None
         self._template: Note | None = None
 
@@ -135,6 +136,7 @@ class Variables:
         for one in found:
             shown = " (left out)" if one.value is None else f" ({one.value})" if isinstance(one.value, int) else ""
             self._shown |= {_name(name): self._shown.get(_name(name)) or shown for name in one.variables}
+            self._made_up |= dict.fromkeys(map(_name, one.variables if one.guessed else ()))
         note = Note("KC308", "", source.name, line, "the parameters of OpenShift Templates got their defaults")
         if found and self._first is None:
             self._first = placed(note._replace(hint=_command(source, found[0].variables[0], template)))
@@ -161,6 +163,7 @@ class Variables:
             names = [name + self._shown[name] for name in sorted(self._shown, key=lambda name: not self._shown[name])]
             more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
             message = f"placeholders got their defaults or made-up values: {', '.join(names[:_SHOWN])}{more}"
+            first = first.caused_by("", made_up=tuple(self._made_up))
             yield first._replace(level=level, message=message if names else first.message)
 
 

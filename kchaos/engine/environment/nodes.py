@@ -58,6 +58,8 @@ class ClusterNodes(NamedTuple):
     """The nodes that exist only because something selects them."""
     version: str = ""
     """The minor version of the newest kubelet, if the nodes tell it. The control plane is no older."""
+    assumed: tuple[str, ...] = ()
+    """The labels and devices that nodes have only because something requires them."""
 
 
 class TopologyFile(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -99,7 +101,7 @@ def nodes_from_counts(
             f" and {len(masters)} control-plane node{'s' if len(masters) > 1 else ''} (because {wants} selects them)"
         )
     assumed, scalers = [], [one for one in objects if one["kind"] == "HorizontalPodAutoscaler"]
-    for pool in missing_pools(objects, topology.nodes):
+    for pool in (pools := list(missing_pools(objects, topology.nodes))):
         more = nodes_of(
             pool,
             len(topology.nodes) + 1,
@@ -116,7 +118,9 @@ def nodes_from_counts(
         topology = msgspec.structs.replace(topology, nodes=equipped)
         shape += f", assumed to have enough of {' and '.join(devices)}"
     why = "" if nodes else SIZED
-    return ClusterNodes(topology, (), shape + why, not nodes, frozenset(one.name for one in topology.nodes[count:]))
+    added = frozenset(one.name for one in topology.nodes[count:])
+    labels = dict.fromkeys(f"{key}={value}" for pool in pools for key, value in pool.labels.items())
+    return ClusterNodes(topology, (), shape + why, not nodes, added, assumed=(*labels, *devices))
 
 
 def _devices(objects: Sequence[Obj]) -> dict[str, str]:

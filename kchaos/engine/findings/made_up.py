@@ -32,8 +32,11 @@ def hedged(finding: Finding, manifests: Mapping[str, Manifest], default_nodes: b
     assumed = default_nodes and by is not None and by.managed
     if names := list(dict.fromkeys(_suspects(finding, manifests))):
         why = f"with a made-up value for {', '.join(names[:3])}"
+        finding = replace(finding, diagnosis=finding.diagnosis.having(made_up=names))
     elif assumed and finding.diagnosis.kind in _OF_THE_CLUSTER:
         why = "in a cluster with default nodes and flags; yours may differ"
+        if finding.diagnosis.kind != Reason.PORT_RANGE:
+            finding = replace(finding, diagnosis=finding.diagnosis.having(default_nodes=True))
     elif (
         assumed
         and finding.id == "KC204"

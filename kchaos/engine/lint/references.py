@@ -150,6 +150,7 @@ def _missing(
         if len(rows) > LISTED:
             names = ", ".join(gap.first.name for gap, _ in rows[LISTED:])
             note = rows[LISTED][1]
+            note = note.caused_by(note.diagnosis.kind, missing=[each.object for _, each in rows[LISTED:]])
             summary = f"{len(rows) - LISTED} more {kind}s that pods need are not in these files: {names}"
             yield note._replace(message=summary, hint="give them with --context, or add them", cause=ASSUMED)
 

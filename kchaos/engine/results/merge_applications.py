@@ -41,7 +41,7 @@ def _add(total: Result, name: str, one: Result) -> Result:
         **{key: getattr(one, key) | getattr(total, key) for key in ("inputs", "scenarios", "assumptions")},
         **{
             key: tuple(dict.fromkeys(getattr(total, key) + getattr(one, key)))
-            for key in ("notes", "not_modelled", "deployed")
+            for key in ("notes", "not_modelled", "deployed", "assumed_nodes")
         },
     }
     return replace(

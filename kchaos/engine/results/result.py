@@ -165,6 +165,8 @@ class NoteResult(msgspec.Struct, frozen=True, kw_only=True):
     """What was noticed."""
     hint: str = ""
     """What to do about it."""
+    made_up: tuple[str, ...] = ()
+    """The placeholders that got made-up values."""
 
 
 class PropertyResult(msgspec.Struct, frozen=True, kw_only=True):
@@ -369,6 +371,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """Kubernetes version that was modelled."""
     topology: str
     """Description of the nodes."""
+    assumed_nodes: tuple[str, ...] = ()
+    """The labels and devices that pods require, and that nodes were assumed to have."""
     examples: Counts
     """How many examples ran."""
     objects: int

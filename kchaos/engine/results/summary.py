@@ -158,7 +158,16 @@ def faults(done: CampaignRun, kinds: Catalog[Cluster] | None = None) -> tuple[Fa
 def note_results(notes: Sequence[Note]) -> tuple[NoteResult, ...]:
     """Return the notes about the input as a result has them."""
     return tuple(
-        NoteResult(rule=n.rule, level=n.level, file=n.file, line=n.line, message=n.message, hint=n.hint) for n in notes
+        NoteResult(
+            rule=n.rule,
+            level=n.level,
+            file=n.file,
+            line=n.line,
+            message=n.message,
+            hint=n.hint,
+            made_up=n.diagnosis.values.get("made_up", ()),
+        )
+        for n in notes
     )
 
 

@@ -1,0 +1,134 @@
+"""What a run could not know, as a short list. Each entry has the command or setting that resolves it."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+from kchaos.check.diagnosis import Evidence
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding, with_consequences
+from kchaos.harness.words import counted
+from kchaos.models.manifests.notes import ASSUMED, MISSPELT, UNFETCHED, UNREAD
+
+if TYPE_CHECKING:
+    from kchaos.engine.results.result import Result
+
+OBJECTS, VALUES, NODES, OPERATED = "assumed objects", "made-up values", "assumed nodes", "pods of operators"
+_NAMES_WIDTH, _SUMMARY_WIDTH, _WIDTH = 36, 90, 230
+
+
+class BlindSpot(NamedTuple):
+    """One kind of missing knowledge, how to supply it, and the findings that say no more than this."""
+
+    kind: str
+    text: str
+    remedy: str
+    findings: tuple[Finding, ...]
+
+
+def blind_spots(result: Result) -> list[BlindSpot]:
+    """Return an entry for each kind, the most important first. No finding in them shows a defect or fails the run."""
+    groups: dict[str, list[Finding]] = {kind: [] for kind in (UNFETCHED, OBJECTS, VALUES, NODES, UNREAD, OPERATED)}
+    for one in result.findings:
+        if not (one.accepted or one.known or one.please_report or one.fails(Severity(result.fail_on))):
+            kinds = [_kind(each, result) for each in with_consequences([one])]
+            if kinds[0] and (kinds[0] != OBJECTS or all(kinds)):
+                groups.setdefault(kinds[0], []).append(one)
+    described = {UNFETCHED: _unfetched, OBJECTS: _objects, VALUES: _values, NODES: _nodes, OPERATED: _operated}
+    return [
+        BlindSpot(kind, text, remedy, tuple(found))
+        for kind, found in groups.items()
+        for text, remedy in described.get(kind, _other)(result, found)
+    ]
+
+
+def _kind(finding: Finding, result: Result) -> str:
+    """Return the kind of entry that a finding belongs to, or "" if it asks for an action."""
+    kind, values = finding.diagnosis.kind, finding.diagnosis.values
+    if finding.cause == ASSUMED:  # a real cluster does lack it, and what a change newly needs may well be forgotten
+        return "" if kind == MISSPELT or Evidence.SNAPSHOT in finding.evidence or result.upgrade else OBJECTS
+    if not finding.figures.get("unknown"):
+        return ""
+    if finding.severity is not Severity.INFO:
+        return VALUES if "made_up" in values else NODES if "default_nodes" in values else ""
+    if kind in (UNFETCHED, UNREAD):
+        return kind
+    return OPERATED if finding.id == "KC311" and "why" in values else kind or finding.property
+
+
+def _unfetched(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, str]]:
+    if count := result.unfetched or len(found):
+        what = "1 remote chart or base was" if count == 1 else f"{count:,} remote charts or bases were"
+        command = result.command if result.command.startswith("kchaos run") else "kchaos run"
+        yield f"{what} not read{_few(map(_name, found), count)}", f"{command} --fetch"
+
+
+def _objects(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, str]]:
+    missing = dict.fromkeys(
+        ident
+        for one in with_consequences(found)
+        for ident in one.diagnosis.values.get("missing") or [one.diagnosis.values.get("target") or one.object]
+    )
+    if missing:
+        kinds = {ident.partition("/")[0] if ident.count("/") == 2 else "Service" for ident in missing}
+        what = counted(len(missing), kinds.pop() if len(kinds) == 1 else "object")
+        verb, them = ("was", "it") if len(missing) == 1 else ("were", "them")
+        names = _few((ident.rpartition("/")[2] for ident in missing), len(missing))
+        yield f"{what} not in the files {verb} assumed to exist{names}", f"pass {them} with --context FILE"
+
+
+def _values(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, str]]:
+    notes = [one for one in result.notes if one.made_up]
+    if names := dict.fromkeys(name for one in notes for name in one.made_up):
+        what = (
+            "1 placeholder got a made-up value"
+            if len(names) == 1
+            else f"{len(names):,} placeholders got made-up values"
+        )
+        yield what + _few(names, len(names)), notes[0].hint
+    else:
+        yield from _other(result, found)
+
+
+def _nodes(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, str]]:
+    remedy = "kubectl get nodes -o yaml > nodes.yaml, then add --topology nodes.yaml"
+    if waiting := dict.fromkeys(ident for one in found for ident in one.affected or [one.object]):
+        names = _few((ident.rpartition("/")[2] for ident in waiting), len(waiting))
+        yield f"No simulated node fits {counted(len(waiting), 'workload')}{names}", remedy
+    elif wanted := result.assumed_nodes:
+        yield f"Nodes were made up for {counted(len(wanted), 'requirement')}{_few(wanted, len(wanted))}", remedy
+
+
+def _operated(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, str]]:
+    if found:
+        names = _few((f"{one.object.partition('/')[0]} {_name(one)}" for one in found), len(found))
+        text = f"The pods of {counted(len(found), 'custom resource')} were not tested{names}"
+        yield text, "add the workloads that the operator creates to the input, or accept KC311 in kchaos.yaml"
+
+
+def _other(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, str]]:
+    """Let the first finding speak for the others, since each has its own reason and remedy."""
+    if found:
+        first = found[0]
+        more = f" (also {counted(len(found) - 1, 'other')}{_few(map(_name, found[1:]), len(found) - 1)})"
+        more *= len(found) > 1
+        text = first.summary if first.object or not first.file else f"{first.file}: {first.summary}"
+        remedy = first.advice or f"accept {first.id} in kchaos.yaml"
+        width = max(_SUMMARY_WIDTH, _WIDTH - len(more) - len(remedy))
+        yield textwrap.shorten(text, width, placeholder=" …") + more, remedy
+
+
+def _name(finding: Finding) -> str:
+    return finding.object.rpartition("/")[2] or f"in {finding.file}"
+
+
+def _few(names: Iterable[str], count: int) -> str:
+    """Return a colon and the first names that fit. ``count`` is the number of things that they stand for."""
+    every = list(names)
+    shown = list(dict.fromkeys(every))[:3]
+    while len(shown) > 1 and len(", ".join(shown)) > _NAMES_WIDTH:
+        shown.pop()
+    more = count > sum(name in shown for name in every)
+    return f": {', '.join(shown)}{', …' * more}" if shown else ""
