@@ -1,26 +1,41 @@
-"""The statements that all reports share: the application's name, the headline, findings by cause, and what ran."""
+"""The statements that all reports share: the application's name, the headline, and what ran."""
 
 from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable, Iterator, Sequence
-from typing import NamedTuple
+import textwrap
+from collections.abc import Iterable, Sequence
 
+from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, fingerprint, with_consequences
 from kchaos.engine.campaign.examples import NO_FAULT
-from kchaos.engine.findings.order import SINGLE_POD, commonness
+from kchaos.engine.findings.harm import Harm, Risk, rank, risk_of, table
+from kchaos.engine.results.actions import actionable
 from kchaos.engine.results.load import ZONE
 from kchaos.engine.results.result import PropertyResult, Result
 from kchaos.harness.replay_command import WITH, read
 from kchaos.harness.words import first_clause
 from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
-from kchaos.properties.recipes import MADE
 from kchaos.reports import entrances
 
 LONG_OUTAGE_S = 60.0
-"""An outage of this length or more is named in the headline, and makes a pass look like a warning."""
+"""An outage of this length or more makes a pass look like a warning."""
+_CLAUSE = 180
+"""Most characters that a headline quotes from a summary."""
+_CONSEQUENCES = {
+    "KC201": "has pods that cannot be scheduled {when}",
+    "KC203": "blocks node drains",
+    "KC204": "{cannot} finish a rollout",
+    "KC205": "loses requests {when}",
+    "KC206": "never becomes ready",
+    "KC210": "never comes up if it starts slowly",
+    "KC213": "{loses} its data when its pod is replaced",
+    "KC216": "loses requests {when}",
+    "KC218": "loses requests {when}",
+}
+"""For the rules whose findings all mean the same to an owner."""
 _UNDER_LOAD = {
     NO_FAULT: "at its peak load",
     SPIKE: "in a spike",
@@ -34,63 +49,7 @@ _GENERIC = re.compile(
     re.IGNORECASE,
 )
 """Parts of a path that do not identify an application: dots, globs and conventional folder names."""
-BELOW = 4
-"""How many consequences an entry lists."""
 _EXTENSION = re.compile(r"\.(ya?ml|json|tgz)$", re.IGNORECASE)
-
-
-class Entry(NamedTuple):
-    """One entry of a report: a finding, and others that are told with it."""
-
-    worst: Finding
-    others: list[Finding]
-
-    @property
-    def single_pods(self) -> bool:
-        """Return whether it is about several outages of workloads that have one pod."""
-        return commonness(self.worst) == SINGLE_POD and bool(self.others or self.worst.affected[1:])
-
-    @property
-    def summary(self) -> str:
-        """Return what breaks."""
-        if not self.single_pods:
-            return with_clusters(self.worst)
-        names = _names(self.worst, *self.others)[1:]
-        text = with_clusters(self.worst, self.worst.example_summary)
-        return text + (f". Also with one pod: {first_few(names)}" if names else "")
-
-    @property
-    def below(self) -> list[str]:
-        """Return a line for each consequence of the same cause, and then the remarks."""
-        lines = [] if self.single_pods else consequences(self.worst, self.others)
-        return [*lines, *self.worst.remarks()]
-
-    @property
-    def advice(self) -> list[str]:
-        """Return what to change: one line, or for single pods one for each kind of workload."""
-        whom: dict[str, list[Finding]] = {}
-        for one in (self.worst, *self.others):
-            whom.setdefault(one.advice, []).append(one)
-        if len(whom) == 1 or len(_names(self.worst, *self.others)) == 1:
-            return [advice for advice in whom if advice]
-        return [f"{first_few(_names(*some), 2)}: {advice}" for advice, some in whom.items() if advice]
-
-
-def _names(*findings: Finding) -> list[str]:
-    objects = dict.fromkeys(name for one in findings for name in (one.figures.get(MADE, one.object), *one.affected))
-    return [name.rpartition("/")[2] for name in objects]
-
-
-def consequences(finding: Finding, others: Sequence[Finding] = (), most: int = BELOW) -> list[str]:
-    """Return lines on what else a finding's cause leads to, without saying the cause again."""
-    lines = [
-        f"also {one.id}{f' {object_label(one)}' if one.object != finding.object else ''}: "
-        + first_clause(one.effect or with_clusters(one))
-        for one in (*finding.consequences, *others)
-        if one.severity is not Severity.INFO or finding.severity is Severity.INFO
-        if one.id != "KC327"  # it would only say what the run has shown
-    ]
-    return [*lines[:most], f"… and {len(lines) - most} more"] if len(lines) > most + 1 else lines
 
 
 def plural(count: int, noun: str) -> str:
@@ -125,13 +84,6 @@ def anchor(finding: Finding) -> str:
     return fingerprint(finding.fingerprint, finding.application) if finding.application else finding.fingerprint
 
 
-def unfetched(count: int, command: str) -> str:
-    """Say how much --fetch would open, if anything."""
-    what = "1 remote release or base was" if count == 1 else f"{count} remote releases or bases were"
-    how = f"{command} --fetch" if command.startswith("kchaos run") else "kchaos run --fetch"
-    return f"{what} not read. To fetch: {how}" if count else ""
-
-
 def application_name(result: Result) -> str:
     """Return a name for the application, taken from its paths, else from its namespace, else from its workloads.
 
@@ -164,72 +116,66 @@ def open_findings(result: Result) -> list[Finding]:
     return [one for one in result.findings if one.fails(Severity.WARNING)]
 
 
-def entries(findings: Iterable[Finding]) -> list[Entry]:
-    """Group the outages of single pods, and findings that have the same rule, object and advice, keeping their order.
-
-    A new finding is never grouped with a known or accepted one, which would hide it.
-    """
-    groups: dict[object, list[Finding]] = {}
-    for index, one in enumerate(findings):
-        alike = one.id == "KC209" and one.severity is Severity.WARNING  # one template often makes many Jobs
-        key: object = (one.id, alike or one.object, one.advice, one.application) if one.advice and one.object else index
-        key = one.severity if commonness(one) == SINGLE_POD else key
-        groups.setdefault((key, one.known, one.accepted, one.sets), []).append(one)
-    return [Entry(group[0], group[1:]) for group in groups.values()]
+def duration(seconds: float) -> str:
+    """Return ``6 s`` or ``6 min``."""
+    return f"{max(seconds, 1):.0f} s" if seconds < LONG_OUTAGE_S else f"{seconds / 60:.0f} min"
 
 
-def _outages(result: Result, findings: Iterable[Finding]) -> Iterator[tuple[float, Finding]]:
-    """Yield seconds and the finding for each outage of these findings; infinity if it does not end by itself."""
-    cells = {one.workload: one.faults.values() for one in result.workloads}
-    for finding in with_consequences(findings):
-        if finding.severity is Severity.INFO:
-            continue
-        if "outage_s" in finding.figures:
-            yield math.inf if finding.figures.get("unbounded") else float(finding.figures["outage_s"]), finding
-            continue
-        # Some findings name the reason for an outage, such as an unschedulable pod. Its length is in the table.
-        # Lost data is no such reason.
-        for cell in cells.get(finding.object, ()):
-            if cell.rule == finding.id != "KC213" and cell.severity == finding.severity.value and cell.outage_s:
-                yield math.inf if cell.unbounded else cell.outage_s, finding
+def consequence(risk: Risk) -> str:
+    """Return what follows the name of a workload, such as ``can be down for 6 min when a node is lost``; or ""."""
+    finding, when = risk.finding, table().events[risk.event].when
+    if "worst_share" in finding.figures:
+        fault = finding.steps[0].do if finding.steps else NO_FAULT
+        fails = finding.figures["lost_requests"] >= finding.figures["slow_requests"]
+        return f"{'fails requests' if fails else 'is too slow'} {_UNDER_LOAD.get(fault, f'during {fault} at the peak')}"
+    if math.isinf(risk.seconds):
+        return f"stays down {when}".strip() + ", until someone intervenes"
+    if risk.seconds:
+        return f"can be down for {duration(risk.seconds)} {when}".strip()
+    loses = "probably loses" if Evidence.GUESS in finding.evidence else "loses"
+    cannot = "cannot" if finding.severity is Severity.ERROR else "may not"
+    return _CONSEQUENCES.get(finding.id, "").format(when=when * bool(finding.steps), loses=loses, cannot=cannot).strip()
 
 
-def long_outage(result: Result) -> str:
-    """Describe the longest outage of at least :data:`LONG_OUTAGE_S`, if any, preferably one that users see.
+def _open_actions(result: Result) -> list[Finding]:
+    return [finding for finding in actionable(result) if finding.fails(Severity.WARNING)]
 
-    That a single pod can be down is true of most applications, so that counts only at an entrance, or alone.
-    """
-    found = open_findings(result)
-    found = [one for one in found if commonness(one) != SINGLE_POD or entrances.hit_by(result, one.object)] or found
-    if not (long := [outage for outage in _outages(result, found) if outage[0] >= LONG_OUTAGE_S]):
+
+def worst_risk(result: Result) -> str:
+    """Describe the first item of the ranking, if there is one."""
+    if (first := min(_open_actions(result), key=rank, default=None)) is None:
         return ""
-    seconds, finding = max(long, key=lambda outage: (bool(entrances.hit_by(result, outage[1].object)), outage[0]))
-    duration = "until the fault is repaired" if math.isinf(seconds) else f"for {seconds / 60:.0f} min"
-    where = f" in {first_few(finding.clusters)}" if finding.clusters else ""
-    name = finding.object.rpartition("/")[2]
-    if not (hit := entrances.hit_by(result, finding.object)):
-        return f"{name} can be down{where} {duration}"
-    entrance, failure = hit
-    why = f", as it {'needs' if failure.effect == 'down' else 'seems to need'} {name}" if failure.chain[1:] else ""
-    return f"{entrance.name} can be {failure.effect} {duration}{why}"
+    risk = risk_of(first)
+    if not (harm := consequence(risk)):
+        clause = textwrap.shorten(first_clause(first.summary), _CLAUSE, placeholder=" …")
+        name = first.object.rpartition("/")[2] if first.examples else ""
+        return with_clusters(first, f"{name}: {clause}" if name else clause)
+    where = first_few(first.clusters) or first.application
+    text = f"{risk.finding.object.rpartition('/')[2]}{f' (in {where})' if where else ''} {harm}"
+    if risk.seconds and (hit := entrances.hit_by(result, risk.finding.object)) and hit[1].chain[1:]:
+        return f"{text}, and {hit[0].name} {'depends' if hit[1].effect == 'down' else 'seems to depend'} on it"
+    return text
 
 
-def overload(result: Result) -> str:
-    """Describe the error about load that harms the most requests, if there is one."""
-    errors = [one for one in open_findings(result) if one.severity is Severity.ERROR and "worst_share" in one.figures]
-    if not errors:
-        return ""
-    worst = max(errors, key=lambda one: one.figures["lost_requests"] + one.figures["slow_requests"])
-    fault = worst.steps[0].do if worst.steps else NO_FAULT
-    what = "fails requests" if worst.figures["lost_requests"] >= worst.figures["slow_requests"] else "is too slow"
-    return f"{worst.object.rpartition('/')[2]} {what} {_UNDER_LOAD.get(fault, f'during {fault} at the peak')}"
+def caveat(findings: Iterable[Finding]) -> str:
+    """Return why these findings make a pass doubtful, as words that follow it; or ""."""
+    told = [
+        each
+        for each in with_consequences(f for f in findings if f.fails(Severity.WARNING))
+        if each.severity is not Severity.INFO
+    ]
+    harms = {risk_of(each).harm for each in told}
+    if Harm.DATA in harms:
+        return " with a risk of data loss"
+    if any(each.figures.get("unbounded") or each.figures.get("outage_s", 0) >= LONG_OUTAGE_S for each in told):
+        return " with a long outage"
+    return " with a serious risk" if harms & {Harm.DEPLOY, Harm.PERSON, Harm.MAINTENANCE} else ""
 
 
 def tone(result: Result) -> str:
     """Return the key for the colour and icon of a result: its verdict, or ``warning`` for a doubtful pass."""
-    long = any(seconds >= LONG_OUTAGE_S for seconds, _ in _outages(result, open_findings(result)))
     doubtful = _few_faults(result) or (result.activity and result.activity.warnings)
-    return "warning" if result.verdict == "pass" and (long or doubtful) else result.verdict
+    return "warning" if result.verdict == "pass" and (doubtful or caveat(actionable(result))) else result.verdict
 
 
 def _few_faults(result: Result) -> str:
@@ -240,7 +186,7 @@ def verdict_label(result: Result) -> str:
     """Return the verdict with its qualifiers. It always begins with PASS, FAIL or UNKNOWN."""
     return (
         result.verdict.upper()
-        + (" with a long outage" if result.verdict == "pass" and long_outage(result) else "")
+        + (caveat(actionable(result)) if result.verdict == "pass" else "")
         + (f" on few faults ({few})" if (few := _few_faults(result)) else "")
         + (f" (shard {result.shard})" if result.shard else "")
         + (" (interrupted)" if result.examples.interrupted else "")
@@ -249,7 +195,7 @@ def verdict_label(result: Result) -> str:
 
 
 def headline(result: Result) -> str:
-    """Return one line with the verdict, the number of findings, the application and any long outage."""
+    """Return one line with the verdict, the number of findings, the application and the worst risk."""
     found = f"{_count_findings(result)} in {application_name(result)}"
     if result.clusters is not None:
         found += f" on {plural(len(result.clusters.clusters), 'cluster')}"
@@ -271,14 +217,12 @@ def headline(result: Result) -> str:
     elif result.verdict == "unknown" and result.reasons:
         reason, *others = result.reasons
         reason += f" (and {plural(len(others), 'more reason')})" if others else ""
-    return f"{verdict_label(result)}: " + "; ".join(
-        part for part in (reason, found, long_outage(result) or overload(result)) if part
-    )
+    return f"{verdict_label(result)}: " + "; ".join(part for part in (reason, found, worst_risk(result)) if part)
 
 
 def _count_findings(result: Result) -> str:
     """Return ``2 errors and 1 warning``, or with a baseline ``no new finding (1 known, 0 fixed)``."""
-    levels = [one.worst.severity.value for one in entries(open_findings(result))]
+    levels = [one.severity.value for one in open_findings(result)]
     new = "" if result.baseline is None and result.upgrade is None else "new "
     counts = [plural(levels.count(level), new + level) for level in ("error", "warning") if level in levels]
     text = " and ".join(counts) or f"no {new}finding"

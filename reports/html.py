@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from kchaos.engine.results.actions import actionable
+from kchaos.engine.results.blind_spots import blind_spots
+from kchaos.engine.results.resilience import EVENTS, resilience, row_title
 from kchaos.engine.results.result import NO_REQUESTS, Result
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story.timeline import Moment
 from kchaos.harness.replay_command import replay_command
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import alerts, change, darkness, entrances, load, recovery, snapshots, upgrade
+from kchaos.reports import actions, alerts, change, darkness, entrances, load, recovery, snapshots, upgrade
 from kchaos.reports import headline as summary
 from kchaos.reports.activity import what_it_did
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
@@ -20,6 +24,7 @@ from kchaos.reports.load_picture import picture
 from kchaos.reports.matrix import table
 from kchaos.reports.needs_picture import needs_picture
 from kchaos.reports.pytest_snippet import pytest_file
+from kchaos.reports.resilience import outcome_style, outcome_text
 from kchaos.reports.topology import WIDTH as TOPOLOGY
 from kchaos.reports.topology import states, topologies
 from kchaos.reports.workload_table import columns_of, count, pods, ranked, seconds, text, worst
@@ -29,7 +34,7 @@ class Limits(NamedTuple):
     """Maximum lengths of the page's lists. The page says how many entries it omits; result.json has them all."""
 
     glance: int = 10
-    """Findings in the list at the top."""
+    """Actions that are told in full at the top, and findings of each application."""
     findings: int = 100
     remarks: int = 40
     full: int = 25
@@ -55,6 +60,10 @@ class Limits(NamedTuple):
     """Entries in other lists, such as assumptions and what is not modelled."""
     notes: int = 200
     inputs: int = 500
+    applications: int = 4000
+    """Rows of the matrix of applications and events."""
+    story: int = 24
+    """Sentences of a story in the page of several applications."""
 
     def scaled(self, share: float) -> Limits:
         """Return all limits multiplied by ``share``."""
@@ -66,27 +75,57 @@ _NUMBERED = re.compile(r"\d+\. (.*?): ")
 
 
 def html(result: Result) -> str:
-    """Return the page, of at most :data:`MAX_PAGE_BYTES` bytes."""
+    """Return the page."""
+    return fitted(result, partial(_page, result))
+
+
+def fitted(result: Result, render: Callable[[float, dict[str, Any]], str]) -> str:
+    """Render a page with ever shorter lists until it has :data:`MAX_PAGE_BYTES`; twice that for many applications.
+
+    ``render`` gets the share of :class:`Limits`, and the values that the templates of the overview need.
+    """
+    causes, rows = actions.entries(one for one in actionable(result) if not one.accepted), resilience(result)
+    in_cells = {summary.anchor(cell.finding) for row in rows for cell in row.outcomes if cell.finding}
+    common = {
+        "r": result,
+        "causes": causes,
+        "resilience": rows,
+        "row_title": row_title(result),
+        "blind_spots": blind_spots(result),
+        "parts": {part.name: part for part in result.applications},
+    }
     page = ""
     for share in (1.0, 0.5, 0.2, 0.05, 0.01):
-        page = _page(result, share)
-        if len(page.encode("utf-8")) <= MAX_PAGE_BYTES:
+        limits = Limits().scaled(share)
+        linked = in_cells | {summary.anchor(entry.worst) for entry in causes[: max(limits.findings, actions.TOP)]}
+        listed = {
+            row.name: [
+                one
+                for index, one in enumerate(row.findings)
+                if not one.accepted
+                if index < limits.glance or summary.anchor(one) in linked
+            ]
+            for row in rows
+        }
+        told = ([entry.worst, *entry.others[: limits.remarks]] for entry in causes[: limits.findings])
+        anchors = {summary.anchor(one) for some in (listed.values() if result.applications else told) for one in some}
+        page = render(share, common | {"linked": linked, "listed_findings": listed, "anchors": anchors})
+        if len(page.encode("utf-8")) <= MAX_PAGE_BYTES * (2 if result.applications else 1):
             break
     return page
 
 
-def _page(result: Result, share: float) -> str:
+def _page(result: Result, share: float, overview: dict[str, Any]) -> str:
     limits = Limits().scaled(share)
     columns = [fault.name for fault in result.faults if any(worst(one, (fault.name,)) for one in result.workloads)]
     open_ = [f for f in result.findings if not f.accepted and not f.please_report]
     values = {
-        "r": result,
+        **overview,
         "rows": ranked(result),
         "columns": columns,
         "matrix": table(result.matrix, [one.id for one in result.properties]),
         "darkness": darkness.table(result),
         "groups": [(name, faults) for name, faults in columns_of(result) if any(one in columns for one in faults)],
-        "causes": summary.entries(f for f in open_ if f.severity.value != "info"),
         "remarks": [f for f in open_ if f.severity.value == "info"],
         "accepted": [f for f in result.findings if f.accepted and not f.please_report],
         "model_bugs": [f for f in result.findings if f.please_report],
@@ -96,7 +135,7 @@ def _page(result: Result, share: float) -> str:
         "raft": {},
         "load_of_findings": dict(list(result.load_of_findings.items())[: limits.pictured]),
     }
-    helpers = {**_HELPERS, "limits": limits, "pytest_file": partial(pytest_file, result=result)}
+    helpers = {**HELPERS, "limits": limits, "pytest_file": partial(pytest_file, result=result)}
     if result.store is not None:
         from kchaos.reports.etcd.cluster_page import cluster_page  # a simulation need not load it
 
@@ -125,7 +164,18 @@ def sentence(text: str, moment: Moment) -> str:
     return text[found.end() :] if alone else f"{found[1]}: {text[found.end() :]}"
 
 
-_HELPERS: dict[str, Any] = {
+def shortened(story: Sequence[str], most: int) -> Sequence[str]:
+    """Return the beginning and the end of a story."""
+    half = (most + 1) // 2
+    return story if len(story) <= 2 * half + 1 else [*story[:half], "…", *story[-half:]]
+
+
+HELPERS: dict[str, Any] = {
+    "actions": actions,
+    "events": EVENTS,
+    "outcome_style": outcome_style,
+    "outcome_text": outcome_text,
+    "shortened": shortened,
     "text": text,
     "seconds": seconds,
     "count": count,

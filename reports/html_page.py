@@ -18,6 +18,8 @@ MAX_PAGE_BYTES = 1_000_000
 """Maximum bytes of a page. A larger one is rendered again with shorter lists and fewer diagrams."""
 _INVALID_CHARACTERS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """Characters that are invalid in HTML or cannot be encoded as UTF-8."""
+_BACKTICKS = re.compile(r"(?s)<(script|style|title|pre|code|svg|option)\b.*?</\1>|<[^>`]*`[^>]*>|`([^`<>]+)`")
+"""Text in backticks, after the elements and tags in which it must stay as it is."""
 _OPTIONS: dict[str, Any] = {"autoescape": True, "trim_blocks": True, "lstrip_blocks": True}
 _COMPILED = CompiledTemplates(_OPTIONS)
 
@@ -38,7 +40,7 @@ def render_page(
         loader=DictLoader({name: text for one in packages for name, text in _files(one, ".j2").items()}),
     )
     environment.globals.update(helpers)
-    environment.filters.update(zip=zip, with_code=with_code)
+    environment.filters.update(zip=zip)
     style = "\n".join(text for one in packages for text in _files(one, ".css").values())
     script = _files(__package__, ".js")["report.js"]
     page = environment.get_template(template).render(
@@ -47,7 +49,7 @@ def render_page(
         style=Markup(style),
         script_hash=script_hash(),
     )
-    return printable(page)
+    return printable(_BACKTICKS.sub(lambda found: f"<code>{found[2]}</code>" if found[2] else found[0], page))
 
 
 def script_hash() -> str:

@@ -16,8 +16,9 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, with_consequences
 from kchaos.engine.results.result import Result
 from kchaos.harness.replay_command import replay_command
+from kchaos.reports.actions import consequences
 from kchaos.reports.etcd.cluster_summary import SCOPE, UNSETTLED, violated_in_kubernetes
-from kchaos.reports.headline import consequences, replay_label, with_clusters
+from kchaos.reports.headline import replay_label, with_clusters
 from kchaos.reports.rules import ON_ETCD, of_clusters, of_store, of_upgrades
 
 NAME = 250

@@ -33,8 +33,8 @@ from kchaos.reports.markdown_parts import (
     SENTENCE,
     code,
     fence_for,
-    findings_table,
     full_sentence,
+    overview,
     prose,
 )
 
@@ -56,8 +56,7 @@ def markdown(result: Result) -> str:
     if result.verdict != "pass" and result.reasons:
         parts += [*(f"- {full_sentence(one)}" for one in result.reasons[:REASONS]), ""]
     judged = [f for f in result.findings if not f.please_report]
-    findings = open_findings(result)
-    parts += findings_table(findings)
+    parts += overview(result)
     parts += _store(result)
     parts += _baseline(result)
     remarks = sum(f.severity.value == "info" and not f.accepted and not f.known for f in judged)

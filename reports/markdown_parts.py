@@ -8,9 +8,16 @@ from __future__ import annotations
 
 import re
 
+from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
+from kchaos.engine.results.actions import actionable
+from kchaos.engine.results.blind_spots import blind_spots
+from kchaos.engine.results.resilience import EVENTS, resilience, row_title
+from kchaos.engine.results.result import Result
 from kchaos.models.manifests.controls import replace_controls
-from kchaos.reports.headline import entries, object_label
+from kchaos.reports.actions import TOP, blind_spot_text, entries, place
+from kchaos.reports.headline import object_label, plural
+from kchaos.reports.resilience import outcome_text
 
 LIMIT = 60_000
 TABLE = 35_000
@@ -31,19 +38,43 @@ _BREAKS = (("@", "@\u200b"), ("://", ":\u200b//"), ("www.", "www\u200b."), ("WWW
 """GitHub turns plain text into mentions and links too. A zero-width space prevents that."""
 
 
+def overview(result: Result) -> list[str]:
+    """Return the actions, what kchaos could not know and, for a repository or a real cluster, the matrix."""
+    rest = []
+    if spots := [f"- {prose(blind_spot_text(spot))} → {prose(spot.remedy)}" for spot in blind_spots(result)]:
+        rest += ["**What kchaos could not know**", "", *fitting(spots, 2 * SENTENCE, "kind")]
+    if result.applications or result.snapshot:
+        rows = [f"| {prose(row.name)} | {' | '.join(map(outcome_text, row.outcomes))} |" for row in resilience(result)]
+        rest += [f"| {row_title(result)} | {' | '.join(EVENTS)} |", "|---" * (len(EVENTS) + 1) + "|"]
+        rest += fitting(rows, TABLE // 3, row_title(result))
+    findings = [one for one in actionable(result) if one.fails(Severity.WARNING)]
+    return findings_table(findings, TABLE - len("\n".join(rest))) + rest
+
+
+def fitting(lines: list[str], room: int, noun: str) -> list[str]:
+    """Return the first lines that fit into so many characters, and the number of the others."""
+    for count, line in enumerate(lines):
+        room -= len(line) + 1
+        if room < 0:
+            return [*lines[:count], "", f"… and {plural(len(lines) - count, f'more {noun}')}.", ""]
+    return [*lines, ""]
+
+
 def findings_table(findings: list[Finding], room: int = TABLE) -> list[str]:
-    """Return the lines of a table with a row for each cause, of at most ``room`` characters."""
+    """Return the lines of a table with a row for each action, of at most ``room`` characters."""
     if not findings:
         return []
     rows = ["| | Rule | Where | What breaks, and what to change |", "|---|---|---|---|"]
     size = shown = 0
-    for entry in entries(findings):
+    for index, entry in enumerate(entries(findings)):
         one, others = entry
-        where = one.changed_at or (f"{one.file}:{one.line}" if one.line else one.file or one.owner)
+        where = one.changed_at or place(one)
         lines = [(f"{prose(object_label(one))}: " if one.object else "") + full_sentence(entry.summary)]
         if one.changed_at and one.file and not one.changed_at.startswith(one.file):
             lines[0] += f" (see {cell(f'{one.file}:{one.line}'.removesuffix(':0'))})"
         lines += [*map(full_sentence, entry.below), *(f"→ {full_sentence(advice)}" for advice in entry.advice)]
+        if entry.generic and index >= TOP:
+            lines = [full_sentence(entry.brief() + entry.tally)]
         row = f"| {one.severity.value} | {prose(one.id)} | {cell(where) if where else ''} | {'<br>'.join(lines)} |"
         size += len(row) + 1
         if size > room:

@@ -198,3 +198,46 @@ if (owned.length) {
   }
   document.querySelector("section.verdict").after(bar);
 }
+
+// The matrix of applications and events can be sorted by a column, and filtered by name and by outcome.
+for (const section of document.querySelectorAll(".resilience")) {
+  const body = section.querySelector("tbody");
+  const rows = [...body.rows];
+  if (rows.length < 2) continue;
+  const [search, show, sort] = ["input", "select", "select"].map((tag) => document.createElement(tag));
+  search.type = "search";
+  const filters = { "all": "td", "serious": ".error", "serious or down": ".error, .warning" };
+  if (body.querySelector(".changed")) filters["changed since the baseline"] = ".changed";
+  show.append(...Object.entries(filters).map(([text, selector]) => new Option(text, selector)));
+  const columns = [...section.querySelectorAll("thead th")].map((head, index) => new Option(head.textContent, index));
+  sort.append(new Option("worst first", ""), ...columns);
+  const bar = document.createElement("p");
+  bar.className = "tools";
+  for (const [title, control] of [["Search", search], ["Show", show], ["Sort by", sort]]) {
+    bar.appendChild(document.createElement("label")).append(`${title}: `, control);
+  }
+  const status = bar.appendChild(document.createElement("span"));
+  status.setAttribute("role", "status");
+  const compare = (first, second) => {
+    const [a, b] = [first.cells[sort.value], second.cells[sort.value]];
+    return a.dataset.rank ? b.dataset.rank - a.dataset.rank : a.textContent.localeCompare(b.textContent);
+  };
+  bar.addEventListener("input", () => {
+    for (const row of rows) {
+      row.hidden = !(row.textContent.toLowerCase().includes(search.value.toLowerCase()) && row.querySelector(show.value));
+    }
+    body.append(...(sort.value ? [...rows].sort(compare) : rows));
+    status.textContent = `${rows.filter((row) => !row.hidden).length} of ${rows.length}`;
+  });
+  section.prepend(bar);
+}
+
+// A link to a finding opens the sections around it, and its story.
+function reveal() {
+  const target = document.getElementById(location.hash.slice(1));
+  for (let box = target?.closest("details"); box; box = box.parentElement.closest("details")) box.open = true;
+  target?.querySelector(":scope > details:has(.moment, .story):not([id])")?.setAttribute("open", "");
+  target?.scrollIntoView();
+}
+addEventListener("hashchange", reveal);
+reveal();

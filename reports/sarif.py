@@ -24,8 +24,9 @@ from kchaos.harness.replay_command import replay_command
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.notes import Rule
 from kchaos.models.manifests.source import RENDERED
+from kchaos.reports.actions import consequences
 from kchaos.reports.etcd.cluster_summary import LISTED, SCOPE
-from kchaos.reports.headline import consequences, gaps, headline, replay_label, with_clusters
+from kchaos.reports.headline import gaps, headline, replay_label, with_clusters
 from kchaos.reports.rules import ON_ETCD, of_clusters, of_store, of_upgrades
 from kchaos.reports.source_locations import STDIN, Locator, SourceLine
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -13,25 +14,28 @@ from rich.text import Text
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.findings.order import commonness
-from kchaos.engine.results.repository import outages_only
+from kchaos.engine.findings.grouping import unknowns
+from kchaos.engine.results.repository import overview_only
 from kchaos.engine.results.result import NO_REQUESTS, Result
 from kchaos.engine.results.upgrade import UpgradeResult
-from kchaos.engine.upgrade.declared import WEAKENS_CHECK
 from kchaos.harness.replay_command import replay_command
-from kchaos.harness.words import unsaid
 from kchaos.models.manifests.controls import replace_controls
-from kchaos.models.manifests.notes import UNFETCHED
 from kchaos.properties.certificates import GOES_DARK
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import alerts, change, darkness, entrances, load, snapshots, upgrade, versions
 from kchaos.reports import headline as summary
+from kchaos.reports.actions import entries
+from kchaos.reports.terminal_overview import LINES, height, paragraph, show_matrix, show_overview
 from kchaos.reports.terminal_table import ROWS, STYLE, show_table
 
 LISTED = 12
 REMARKS = 8
 IN_FAVOUR, FAVOURS = ("KC308", "KC312", "KC314", "KC328", "KC329", "KC355"), 3
 """The rules whose notes say what a pass rests on, and how many of them are printed without -v."""
+_AFTER = 4
+"""Lines for the path of the report, and for what the command prints after it."""
+_AROUND_TABLE = 9
+"""Most lines of the table of workloads that are no rows."""
 CLAIM = 120
 """Maximum characters of a property's description."""
 
@@ -40,43 +44,26 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     """Print the result. Control characters from the user's files are escaped."""
     diff = result.change.diff if result.change is not None else ""
     result = msgspec.structs.replace(result, timelines={})  # the largest part, and not shown here
-    if result.applications and not verbose:  # without a table, only outages count
-        result = msgspec.structs.replace(result, workloads=outages_only(result))
+    if result.applications and not verbose:
+        result = msgspec.structs.replace(result, workloads=overview_only(result))
     result = msgspec.convert(_escaped(msgspec.to_builtins(result)), Result)
-    _say(console, [f"note: {line}" for line in result.upgrade.caveats] if result.upgrade and not quiet else (), "bold")
-    console.print(Text(summary.headline(result), style=f"bold {STYLE[summary.tone(result)]}"), soft_wrap=True)
+    _head(result, quiet, verbose, console)
     if quiet:
         return
-    _say(console, versions.lines(result), most=ROWS)
-    _say(console, result.values.lines() if result.values else ())
-    _say(console, snapshots.lines(result), most=2 * ROWS)
-    if result.upgrade is not None:
-        show_upgrade(result.upgrade, result.findings, console)
+    below = partial(_applications if result.applications else _known, result, verbose)
+    always = (partial(_head, result, quiet, verbose), below, partial(_baseline, result), partial(_left_out, result))
+    room = show_overview(result, console, LINES - _AFTER - sum(map(height, always)), verbose)
+    _baseline(result, console)
     if result.applications:
-        _applications(result, console, verbose)
-    else:
-        _reasons(result, console)
-        brief = result.upgrade is not None and not verbose
-        _findings(
-            msgspec.structs.replace(
-                result, findings=tuple(f for f in result.findings if f.triggered or not (brief and f.known))
-            ),
-            console,
-        )
-        known = list(
-            dict.fromkeys(
-                f"{one.id} {summary.object_label(one) or one.file}"
-                for one in result.findings
-                if one.known and not one.triggered
-            )
-        )
-        if brief and known:
-            _say(console, [f"known   the old version had these too: {summary.first_few(known)} (-v shows them)"], "dim")
-        if result.change is not None:
-            change.show(result.change, diff, console)
-    _entrances(result, console, verbose)
-    if verbose or not result.applications:
+        show_matrix(result, console, None if verbose else room)
+    below(console)
+    if result.change is not None:
+        change.show(result.change, diff, console)
+    if verbose:
+        _entrances(result, console, verbose)
         show_table(result, console, verbose)
+    elif not result.applications:
+        _tables(result, console, room)
     if result.clusters is not None:
         from kchaos.reports.clusters import terminal as clusters  # one cluster need not load it
 
@@ -100,6 +87,46 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
         )
 
 
+def _head(result: Result, quiet: bool, verbose: bool, console: Console) -> None:
+    _say(console, [f"note: {line}" for line in result.upgrade.caveats] if result.upgrade and not quiet else (), "bold")
+    console.print(Text(summary.headline(result), style=f"bold {STYLE[summary.tone(result)]}"), soft_wrap=True)
+    if quiet:
+        return
+    _say(console, versions.lines(result), most=ROWS)
+    _say(console, result.values.lines() if result.values else ())
+    _say(console, snapshots.lines(result), most=2 * ROWS)
+    if result.upgrade is not None:
+        show_upgrade(result.upgrade, result.findings, console)
+    _say(console, [f"  {reason}" for reason in other_reasons(result)], "magenta", None if verbose else 4)
+
+
+def other_reasons(result: Result) -> list[str]:
+    """Return the reasons against a pass that neither the headline nor a finding gives."""
+    if result.applications:
+        told = {one.application for one in result.findings if one.figures.get("unknown") and one.fails(Severity.INFO)}
+        return [reason for reason in result.reasons if reason.partition(": ")[0] not in told]
+    told = set(unknowns(result.findings))
+    return [
+        one for one in result.reasons[result.verdict == "unknown" :] if one not in told and result.verdict != "pass"
+    ]
+
+
+def _tables(result: Result, console: Console, room: int) -> None:
+    """Print as many workloads as there is room for, after the entrances if those leave room for a few."""
+    needed = height(partial(_entrances, result, verbose=False))
+    if needed + _AROUND_TABLE <= room:
+        _entrances(result, console, verbose=False)
+        room -= needed
+    rows = min(ROWS, len(result.workloads), room)
+    while (
+        rows > max(0, room - _AROUND_TABLE)
+        and (over := height(partial(show_table, result, verbose=False, most=rows)) - room) > 0
+    ):
+        rows -= over
+    if rows > 0:
+        show_table(result, console, False, rows)
+
+
 def show_upgrade(found: UpgradeResult, findings: Sequence[Finding], console: Console) -> None:
     """Print what an upgrade changes, costs and breaks."""
     for title, words in upgrade.three_lines(found, findings):
@@ -115,65 +142,20 @@ def _say(console: Console, lines: Sequence[str], style: str = "", most: int | No
         console.print(f"  … {len(lines) - len(shown)} more: see the report, or --json", style="dim")
 
 
-def _place(one: Finding) -> str:
-    where = f"{one.file}{f':{one.line}' if one.line else ''}" if one.file else one.owner
-    return f"  [{where}]" if where else ""
+def _known(result: Result, verbose: bool, console: Console) -> None:
+    old = (one for one in result.findings if one.known and not one.triggered)
+    known = list(dict.fromkeys(f"{one.id} {summary.object_label(one) or one.file}" for one in old))
+    if known and result.upgrade is not None and not verbose:
+        _say(console, [f"known   the old version had these too: {summary.first_few(known)} (-v shows them)"], "dim")
 
 
-def _unknowns(result: Result) -> list[list[Finding]]:
-    """Return what is unknown, grouped by what helps."""
-    groups: dict[str, list[Finding]] = {}
-    for one in result.findings:
-        if (
-            one.figures.get("unknown")
-            and not (one.accepted or (one.known and result.upgrade))
-            and not (result.unfetched and one.diagnosis.kind == UNFETCHED)
-        ):
-            groups.setdefault(one.advice or one.summary, []).append(one)
-    return list(groups.values())
-
-
-def _reasons(result: Result, console: Console) -> None:
-    first = 1 if result.verdict == "unknown" else 0  # the headline already has the first reason
-    _say(console, [f"  {one}" for one in result.reasons[first:5] if result.verdict != "pass"], "magenta")
-    hints = [f"  → {one.advice}{_place(one)}" for one, *_ in _unknowns(result) if unsaid(one.advice, one.summary)]
-    _say(console, hints, most=5)
-    _say(console, [summary.unfetched(result.unfetched, result.command)], "magenta")
-
-
-def _applications(result: Result, console: Console, verbose: bool) -> None:
-    """Print what fails in full, the other warnings by rule, and what is unknown by what helps."""
-    most, level = None if verbose else LISTED, Severity(result.fail_on)
-    full = tuple(
-        one for one in result.findings if verbose or one.fails(level) or one.triggered or one.id == WEAKENS_CHECK
-    )
-    _findings(msgspec.structs.replace(result, findings=full), console, len(full) if verbose else ROWS)
-    rules: dict[object, list[Finding]] = {}
-    for one in summary.open_findings(result):
-        if one not in full:
-            rules.setdefault((one.id, commonness(one)), []).append(one)
-    for label, groups in (("warning", list(rules.values())), ("unknown", _unknowns(result))):
-        if groups:
-            console.print()
-        for one, *others in groups[:most]:
-            console.print(_entry(summary.Entry(one, []), label), soft_wrap=True)
-            if others:
-                names = summary.first_few(list(dict.fromkeys(each.application or each.file for each in others)))
-                _say(console, [f"        {len(others)} more of {one.id} in {names}"], "dim")
-        if most and groups[most:]:
-            console.print(f"  … {len(groups) - most} more with -v", style="dim")
-    told = {
-        one.application for one in result.findings if one.figures.get("unknown") and not (one.accepted or one.known)
-    }
-    reasons = [f"unknown {one}" for one in result.reasons if one.partition(": ")[0] not in told]
-    _say(console, reasons, "magenta", None if verbose else 5)
-    _say(console, [summary.unfetched(result.unfetched, result.command)], "magenta")
-    console.print()
+def _applications(result: Result, verbose: bool, console: Console) -> None:
+    """Print the fix of each application, and how to run one alone."""
     for part in result.applications:
         if part.change is not None and (part.change.edits or part.verdict == "fail"):
             _say(console, [f"What to change in {part.name}: {change.headline(part.change)}"])
-    shown = [one for one in result.applications if verbose or one.verdict == "fail"] or result.applications[:1]
-    _say(console, [f"To run {one.name} ({one.verdict}) alone: {one.command}" for one in shown], most=most)
+    shown = result.applications if verbose else [one for one in result.applications if one.verdict == "fail"][:1]
+    _say(console, [f"To run {one.name} ({one.verdict}) alone: {one.command}" for one in shown])
 
 
 def _deployed(result: Result, console: Console) -> None:
@@ -196,10 +178,11 @@ def _escaped(value: Any) -> Any:
 def _left_out(result: Result, console: Console) -> None:
     """Say what was assumed in the user's favour, and what -v would add."""
     notes = [one for one in result.notes if one.level == "info"]
-    favours = list({one.message: one for one in notes if one.rule in IN_FAVOUR}.values())[:FAVOURS]
+    favours = list({one.message: one for one in notes if one.rule in IN_FAVOUR and not one.made_up}.values())[:FAVOURS]
     favours += [one for one in notes if one.rule == "KC301" and one.hint and one.message.startswith("skipped")][
         :FAVOURS
     ]
+    favours = favours[: 1 if result.applications else FAVOURS]
     remarks = len(_remarks_of(result)) + len(notes) - len(favours)
     parts = [summary.plural(remarks, "remark")] if remarks else []
     parts += ["how it happened"] if any(one.story for one in summary.open_findings(result)) else []
@@ -265,29 +248,6 @@ def _store(result: Result, console: Console) -> None:
     console.print(Text(f"\n{cluster_summary.SCOPE}"), soft_wrap=True)
 
 
-def _entry(entry: summary.Entry, label: str = "") -> Text:
-    """Return an entry as a styled paragraph."""
-    finding = entry.worst
-    out = Text()
-    out.append(f"{label or finding.severity.value:7} ", style=STYLE[label or finding.severity.value])
-    out.append(f"{finding.id} ")
-    if finding.object and label != "unknown":  # that summary names it
-        out.append(f"{summary.object_label(finding)}: ", style="bold")
-    out.append(entry.summary)
-    out.append(_place(finding), style="dim")
-    for line in (*entry.below, *(f"→ {advice}" for advice in entry.advice)):
-        out.append(f"\n        {line}")
-    if finding.changed_at and not finding.changed_at.startswith(finding.file):
-        out.append(f"\n        changed at {finding.changed_at}", style="dim")
-    if finding.triggered:
-        out.append("\n        known, but this change replaces its pods and can set it off", style="yellow")
-    elif finding.known:
-        out.append("\n        known: in the baseline or the old version", style="green")
-    if finding.accepted:
-        out.append(f"\n        accepted: {finding.accepted}", style="green")
-    return out
-
-
 def _short(claim: str) -> str:
     return claim if len(claim) <= CLAIM else f"{claim[: CLAIM - 1]}…"
 
@@ -310,17 +270,8 @@ def _user_properties(result: Result, console: Console) -> None:
         console.print(f"  … and {len(result.properties) - ROWS} more in the report", style="dim")
 
 
-def _findings(result: Result, console: Console, most: int = LISTED) -> None:
-    """Print what breaks and what to change, then what has changed since the baseline."""
-    rows = summary.entries(
-        f for f in result.findings if not f.please_report and (f.severity.value != "info" or f.accepted)
-    )
-    if rows:
-        console.print()
-    for entry in rows[:most]:
-        console.print(_entry(entry), soft_wrap=True)
-    if len(rows) > most:
-        console.print(f"  … {len(rows) - most} more: see the report, or --json", style="dim")
+def _baseline(result: Result, console: Console) -> None:
+    """Print what is gone since the baseline."""
     if result.baseline is not None:
         for finding in result.baseline.mended[:LISTED]:
             console.print(
@@ -349,8 +300,8 @@ def _remarks_of(result: Result) -> list[Finding]:
 def _remarks(result: Result, console: Console) -> None:
     if remarks := _remarks_of(result):
         console.print(Text(f"\n{summary.plural(len(remarks), 'remark')}:", style="bold"))
-    for entry in summary.entries(remarks[:REMARKS]):
-        console.print(_entry(entry), soft_wrap=True)
+    for entry in entries(remarks[:REMARKS]):
+        console.print(paragraph(entry), soft_wrap=True)
     if len(remarks) > REMARKS:
         console.print(f"  … {summary.plural(len(remarks) - REMARKS, 'more remark')} of level info", style="dim")
 

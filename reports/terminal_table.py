@@ -17,6 +17,7 @@ STYLE = {
     "warning": "yellow",
     "info": "cyan",
     "": "green",
+    "ok": "green",
     "pass": "bold green",
     "fail": "bold red",
     "unknown": "bold magenta",
@@ -32,7 +33,7 @@ SHORT = {
 ROWS = 25
 
 
-def show_table(result: Result, console: Console, verbose: bool) -> None:
+def show_table(result: Result, console: Console, verbose: bool, most: int = ROWS) -> None:
     """Print the workloads that suffer most."""
     columns = columns_of(result)
     if not columns:
@@ -47,24 +48,24 @@ def show_table(result: Result, console: Console, verbose: bool) -> None:
     table = Table(box=box.SIMPLE_HEAD, pad_edge=False, show_edge=False, padding=(0, 0, 0, 1))
     quiet, hidden = _hidden_columns(columns, rows, (console.width - 9 - 18) // 9)
     columns = [(name, faults) for name, faults in columns if name not in (*quiet, *hidden)]
-    labels = {one.workload: _label(one, len(namespaces) == 1) for one in rows[:ROWS]}
+    labels = {one.workload: _label(one, len(namespaces) == 1) for one in rows[:most]}
     left = console.width - 9 - max(len(label) for label in labels.values())
     wide = max(7, min(9, left // len(columns) - 2))  # wrap cells and titles before shortening names
     room = max(18, console.width - 9 - (wide + 2) * len(columns))
     table.add_column("workload", overflow="ellipsis", no_wrap=True, max_width=room)
     table.add_column("pods", justify="right", min_width=4)
     needed = [
-        max(map(len, [*name.split(), *(text(worst(one, faults), not verbose) for one in rows[:ROWS])]))
+        max(map(len, [*name.split(), *(text(worst(one, faults), not verbose) for one in rows[:most])]))
         for name, faults in columns
     ]
     titled = [max(size, len(name)) for size, (name, _) in zip(needed, columns, strict=True)]
     fitting = (sizes for sizes in (titled, needed) if sum(sizes) + 2 * len(sizes) <= left)
     for (name, _), size in zip(columns, next(fitting, [wide] * len(columns)), strict=True):
         table.add_column(name, justify="right", width=size)
-    for one in rows[:ROWS]:
+    for one in rows[:most]:
         cells = [worst(one, faults) for _, faults in columns]
         table.add_row(
-            Text(_shorten_middle(labels[one.workload], room)),
+            Text(shorten_middle(labels[one.workload], room)),
             pods(one),
             *(Text(text(cell, brief=not verbose), style=_style_of(cell)) for cell in cells),
         )
@@ -73,12 +74,12 @@ def show_table(result: Result, console: Console, verbose: bool) -> None:
         console.print(f"  not shown, ok everywhere: {', '.join(quiet)}", style="dim")
     if hidden:
         console.print(f"  not shown for lack of space: {', '.join(hidden)} (see the report)", style="dim")
-    if len(rows) > ROWS:
-        console.print(f"  … and {len(rows) - ROWS} more workloads, no worse than these", style="dim")
+    if len(rows) > most:
+        console.print(f"  … and {len(rows) - most} more workloads, no worse than these", style="dim")
     if any(cell.unbounded for one in rows for cell in one.faults.values()):
         console.print("  + lasts until the fault is repaired", style="dim")
-    if any(text(worst(one, faults)).startswith("~") for one in rows[:ROWS] for _, faults in columns):
-        console.print("  ~ impaired: something that it seems to need is down", style="dim")
+    if any(text(worst(one, faults)).startswith("~") for one in rows[:most] for _, faults in columns):
+        console.print("  ~ may be affected: a workload that it seems to depend on is down", style="dim")
 
 
 def _style_of(cell: Cell | None) -> str:
@@ -110,7 +111,7 @@ def _hidden_columns(
     return [name for name in names if name in gone & all_ok], [name for name in names if name in gone - all_ok]
 
 
-def _shorten_middle(name: str, room: int) -> str:
+def shorten_middle(name: str, room: int) -> str:
     """Shorten a name in the middle, because names tend to differ at their ends."""
     if len(name) <= room:
         return name

@@ -11,7 +11,7 @@ from kchaos.engine.results.upgrade import UpgradeResult
 from kchaos.engine.rules import rule_of
 from kchaos.models.api.ids import named
 from kchaos.models.api.workloads import ROLLED
-from kchaos.reports.headline import entries, first_few, object_label, plural
+from kchaos.reports.headline import first_few, object_label, plural
 
 
 def three_lines(upgrade: UpgradeResult, findings: Sequence[Finding]) -> list[tuple[str, str]]:
@@ -65,9 +65,9 @@ def _costs(upgrade: UpgradeResult) -> str:
 
 
 def _breaks(findings: Sequence[Finding]) -> str:
-    new = [entry.worst for entry in entries(one for one in findings if one.fails(Severity.WARNING))]
+    new = [one for one in findings if one.fails(Severity.WARNING)]
     errors = [one for one in new if one.severity is Severity.ERROR]
-    names = first_few([f"{object_label(one) or one.file} ({one.id} {one.property})" for one in errors])
+    names = first_few([*dict.fromkeys(f"{object_label(one) or one.file} ({one.id} {one.property})" for one in errors)])
     warnings = len(new) - len(errors)
     return (names or "nothing") + (f"; {plural(warnings, 'warning')}" if warnings else "")
 

@@ -14,7 +14,8 @@ from kchaos.engine.results.result import Result
 from kchaos.harness.replay_command import replay_command
 from kchaos.harness.system.output import terminal_safe
 from kchaos.history.record import Run
-from kchaos.reports.headline import consequences, headline, what_ran
+from kchaos.reports.actions import consequences
+from kchaos.reports.headline import headline, what_ran
 
 if TYPE_CHECKING:
     from kchaos.verify.result import Verification

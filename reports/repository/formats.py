@@ -7,20 +7,19 @@ import os
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 from xml.etree import ElementTree
 
-from kchaos.engine.results.repository import ApplicationResult, RepositoryResult
-from kchaos.reports import comment, junit, sarif, upgrade
+from msgspec.structs import replace
+
+from kchaos.engine.results.repository import ApplicationResult, RepositoryResult, as_folder
+from kchaos.engine.results.result import PartResult
+from kchaos.reports import comment, junit, sarif
 from kchaos.reports import headline as summary
 from kchaos.reports import markdown_parts as markdown
 from kchaos.reports.formats import FORMATS
+from kchaos.reports.html import HELPERS, Limits, fitted
 from kchaos.reports.html_page import render_page
 from kchaos.reports.repository import words
-
-CAUSES = 20
-"""Most causes of one application in the overview. Its own report has them all."""
-NAMES = 50
 
 
 def render(name: str, result: RepositoryResult, folder: Path) -> bytes:
@@ -29,12 +28,16 @@ def render(name: str, result: RepositoryResult, folder: Path) -> bytes:
 
 
 def _html(result: RepositoryResult, folder: Path) -> bytes:
-    def link(one: ApplicationResult) -> str:
-        page = Path(os.path.relpath(one.folder, folder), FORMATS["html"].file)
-        return quote(page.as_posix(), errors="replace")
+    def linked(part: PartResult) -> PartResult:
+        page = Path(os.path.relpath(part.folder or folder, folder), FORMATS["html"].file)
+        return replace(part, page=page.as_posix().encode("utf-8", "replace").decode() if part.folder else "")
 
-    helpers = {"summary": summary, "words": words, "link": link, "most": CAUSES, "names": NAMES, "upgrade": upgrade}
-    return render_page("repository.html.j2", helpers, {"r": result}, __package__).encode("utf-8")
+    def page(share: float, overview: dict[str, Any]) -> str:
+        helpers = {**HELPERS, "words": words, "limits": Limits().scaled(share)}
+        return render_page("repository.html.j2", helpers, overview | {"repository": result}, __package__)
+
+    whole = as_folder(result)
+    return fitted(replace(whole, applications=tuple(map(linked, whole.applications))), page).encode("utf-8")
 
 
 def _junit(result: RepositoryResult) -> bytes:
@@ -107,7 +110,7 @@ def _sarif(result: RepositoryResult) -> bytes:
 
 
 def _markdown(result: RepositoryResult) -> bytes:
-    """Return a table of the applications, then their findings, as far as they fit into a comment."""
+    """Return the overview and the applications that do not pass, as far as they fit into a comment."""
     prose = markdown.prose
     footer = [f"{words.what_ran(result)}.\n", f"Command: {markdown.code(result.command)}\n"]
     if (found := result.upgrade) is not None:
@@ -115,38 +118,19 @@ def _markdown(result: RepositoryResult) -> bytes:
             return comment.one_line(found, findings).encode()
         parts = comment.news(result.verdict, words.headline(result), found, findings, words.all_reasons(result))
         return "\n".join([*parts, *comment.notes(found, footer)]).encode()
-    parts = [f"### {markdown.ICONS[result.verdict]} {prose(words.headline(result))}", ""]
-    parts += ["| | Application | Result |", "|---|---|---|"] if result.applications else []
-    rows = [
-        f"| {markdown.ICONS[words.tone_of(one)]} {one.status} | {prose(one.name)} | {prose(words.outcome(one))} |"
+    whole = as_folder(result)
+    parts = [f"### {markdown.ICONS[summary.tone(whole)]} {markdown.full_sentence(words.headline(result))}", ""]
+    parts += markdown.overview(whole)
+    lines = [
+        f"- {markdown.ICONS[words.tone_of(one)]} {one.status}: {prose(one.name)}: {prose(words.outcome(one))}"
         for one in result.applications
+        if one.status != "pass"
     ]
-    shown = _fitting(rows, markdown.TABLE)
-    parts += [*shown, ""]
-    if len(shown) < len(rows):
-        parts.append(f"… and {len(rows) - len(shown)} more applications, no worse than these.\n")
-    sections = [
-        "\n".join([f"<details><summary>Findings of {prose(one.name)}</summary>", "", *table, "</details>", ""])
-        for one in result.applications
-        if one.result is not None and (table := markdown.findings_table(summary.open_findings(one.result)))
-    ]
-    shown = _fitting(sections, markdown.LIMIT - len("\n".join(parts)) - 2 * markdown.SENTENCE)
-    parts += shown
-    if len(shown) < len(sections):
-        parts.append(f"The findings of {len(sections) - len(shown)} more are in their own reports.\n")
+    parts += markdown.fitting(lines, markdown.LIMIT - len("\n".join(parts)) - 2 * markdown.SENTENCE, "application")
     if result.left_out:
         parts.append(f"{prose(words.left_out(result, 5))}.\n")
     parts += footer
     return "\n".join(parts).encode("utf-8")
-
-
-def _fitting(texts: list[str], room: int) -> list[str]:
-    """Return the first texts that fit into so many characters."""
-    for count, text in enumerate(texts):
-        room -= len(text) + 1
-        if room < 0:
-            return texts[:count]
-    return texts
 
 
 _RENDERERS: dict[str, Callable[[RepositoryResult], bytes]] = {

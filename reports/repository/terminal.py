@@ -1,19 +1,22 @@
-"""A repository in a terminal: the verdict, then each application with its worst findings."""
+"""A repository in a terminal: the verdict, the overview, and the applications that do not pass."""
 
 from __future__ import annotations
+
+from functools import partial
 
 from rich.console import Console
 from rich.text import Text
 
-from kchaos.engine.results.repository import NOT_RUN, ApplicationResult, RepositoryResult
+from kchaos.engine.results.repository import BROKEN, NOT_RUN, ApplicationResult, RepositoryResult, as_folder
+from kchaos.engine.results.result import Result
+from kchaos.harness.words import listed
 from kchaos.models.manifests.controls import replace_controls
-from kchaos.reports.headline import entries, first_few, object_label, open_findings, unfetched
-from kchaos.reports.repository.words import all_findings, headline, left_out, outcome, tone_of, what_ran
-from kchaos.reports.terminal import show_upgrade
+from kchaos.reports.headline import first_few, tone
+from kchaos.reports.repository.words import headline, left_out, outcome, tone_of, what_ran
+from kchaos.reports.terminal import other_reasons, show_upgrade
+from kchaos.reports.terminal_overview import LINES, height, show_matrix, show_overview
 from kchaos.reports.terminal_table import STYLE
 
-FINDINGS = 3
-"""Most causes that are shown for an application that fails."""
 NAMES = 8
 
 
@@ -28,45 +31,42 @@ def line(one: ApplicationResult) -> Text:
 
 def show(result: RepositoryResult, console: Console, where: str = "", quiet: bool = False) -> None:
     """Print the result. Control characters from the user's files are escaped."""
-
-    def say(text: str, style: str = "") -> None:
-        console.print(Text(replace_controls(text), style=style), soft_wrap=True)
-
-    for caveat in result.upgrade.caveats if result.upgrade and not quiet else ():
-        say(f"note: {caveat}", "bold")
-    say(headline(result), STYLE[result.verdict])
+    whole = as_folder(result)
+    head, foot = partial(_head, result, whole, quiet), partial(_foot, result, whole, where)
+    head(console)
     if quiet:
         return
-    if result.upgrade is not None:
-        show_upgrade(result.upgrade, all_findings(result), console)
+    show_matrix(whole, console, show_overview(whole, console, LINES - 1 - height(head) - height(foot)))
     console.print()
     for one in result.applications:
-        if one.status != NOT_RUN:
+        if one.status in ("fail", BROKEN):
             console.print(line(one), soft_wrap=True)
         for text in one.error.splitlines()[1:]:
-            say(f"        {text}", "dim")
-        told = one.status == "fail" or result.upgrade is not None
-        causes = (
-            entries([*open_findings(one.result), *(f for f in one.result.findings if f.triggered)])
-            if one.result and told
-            else []
-        )
-        for finding, _ in causes[:FINDINGS]:
-            about = f"{object_label(finding)}: " if finding.object else ""
-            place = f"  [{finding.file}:{finding.line}]" if finding.file else ""
-            level = "known " * finding.known + finding.severity.value
-            say(f"        {level} {finding.id} {about}{finding.summary}{place}")
-        if len(causes) > FINDINGS:
-            say(f"        … {len(causes) - FINDINGS} more: see the report", "dim")
+            _say(console, f"        {text}", "dim")
         if one.result is not None and one.result.change is not None and one.result.change.edits:
-            say(f"        a fix is in {one.folder}", "green")
-    console.print()
+            _say(console, f"{one.name}: a fix is in {one.folder}", "green")
+    foot(console)
+
+
+def _head(result: RepositoryResult, whole: Result, quiet: bool, console: Console) -> None:
+    for caveat in result.upgrade.caveats if result.upgrade and not quiet else ():
+        _say(console, f"note: {caveat}", "bold")
+    _say(console, headline(result), STYLE[tone(whole)])
+    if result.upgrade is not None and not quiet:
+        show_upgrade(result.upgrade, whole.findings, console)
+
+
+def _foot(result: RepositoryResult, whole: Result, where: str, console: Console) -> None:
+    if reasons := other_reasons(whole):
+        _say(console, f"Unknown: {listed(reasons, 1, '; ')}", STYLE["unknown"])
     if waiting := [one.name for one in result.applications if one.status == NOT_RUN]:
-        say(f"Not run: {first_few(waiting, NAMES)}", STYLE["unknown"])
-    if remote := sum(one.result.unfetched for one in result.applications if one.result):
-        say(unfetched(remote, result.command), "magenta")
+        _say(console, f"Not run: {first_few(waiting, NAMES)}", STYLE["unknown"])
     if result.left_out:
-        say(left_out(result, NAMES), "dim")
-    say(what_ran(result), "dim")
+        _say(console, left_out(result, NAMES), "dim")
+    _say(console, what_ran(result), "dim")
     if where:
-        say(f"Report: {where}")
+        _say(console, f"Report: {where}")
+
+
+def _say(console: Console, text: str, style: str = "") -> None:
+    console.print(Text(replace_controls(text), style=style), soft_wrap=True)

@@ -8,19 +8,22 @@ from msgspec.structs import replace
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.results.repository import BROKEN, NOT_RUN, STATUSES, ApplicationResult, RepositoryResult
-from kchaos.reports.headline import first_few, long_outage, overload, plural, tone
+from kchaos.engine.results.actions import actionable
+from kchaos.engine.results.repository import BROKEN, NOT_RUN, STATUSES, ApplicationResult, RepositoryResult, as_folder
+from kchaos.reports.headline import caveat, first_few, plural, tone, worst_risk
 
 _COUNTED = {"fail": "failed", BROKEN: "broken", "unknown": "unknown", NOT_RUN: "not run", "pass": "passed"}
 
 
 def headline(result: RepositoryResult) -> str:
-    """Return one line such as ``FAIL: 5 applications: 2 failed, 3 passed``."""
+    """Return one line such as ``FAIL: 5 applications: 2 failed, 3 passed``, followed by the worst risk."""
     counts = Counter(one.status for one in result.applications)
     parts = ", ".join(f"{counts[status]} {_COUNTED[status]}" for status in STATUSES if counts[status])
     noun = "application" if result.upgrade is None else "changed application"
-    text = f"{result.verdict.upper()}: {plural(len(result.applications), noun)}" + (f": {parts}" if parts else "")
-    return f"{text}; {result.stopped}" if result.stopped else text
+    whole = as_folder(result)
+    label = result.verdict.upper() + (caveat(actionable(whole)) if result.verdict == "pass" else "")
+    text = f"{label}: {plural(len(result.applications), noun)}" + (f": {parts}" if parts else "")
+    return "; ".join(filter(None, (text, result.stopped, worst_risk(whole))))
 
 
 def all_findings(result: RepositoryResult) -> list[Finding]:
@@ -55,7 +58,7 @@ def outcome(one: ApplicationResult) -> str:
     parts = [found or ("no finding" if result.baseline is None and result.upgrade is None else "no new finding")]
     if result.baseline is not None:
         parts[0] += f" ({result.baseline.known} known, {len(result.baseline.mended)} fixed)"
-    parts.append(long_outage(result) or overload(result))
+    parts.append(worst_risk(result))
     if result.examples.interrupted or result.examples.stopped_early:
         parts.append(f"stopped after {plural(result.examples.run, 'example')}")
     elif result.verdict == "unknown":

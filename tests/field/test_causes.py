@@ -17,8 +17,9 @@ from kchaos.engine.results.baseline import apply_baseline
 from kchaos.engine.results.merge_shards import merge
 from kchaos.engine.results.result import Result
 from kchaos.models.manifests.load import Text
+from kchaos.reports.actions import entries
 from kchaos.reports.formats import FORMATS
-from kchaos.reports.headline import entries, headline
+from kchaos.reports.headline import headline
 from kchaos.reports.workload_table import text, worst
 from tests.field.answers import alarms, answer, request
 from tests.properties.advice_setups import DATA, SERVICE, app, budget, claim, job, mounted, obj, quota, requesting

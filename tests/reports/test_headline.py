@@ -22,7 +22,8 @@ from kchaos.commands.saved.report import read_result
 from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, Result, WorkloadResult
 from kchaos.harness.replay_command import replay_options
 from kchaos.reports import session
-from kchaos.reports.headline import application_name, entries, headline, tone
+from kchaos.reports.actions import entries
+from kchaos.reports.headline import application_name, headline, tone
 from kchaos.reports.html import html
 from kchaos.reports.markdown import markdown
 from kchaos.reports.terminal import show

@@ -244,7 +244,7 @@ def _search(job: Job, errors: Console, name: str, writable: bool) -> Searched:
                 job.news.saved(placed)
 
     quiet = job.options.quiet
-    progress = ProgressListener(errors, quiet, keep, name, job.news, errors_only=bool(name and job.question.part))
+    progress = ProgressListener(errors, quiet, keep, name, job.news, errors_only=bool(name))
     budget, parts = job.question.budget, 1 + bool(job.rules) + job.options.fix  # each gets as much time
     with _rehearsal(job) as rehearsal:
         try:

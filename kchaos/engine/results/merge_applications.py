@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from kchaos.canonical import digest
 from kchaos.check.property import Severity
-from kchaos.engine.findings.order import commonness
+from kchaos.engine.findings.harm import rank
 from kchaos.engine.results.baseline import decide_verdict
 from kchaos.engine.results.matrix import merge_matrices
 from kchaos.engine.results.merge_shards import merge_counts, merge_faults
@@ -25,7 +25,7 @@ def merge(total: Result, applications: Iterable[tuple[str, Result]]) -> Result:
         total = replace(total, reasons=("no application creates pods, so faults have nothing to act on",))
     findings = sorted(
         total.findings,
-        key=lambda one: (bool(one.accepted), one.please_report, one.known, one.severity.rank, commonness(one)),
+        key=lambda one: (bool(one.accepted), one.please_report, one.known, one.severity.rank, rank(one)),
     )
     verdict = decide_verdict(findings, Severity(total.fail_on), bool(total.reasons))
     return replace(total, findings=tuple(findings), verdict=verdict.value, exit_code=int(verdict.exit_code))

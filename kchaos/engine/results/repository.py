@@ -12,7 +12,10 @@ from msgspec.structs import replace
 from kchaos import __version__
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict, compose
-from kchaos.engine.results.result import Result, WorkloadResult
+from kchaos.engine.results.merge_applications import merge
+from kchaos.engine.results.old_findings import with_diagnoses
+from kchaos.engine.results.resilience import in_matrix
+from kchaos.engine.results.result import EMPTY, BaselineResult, PartResult, Result, WorkloadResult
 from kchaos.engine.results.upgrade import UpgradeResult, merge_upgrades
 from kchaos.errors import ExitCode, InvalidScenario, Location, worst
 
@@ -24,7 +27,7 @@ STATUSES = ("fail", BROKEN, "unknown", NOT_RUN, "pass")
 _BRIEF = (
     *("verdict", "exit_code", "reasons", "fail_on", "seed", "digest", "kubernetes", "topology", "examples", "objects"),
     *("findings", "inputs", "again", "properties", "baseline", "change", "members", "unfetched", "corpus"),
-    "upgrade",
+    *("upgrade", "assumed_nodes"),
 )
 
 
@@ -83,17 +86,21 @@ class RepositoryResult(msgspec.Struct, frozen=True, kw_only=True):
         return msgspec.json.format(msgspec.json.encode(self), indent=2) + b"\n"
 
 
-def outages_only(result: Result) -> tuple[WorkloadResult, ...]:
-    """Return the workloads with no more than a headline needs."""
+def overview_only(result: Result) -> tuple[WorkloadResult, ...]:
+    """Return the workloads with no more than the ranking and the matrix need."""
     return tuple(
-        replace(one, faults={name: cell for name, cell in one.faults.items() if cell.outage_s}, recovery={})
+        replace(one, faults={name: cell for name, cell in one.faults.items() if in_matrix(name, cell)}, recovery={})
         for one in result.workloads
     )
 
 
 def packed(result: Result) -> tuple[Result, bytes]:
     """Return what the overview of many needs of a result, and all of it compressed."""
-    brief = Result(**{name: getattr(result, name) for name in _BRIEF}, workloads=outages_only(result))
+    brief = Result(
+        **{name: getattr(result, name) for name in _BRIEF},
+        workloads=overview_only(result),
+        notes=tuple(note for note in result.notes if note.made_up),
+    )
     return brief, zlib.compress(msgspec.json.encode(result))
 
 
@@ -141,6 +148,33 @@ def together(
         stopped=stopped,
         duration_s=round(duration_s, 3),
     )
+
+
+def as_folder(result: RepositoryResult) -> Result:
+    """Return a repository as the result of a folder, so that both have the same overview."""
+    results = {one.name: with_diagnoses(one.result) for one in result.applications if one.result is not None}
+    baselines = {name: one.baseline for name, one in results.items() if one.baseline is not None}
+    fixed = tuple(replace(each, application=name) for name, one in baselines.items() for each in one.mended)
+    parts = tuple(
+        PartResult(
+            name=one.name,
+            verdict=one.status,
+            command=one.command,
+            again=one.result.again if one.result else "",
+            folder=one.folder,
+        )
+        for one in result.applications
+    )
+    own = replace(
+        EMPTY,
+        command=result.command,
+        fail_on=next((one.fail_on for one in results.values()), EMPTY.fail_on),
+        applications=parts,
+        upgrade=result.upgrade,
+        baseline=next((BaselineResult(file=one.file, mended=fixed) for one in baselines.values()), None),
+    )
+    reasons = tuple(f"{name}: {reason}" for name, one in results.items() for reason in one.reasons)
+    return replace(merge(own, results.items()), verdict=result.verdict, reasons=reasons)
 
 
 def read_results(file: Path) -> dict[str, Result]:

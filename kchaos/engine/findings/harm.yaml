@@ -1,0 +1,67 @@
+# What the ranking of findings knows. docs/applications/reports.md explains it.
+
+# Each event has its weight (how ordinary it is), the words for it, and its faults. A fault of no event is rare.
+events:
+  always: {weight: 1.0, when: ""}
+  deploy: {weight: 1.0, when: in a rollout, faults: [rollout, upgrade, reapply, apply, patch, run-job]}
+  drain: {weight: 0.9, when: when a node is drained, faults: [drain, node-upgrade, evict]}
+  load: {weight: 0.7, when: when the load changes, faults: [load-spike, load-day]}
+  scaling: {weight: 0.5, when: when it is scaled, faults: [scale, scale-up, scale-down]}
+  crash: {weight: 0.5, when: when a pod fails, faults: [pod-kill, container-kill, oom-kill, probe-flap]}
+  node loss:
+    weight: 0.5
+    when: when a node is lost
+    faults: [node-power-loss, node-pause, network-partition, out-of-service]
+  slow start: {weight: 0.3, when: when a new pod starts slowly, faults: [slow-start]}
+  dependency down: {weight: 0.4, when: when a dependency is down, faults: [dependency-away]}
+  memory: {weight: 0.2, when: when a node runs out of memory, faults: [memory-leak, memory-peak, memory-squeeze]}
+  cold start: {weight: 0.2, when: when all pods start at once, faults: [cold-start]}
+  zone loss: {weight: 0.1, when: when a zone is lost, faults: [zone-power-loss]}
+  cluster loss: {weight: 0.1, when: when a cluster is lost, faults: [cluster-loss, region-loss]}
+  bad image: {weight: 0.02, when: when its image cannot be pulled, faults: [image-pull-failure, rollback]}
+  rare: {weight: 0.02, when: ""}
+
+# The harm of each rule, unless a run measured an outage. The event counts for findings that have no fault.
+# Of a rule that is not listed, an error counts as "cannot deploy" and a warning as "other".
+rules:
+  loses data:
+    deploy: [KC213, KC253]
+    drain: [KC356]
+    cluster loss: [KC233, KC234]
+  cannot deploy:
+    deploy: [KC204, KC206, KC250, KC251, KC252, KC257, KC258, KC303, KC309, KC316, KC321, KC328, KC333, KC336, KC338,
+      KC343, KC344, KC350, KC358, KC359, KC363]
+  needs a person:
+    always: [KC069, KC207, KC208, KC229, KC317, KC318, KC319, KC326, KC330, KC365, KC366]
+    deploy: [KC255, KC334, KC337]
+  blocks maintenance:
+    drain: [KC203, KC226, KC354]
+  outage:
+    always: [KC202, KC210, KC212, KC214, KC215, KC220, KC221, KC222, KC223, KC225, KC230, KC231, KC232, KC240, KC242,
+      KC243, KC310, KC327]
+    deploy: [KC254]
+    drain: [KC332, KC353]
+    load: [KC325]
+    node loss: [KC329, KC352, KC361]
+    dependency down: [KC241, KC339]
+  loses requests:
+    deploy: [KC205, KC216, KC218, KC335, KC360]
+
+# Advice that is true of most applications, with the kinds of cause, or the causes, that it stands for.
+generic:
+  "run two replicas of {names}, if they can run side by side": [one pod]
+  "set up replication for {names}, or accept the downtime": [one database, one pod with a disk]
+  "check whether two pods of {names} may run at once": [meant to run alone, Recreate with one pod]
+  "use disks that span zones for {names}, or accept the risk": [a disk in a lost zone]
+  "add a readinessProbe to {names}": [ready too early]
+  "add a preStop hook to {names}": [ends at SIGTERM]
+  "allow a slow start of {names} with a startupProbe": [killed while it starts, too little time to start]
+  "set a memory limit on {names}": [a leak]
+  "raise backoffLimit of {names}, if retries are safe": [out of tries]
+  "spread the pods of {names} over nodes, and add a PodDisruptionBudget": [replicas with no budget and no spread]
+  "set activeDeadlineSeconds on the Jobs of {names}": [CronJobs without a deadline]
+
+# Kinds of cause that are one decision for the owner: a workload's other findings are told with the first.
+told_with:
+  held by a dead node: [one database, one pod with a disk, meant to run alone, Recreate with one pod,
+    a disk in a lost zone]

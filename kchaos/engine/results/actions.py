@@ -1,0 +1,66 @@
+"""Turns the findings of a result into the things to do: one group for each action, the most harmful first."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable
+
+from msgspec.structs import replace
+
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
+from kchaos.engine.findings.harm import generic_advice, rank, table
+from kchaos.engine.results.blind_spots import blind_spots
+from kchaos.engine.results.result import Cell, Result
+from kchaos.engine.upgrade.declared import WEAKENS_CHECK
+
+
+def actionable(result: Result) -> list[Finding]:
+    """Return the errors and warnings about the application, without those that only say what kchaos could not know."""
+    unknown = {id(finding) for spot in blind_spots(result) for finding in spot.findings}
+    cells = {(row.application, row.workload): row.faults for row in result.workloads}
+    return [
+        _with_outage(finding, cells.get((finding.application, finding.object), {}))
+        for finding in result.findings
+        if not finding.please_report and id(finding) not in unknown
+        if finding.severity is not Severity.INFO or finding.accepted
+    ]
+
+
+def _with_outage(finding: Finding, cells: dict[str, Cell]) -> Finding:
+    """Add the length of an outage to a finding that only names its reason, such as a pod that cannot be scheduled."""
+    own = [cell for cell in cells.values() if cell.rule == finding.id and cell.severity == finding.severity.value]
+    if finding.steps:
+        own = [cell for cell in own if cell is cells.get(finding.steps[0].do)]
+    worst = max(own, key=lambda cell: (cell.unbounded, cell.outage_s), default=Cell())
+    if not (worst.outage_s and finding.examples) or "outage_s" in finding.figures:
+        return finding
+    return replace(finding, figures=finding.figures | {"outage_s": worst.outage_s, "unbounded": worst.unbounded})
+
+
+def by_action(findings: Iterable[Finding]) -> list[list[Finding]]:
+    """Rank findings, and group those that ask for the same action.
+
+    A new finding is never grouped with a known or accepted one, nor an error with a warning, which would hide it.
+    """
+    groups: dict[Hashable, list[Finding]] = {}
+    covered: dict[Hashable, Hashable] = {}
+    for index, finding in enumerate(sorted(findings, key=lambda each: (bool(each.accepted), each.known, rank(each)))):
+        standing = (finding.severity, finding.known, finding.triggered, finding.accepted, finding.sets)
+        objects = [(finding.application, ident, standing) for ident in finding.affected or [finding.object]]
+        earlier = {covered.get((finding.diagnosis.kind, *each)) for each in objects}
+        key = (earlier.pop() if len(earlier) == 1 else None) or (_action(finding) or index, standing)
+        groups.setdefault(key, []).append(finding)
+        covered |= {
+            (kind, *each): key for kind in table().told_with.get(finding.diagnosis.kind, ()) for each in objects
+        }
+    return list(groups.values())
+
+
+def _action(finding: Finding) -> Hashable:
+    """Return a key that is equal for findings with the same action, or None if it must stand alone."""
+    if advice := generic_advice(finding):
+        return advice
+    if not (finding.advice and finding.object) or finding.id == WEAKENS_CHECK or finding.changed_at:
+        return None
+    same_kind_is_enough = finding.severity is Severity.WARNING and finding.application and finding.diagnosis
+    return finding.id, finding.diagnosis.kind if same_kind_is_enough else finding.advice

@@ -1,0 +1,155 @@
+"""The words for one item of a report: an action, with the findings that it fixes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
+from kchaos.engine.findings.harm import event_of, generic_advice, risk_of, table
+from kchaos.engine.findings.outages import describe_other_outages
+from kchaos.engine.results.actions import by_action
+from kchaos.engine.results.blind_spots import BlindSpot
+from kchaos.harness.words import first_clause
+from kchaos.models.api.ids import named
+from kchaos.properties.recipes import MADE
+from kchaos.reports.headline import consequence, first_few, object_label, plural, with_clusters
+
+TOP = 3
+"""The first items are told in full, even if their advice is generic."""
+BELOW = 4
+"""How many consequences an item lists."""
+
+
+class Entry(NamedTuple):
+    """One item of a report: a finding, and others that need the same action."""
+
+    worst: Finding
+    others: list[Finding]
+
+    @property
+    def generic(self) -> bool:
+        """Return whether most applications would get this advice."""
+        return bool(generic_advice(self.worst))
+
+    @property
+    def tally(self) -> str:
+        """Return `` (3 warnings)`` if it stands for several findings."""
+        return f" ({plural(len(self.others) + 1, self.worst.severity.value)})" if self.others else ""
+
+    @property
+    def summary(self) -> str:
+        """Return what breaks."""
+        worst = self.worst
+        if not (self._by_name and self._names[1:] and worst.example_summary):
+            return with_clusters(worst)
+        shows_the_risk = [event_of(step.do) for step in worst.steps] == [risk_of(worst).event]
+        return with_clusters(
+            worst, worst.example_summary + describe_other_outages(worst.figures) * (not shows_the_risk)
+        )
+
+    @property
+    def below(self) -> list[str]:
+        """Return lines on the other findings and on the consequences of the same cause, and then the remarks."""
+        if self._by_name:
+            lines = [] if self.generic else consequences(self.worst)
+            if names := self._names[1:]:
+                lines.append(f"also affected: {first_few(names, 4)}{self.tally}")
+            elif self.others:
+                lines.append(f"other events have the same effect{self.tally}")
+        else:
+            most = BELOW + len(self.others) * (self.worst.severity is Severity.ERROR)
+            lines = consequences(self.worst, self.others, most)
+        has_key = self.worst.change_in and self.worst.change_in.key
+        return [*lines, *(line for line in self.worst.remarks() if not (has_key and line == self.worst.set_by))]
+
+    @property
+    def advice(self) -> list[str]:
+        """Return what to change: in the first object, and in each other one that has a line of its own."""
+        whom: dict[str, list[Finding]] = {}
+        for finding in (self.worst, *self.others):
+            whom.setdefault(finding.advice, []).append(finding)
+        if self._by_name:
+            about = (self.worst.application, self.worst.object)
+            own = [
+                advice
+                for advice, some in whom.items()
+                if any((each.application, each.object) == about for each in some)
+            ]
+            return [advice for advice in own if advice][:2]
+        if len(whom) == 1 or len(self._names) == 1:
+            return [advice for advice in whom if advice]
+        return [f"{first_few(names_of(some), 2)}: {advice}" for advice, some in whom.items() if advice][: BELOW + 1]
+
+    def brief(self, most: int = 3, with_harm: bool = True) -> str:
+        """Return it as one line, with at most ``most`` names."""
+        names, harm = first_few(self._names, most), consequence(risk_of(self.worst))
+        if self.generic:
+            return generic_advice(self.worst).format(names=names) + (f": {harm}" if harm and with_harm else "")
+        summary = harm or first_clause(self.worst.summary)
+        return f"{names}: {summary}" if names and self.worst.examples else with_clusters(self.worst, summary)
+
+    @property
+    def _by_name(self) -> bool:
+        """Return whether the others are so alike that their names are enough."""
+        simulated = self.worst.examples and self.worst.diagnosis and self.worst.severity is not Severity.ERROR
+        return self.generic or bool(simulated)
+
+    @property
+    def _names(self) -> list[str]:
+        return names_of([self.worst, *self.others])
+
+
+def entries(findings: Iterable[Finding]) -> list[Entry]:
+    """Return one item for each action, the most harmful first."""
+    return [Entry(group[0], group[1:]) for group in by_action(findings)]
+
+
+def names_of(findings: Sequence[Finding]) -> list[str]:
+    """Return the names of the affected objects. One that several applications have says where it is."""
+    found: dict[tuple[str, str], None] = {}
+    for finding in findings:
+        for each in (finding, *(other for other in finding.consequences if other.id == finding.id)):
+            changed = each.diagnosis.object if each.object.startswith("Service/") else ""
+            first = each.figures.get(MADE) or changed or each.object
+            for ident in filter(None, (first, *(ident for ident in each.affected if ident != each.object))):
+                found[ident.rpartition("/")[2], finding.application] = None
+    homes = dict(reversed(found))
+    return [name if homes[name] == application else f"{name} ({application})" for name, application in found]
+
+
+def consequences(finding: Finding, others: Sequence[Finding] = (), most: int = BELOW) -> list[str]:
+    """Return lines on what else a finding's cause leads to, without saying the cause again."""
+    lines = [
+        f"also {one.id}{f' {object_label(one)}' if one.object != finding.object else ''}: "
+        + first_clause(one.effect or with_clusters(one))
+        + (f"  [{where}]" if index >= len(finding.consequences) and (where := place(one)) else "")
+        for index, one in enumerate((*finding.consequences, *others))
+        if one.severity is not Severity.INFO or finding.severity is Severity.INFO
+        if one.id != "KC327" or index >= len(finding.consequences)  # it would only say what the run has shown
+    ]
+    return [*lines[:most], f"… and {len(lines) - most} more"] if len(lines) > most + 1 else lines
+
+
+def place(finding: Finding) -> str:
+    """Return where to make the change: ``values.yaml:7, key replicas``, or in a real cluster the release."""
+    at = finding.change_in if finding.change_in and finding.change_in.file else finding
+    where = f"{at.file}:{at.line}" if at.file and at.line else at.file or finding.owner
+    if finding.change_in and finding.change_in.key:
+        return f"{where}, key {finding.change_in.key}"
+    return f"{where}, {named(at.object)}" if at.object not in ("", finding.object) else where
+
+
+def trigger(finding: Finding) -> str:
+    """Say what it takes for a finding to happen. The share of examples says nothing about how likely that is."""
+    if len(finding.steps) != 1:
+        return f"It takes {len(finding.steps)} events in a row" if finding.steps else "It happens without any fault"
+    fault = finding.steps[0].do
+    return f"One event is enough: it happens {table().events[event_of(fault)].when or f'with the fault {fault}'}"
+
+
+def blind_spot_text(spot: BlindSpot) -> str:
+    """Return what is not known, with the number of warnings that this stands for."""
+    warnings = sum(finding.fails(Severity.WARNING) for finding in spot.findings)
+    return spot.text + (f" ({plural(warnings, 'warning')})" if warnings else "")
