@@ -36,6 +36,7 @@ nav:
       - applications/campaigns.md
       - applications/upgrades.md
       - applications/versions.md
+      - applications/reports.md
       - applications/findings.md
       - applications/fix.md
       - applications/verify.md
@@ -144,3 +145,4 @@ nav:
           - adr/0032-tests-that-drive-a-cluster.md
           - adr/0033-drawn-applications.md
           - adr/0034-pull-requests.md
+          - adr/0035-one-ranking.md

@@ -27,6 +27,7 @@ class Entry(NamedTuple):
 
     worst: Finding
     others: list[Finding]
+    names: Sequence[str] = ()
 
     @property
     def generic(self) -> bool:
@@ -42,7 +43,7 @@ class Entry(NamedTuple):
     def summary(self) -> str:
         """Return what breaks."""
         worst = self.worst
-        if not (self._by_name and self._names[1:] and worst.example_summary):
+        if not (self._by_name and self.names[1:] and worst.example_summary):
             return with_clusters(worst)
         shows_the_risk = [event_of(step.do) for step in worst.steps] == [risk_of(worst).event]
         return with_clusters(
@@ -54,7 +55,7 @@ class Entry(NamedTuple):
         """Return lines on the other findings and on the consequences of the same cause, and then the remarks."""
         if self._by_name:
             lines = [] if self.generic else consequences(self.worst)
-            if names := self._names[1:]:
+            if names := self.names[1:]:
                 lines.append(f"also affected: {first_few(names, 4)}{self.tally}")
             elif self.others:
                 lines.append(f"other events have the same effect{self.tally}")
@@ -78,13 +79,13 @@ class Entry(NamedTuple):
                 if any((each.application, each.object) == about for each in some)
             ]
             return [advice for advice in own if advice][:2]
-        if len(whom) == 1 or len(self._names) == 1:
+        if len(whom) == 1 or len(self.names) == 1:
             return [advice for advice in whom if advice]
         return [f"{first_few(names_of(some), 2)}: {advice}" for advice, some in whom.items() if advice][: BELOW + 1]
 
     def brief(self, most: int = 3, with_harm: bool = True) -> str:
         """Return it as one line, with at most ``most`` names."""
-        names, harm = first_few(self._names, most), consequence(risk_of(self.worst))
+        names, harm = first_few(self.names, most), consequence(risk_of(self.worst))
         if self.generic:
             return generic_advice(self.worst).format(names=names) + (f": {harm}" if harm and with_harm else "")
         summary = harm or first_clause(self.worst.summary)
@@ -96,14 +97,10 @@ class Entry(NamedTuple):
         simulated = self.worst.examples and self.worst.diagnosis and self.worst.severity is not Severity.ERROR
         return self.generic or bool(simulated)
 
-    @property
-    def _names(self) -> list[str]:
-        return names_of([self.worst, *self.others])
-
 
 def entries(findings: Iterable[Finding]) -> list[Entry]:
     """Return one item for each action, the most harmful first."""
-    return [Entry(group[0], group[1:]) for group in by_action(findings)]
+    return [Entry(group[0], group[1:], names_of(group)) for group in by_action(findings)]
 
 
 def names_of(findings: Sequence[Finding]) -> list[str]:

@@ -106,6 +106,7 @@ def fitted(result: Result, render: Callable[[float, dict[str, Any]], str]) -> st
                 if index < limits.glance or summary.anchor(one) in linked
             ]
             for row in rows
+            if result.applications
         }
         told = ([entry.worst, *entry.others[: limits.remarks]] for entry in causes[: limits.findings])
         anchors = {summary.anchor(one) for some in (listed.values() if result.applications else told) for one in some}

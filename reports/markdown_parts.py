@@ -67,7 +67,7 @@ def findings_table(findings: list[Finding], room: int = TABLE) -> list[str]:
     rows = ["| | Rule | Where | What breaks, and what to change |", "|---|---|---|---|"]
     size = shown = 0
     for index, entry in enumerate(entries(findings)):
-        one, others = entry
+        one, others, _ = entry
         where = one.changed_at or place(one)
         lines = [(f"{prose(object_label(one))}: " if one.object else "") + full_sentence(entry.summary)]
         if one.changed_at and one.file and not one.changed_at.startswith(one.file):

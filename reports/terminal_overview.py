@@ -44,7 +44,7 @@ def show_overview(result: Result, console: Console, room: int, verbose: bool = F
     items, unknown = entries(findings), _blind_spots(result, verbose)
     room -= _height(unknown) + 1
     most = len(items) if verbose and result.applications else ROWS
-    texts = dict(enumerate(map(paragraph, items[:most]))) if verbose else _fitted(items[:most], result, room)
+    texts = dict(enumerate(map(paragraph, items[:most]))) if verbose else _fitted(items, result, room)
     lines = [texts[index] for index in sorted(texts)]
     if hidden := [one for index, item in enumerate(items) if index not in texts for one in (item.worst, *item.others)]:
         lines.append(Text(f"  … and {_tally(hidden)}: see the report, or {'--json' if verbose else '-v'}", style="dim"))
@@ -59,14 +59,16 @@ def _must_be_read(item: Entry, result: Result) -> bool:
 
 def _fitted(items: Sequence[Entry], result: Result, room: int) -> dict[int, Text]:
     """Return the items that fit, by index. The first ones are whole, and the others get a line before any gets more."""
-    texts = {index: paragraph(item) for index, item in enumerate(items) if _must_be_read(item, result)}
-    rest = [index for index in range(len(items)) if index not in texts]
+    urgent = [index for index, item in enumerate(items) if _must_be_read(item, result)]
+    texts = {index: paragraph(items[index]) for index in urgent[:ROWS]}
+    rest = sorted(set(range(len(items))) - set(urgent))
+    for_generic = min(TOP, sum(items[index].generic for index in rest))
     room -= 1  # for the number of those that are left out
     for index in rest:
-        whole = paragraph(items[index])
-        text = whole if index == 0 or (index < TOP and _height([whole]) <= room - 1) else _line(items[index])
-        if index >= TOP and room <= _FOR_A_TABLE * (not items[index].generic):
+        if index >= TOP and room <= (0 if items[index].generic else for_generic):
             continue
+        whole = paragraph(items[index])
+        text = whole if index == 0 or (index < TOP and _height([whole]) < room) else _line(items[index])
         texts[index], room = text, room - _height([text])
     for index in (index for index in rest if index in texts and not items[index].generic):
         whole = paragraph(items[index])

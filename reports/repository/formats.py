@@ -111,14 +111,13 @@ def _sarif(result: RepositoryResult) -> bytes:
 
 def _markdown(result: RepositoryResult) -> bytes:
     """Return the overview and the applications that do not pass, as far as they fit into a comment."""
-    prose = markdown.prose
+    prose, whole = markdown.prose, as_folder(result)
     footer = [f"{words.what_ran(result)}.\n", f"Command: {markdown.code(result.command)}\n"]
     if (found := result.upgrade) is not None:
-        if not comment.has_news(result.verdict, found, findings := words.all_findings(result)):
+        if not comment.has_news(result.verdict, found, findings := whole.findings):
             return comment.one_line(found, findings).encode()
         parts = comment.news(result.verdict, words.headline(result), found, findings, words.all_reasons(result))
         return "\n".join([*parts, *comment.notes(found, footer)]).encode()
-    whole = as_folder(result)
     parts = [f"### {markdown.ICONS[summary.tone(whole)]} {markdown.full_sentence(words.headline(result))}", ""]
     parts += markdown.overview(whole)
     lines = [

@@ -29,17 +29,20 @@ def line(one: ApplicationResult) -> Text:
     )
 
 
-def show(result: RepositoryResult, console: Console, where: str = "", quiet: bool = False) -> None:
+def show(
+    result: RepositoryResult, console: Console, where: str = "", quiet: bool = False, verbose: bool = False
+) -> None:
     """Print the result. Control characters from the user's files are escaped."""
     whole = as_folder(result)
     head, foot = partial(_head, result, whole, quiet), partial(_foot, result, whole, where)
     head(console)
     if quiet:
         return
-    show_matrix(whole, console, show_overview(whole, console, LINES - 1 - height(head) - height(foot)))
+    room = show_overview(whole, console, LINES - 1 - height(head) - height(foot), verbose)
+    show_matrix(whole, console, None if verbose else room)
     console.print()
     for one in result.applications:
-        if one.status in ("fail", BROKEN):
+        if verbose or one.status in ("fail", BROKEN):
             console.print(line(one), soft_wrap=True)
         for text in one.error.splitlines()[1:]:
             _say(console, f"        {text}", "dim")

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from msgspec.structs import replace
-
 from kchaos.check.property import Severity
-from kchaos.check.verdict import Finding
 from kchaos.engine.results.actions import actionable
 from kchaos.engine.results.repository import BROKEN, NOT_RUN, STATUSES, ApplicationResult, RepositoryResult, as_folder
 from kchaos.reports.headline import caveat, first_few, plural, tone, worst_risk
@@ -24,14 +21,6 @@ def headline(result: RepositoryResult) -> str:
     label = result.verdict.upper() + (caveat(actionable(whole)) if result.verdict == "pass" else "")
     text = f"{label}: {plural(len(result.applications), noun)}" + (f": {parts}" if parts else "")
     return "; ".join(filter(None, (text, result.stopped, worst_risk(whole))))
-
-
-def all_findings(result: RepositoryResult) -> list[Finding]:
-    """Return the findings of all applications."""
-    found = (
-        replace(each, application=one.name) for one in result.applications if one.result for each in one.result.findings
-    )
-    return sorted(found, key=lambda finding: finding.severity.rank)
 
 
 def all_reasons(result: RepositoryResult) -> list[str]:

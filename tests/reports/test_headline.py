@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from kchaos.check.property import Severity
-from kchaos.check.verdict import Finding
+from kchaos.check.verdict import FaultStep, Finding
 from kchaos.cli import run_cli
 from kchaos.commands.saved.file_types import MARKDOWN, PAGE, type_of
 from kchaos.commands.saved.report import read_result
@@ -169,7 +169,8 @@ def test_a_long_outage_does_not_soften_other_verdicts(verdict: str) -> None:
 def test_the_outage_of_an_unschedulable_pod_counts() -> None:
     """The finding has no duration, but the workload's table does."""
     web = replace(WEB, faults={"zone-power-loss": Cell(outage_s=571.0, examples=1, severity="warning", rule="KC201")})
-    assert headline(shop(replace(OUTAGE, id="KC201", figures={}), workloads=(web,))).endswith("down for 10 min")
+    pending = replace(OUTAGE, id="KC201", figures={}, steps=(FaultStep("zone-power-loss"),))
+    assert headline(shop(pending, workloads=(web,))).endswith("down for 10 min when a zone is lost")
 
 
 def test_a_real_outage_keeps_verdict_and_exit_code(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
@@ -190,7 +191,7 @@ def test_faults_with_one_cause_are_one_entry() -> None:
 
 
 @pytest.mark.parametrize(
-    "fields", [{"advice": "add a probe"}, {"object": "Deployment/default/db"}, {"id": "KC201"}, {"known": True}]
+    "fields", [{"advice": "add a probe"}, {"severity": Severity.ERROR}, {"id": "KC201"}, {"known": True}]
 )
 def test_different_causes_stay_apart(fields: dict[str, Any]) -> None:
     assert len(entries([OUTAGE, replace(OUTAGE, **fields)])) == 2

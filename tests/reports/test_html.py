@@ -98,6 +98,8 @@ DRAWN = {
     "data-left",
     "data-right",
     "data-at",
+    "data-event",
+    "data-rank",
     "data-full",
 }
 
@@ -218,7 +220,7 @@ def test_many_events_stay_small() -> None:
 def test_what_fits_is_shown() -> None:
     """A result of the usual size has all its lists in full."""
     text = html(result())
-    assert text.count("… and") == 1 and f"… and {len(NASTY) - Limits().glance} more" in text  # at the top
+    assert "… and" not in text
     assert text.count("<article") == 2 * len(NASTY)
 
 

@@ -37,6 +37,7 @@ from kchaos.engine.results.repository import (
     NOT_RUN,
     ApplicationResult,
     RepositoryResult,
+    as_folder,
     json_pieces,
     packed,
     together,
@@ -51,7 +52,6 @@ from kchaos.harness.system.signals import INTERRUPTED, TERMINATED, Terminated, h
 from kchaos.reports.formats import FORMATS, parse
 from kchaos.reports.repository.formats import render
 from kchaos.reports.repository.terminal import line, show
-from kchaos.reports.repository.words import all_findings
 
 if TYPE_CHECKING:
     from kchaos.dashboard.runs.of_many import RepositoryNews
@@ -271,7 +271,7 @@ def _conclude(
 ) -> tuple[int, Path | None, list[str]]:
     formats, whole = parse(options.formats), {name: one.whole for name, one in sent.items()}
     upgrade = review.upgrade(result.upgrade)
-    own = review.added_to(msgspec.structs.replace(EMPTY, fail_on=options.fail_on), all_findings(result))
+    own = review.added_to(msgspec.structs.replace(EMPTY, fail_on=options.fail_on), as_folder(result).findings)
     if own.findings:
         entry = ApplicationResult(
             name=WHOLE_CHANGE, status=own.verdict, exit_code=own.exit_code, command=result.command, result=own
@@ -293,7 +293,7 @@ def _conclude(
             sys.stdout.buffer.writelines(json_pieces(result, whole))
             sys.stdout.buffer.flush()
         else:
-            show(result, Console(), where, options.quiet)
+            show(result, Console(), where, options.quiet, options.verbose)
             sys.stdout.flush()
     except (BrokenPipeError, SystemExit):  # rich converts BrokenPipeError to SystemExit
         discard_stdout()

@@ -42,7 +42,7 @@ from kchaos.engine.inputs.revisions import (
 from kchaos.engine.inputs.settings.read import FILE as SETTINGS
 from kchaos.engine.inputs.trust import Trust
 from kchaos.engine.results.history import OUTCOMES, CommitResult, HistoryResult
-from kchaos.engine.results.repository import RepositoryResult
+from kchaos.engine.results.repository import RepositoryResult, as_folder
 from kchaos.engine.results.result import Result
 from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.system.output import terminal_safe, unwritable, write_atomically
@@ -52,7 +52,7 @@ from kchaos.reports import upgrade
 from kchaos.reports.comment import has_news, is_particular
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.headline import object_label, with_clusters
-from kchaos.reports.repository.words import all_findings, all_reasons
+from kchaos.reports.repository.words import all_reasons
 
 FILE = "history.json"
 SHOWN = 3
@@ -164,10 +164,10 @@ def _check(options: RunOptions, clone: Checkout, commit: CommitResult, run: Run)
     result: Result | RepositoryResult
     if options.repository:
         result = msgspec.json.decode(data, type=RepositoryResult)
-        findings, reasons = all_findings(result), all_reasons(result)
+        findings, reasons = as_folder(result).findings, all_reasons(result)
     else:
         result = msgspec.json.decode(data, type=Result)
-        findings, reasons = list(result.findings), list(result.reasons)
+        findings, reasons = result.findings, list(result.reasons)
     assert result.upgrade is not None
     told = (
         f"{'known ' * each.known}{each.severity.value} {each.id} {object_label(each) or each.file}: "

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 from kchaos import __version__
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict, compose
-from kchaos.engine.results.merge_applications import merge
 from kchaos.engine.results.old_findings import with_diagnoses
 from kchaos.engine.results.resilience import in_matrix
 from kchaos.engine.results.result import EMPTY, BaselineResult, PartResult, Result, WorkloadResult
@@ -151,7 +150,7 @@ def together(
 
 
 def as_folder(result: RepositoryResult) -> Result:
-    """Return a repository as the result of a folder, so that both have the same overview."""
+    """Return a repository as the result of a folder, with what the overview of both needs."""
     results = {one.name: with_diagnoses(one.result) for one in result.applications if one.result is not None}
     baselines = {name: one.baseline for name, one in results.items() if one.baseline is not None}
     fixed = tuple(replace(each, application=name) for name, one in baselines.items() for each in one.mended)
@@ -165,16 +164,22 @@ def as_folder(result: RepositoryResult) -> Result:
         )
         for one in result.applications
     )
-    own = replace(
+    findings = (replace(each, application=name) for name, one in results.items() for each in one.findings)
+    return replace(
         EMPTY,
+        verdict=result.verdict,
+        reasons=tuple(f"{name}: {reason}" for name, one in results.items() for reason in one.reasons),
+        findings=tuple(sorted(findings, key=lambda finding: finding.severity.rank)),
+        workloads=tuple(replace(row, application=name) for name, one in results.items() for row in one.workloads),
+        notes=tuple(note for one in results.values() for note in one.notes),
+        unfetched=sum(one.unfetched for one in results.values()),
+        assumed_nodes=tuple(dict.fromkeys(each for one in results.values() for each in one.assumed_nodes)),
         command=result.command,
         fail_on=next((one.fail_on for one in results.values()), EMPTY.fail_on),
         applications=parts,
         upgrade=result.upgrade,
         baseline=next((BaselineResult(file=one.file, mended=fixed) for one in baselines.values()), None),
     )
-    reasons = tuple(f"{name}: {reason}" for name, one in results.items() for reason in one.reasons)
-    return replace(merge(own, results.items()), verdict=result.verdict, reasons=reasons)
 
 
 def read_results(file: Path) -> dict[str, Result]:

@@ -6,6 +6,8 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, with_consequences
@@ -44,6 +46,15 @@ class Row(NamedTuple):
     findings: tuple[Finding, ...]
 
 
+class _Cause(NamedTuple):
+    """A finding with its consequences. It has an outcome only for the harm that no workload's cell measures."""
+
+    finding: Finding
+    objects: set[str]
+    rules: set[str]
+    events: dict[str, Outcome | None]
+
+
 def row_title(result: Result) -> str:
     """Return what the rows are."""
     return "application" if result.applications else "namespace" if result.snapshot else "workload"
@@ -54,22 +65,21 @@ def resilience(result: Result) -> list[Row]:
     workloads: dict[str, list[WorkloadResult]] = {part.name: [] for part in result.applications}
     for workload in result.workloads:
         workloads.setdefault(_row_name(result, workload.application, workload.workload), []).append(workload)
-    findings = _by_row(result, sorted(actionable(result), key=rank))
+    causes = _by_row(result, sorted(actionable(result), key=rank))
     fixed = _by_row(result, result.baseline.mended if result.baseline else ())
     unknown = _by_row(result, [finding for finding in result.findings if finding.figures.get("unknown")])
     rows = []
     for name, members in workloads.items():
-        outcomes = []
-        own = [(finding, _events(finding)) for finding in findings.get(name, ())]
+        outcomes, own = [], causes.get(name, [])
         for event in EVENTS:
-            relevant = [finding for finding, events in own if event in events]
+            relevant = [cause for cause in own if event in cause.events]
             outcome = _outcome(event, members, relevant, whole=name not in unknown)
-            if result.baseline and any(finding.fails(Severity.WARNING) for finding in relevant):
+            if result.baseline and any(cause.finding.fails(Severity.WARNING) for cause in relevant):
                 outcome = outcome._replace(change="new")
-            elif any(event in _events(finding) for finding in fixed.get(name, ())):
+            elif any(event in cause.events for cause in fixed.get(name, ())):
                 outcome = outcome._replace(change="fixed")
             outcomes.append(outcome)
-        rows.append(Row(name, tuple(outcomes), tuple(finding for finding, _ in own)))
+        rows.append(Row(name, tuple(outcomes), tuple(cause.finding for cause in own)))
     return sorted(rows, key=lambda row: (sorted(-outcome.badness for outcome in row.outcomes), row.name))
 
 
@@ -82,38 +92,36 @@ def _row_name(result: Result, application: str, ident: str) -> str:
     return application if result.applications else f"{ident}//".split("/")[1] if result.snapshot else ident
 
 
-def _by_row(result: Result, findings: Sequence[Finding]) -> dict[str, list[Finding]]:
-    rows: dict[str, list[Finding]] = {}
-    for finding in findings:
-        for name in {_row_name(result, finding.application, ident) for ident in _objects(finding)}:
-            rows.setdefault(name, []).append(finding)
+def _by_row(result: Result, findings: Sequence[Finding]) -> dict[str, list[_Cause]]:
+    rows: dict[str, list[_Cause]] = {}
+    for cause in map(_cause, findings):
+        for name in {_row_name(result, cause.finding.application, ident) for ident in cause.objects}:
+            rows.setdefault(name, []).append(cause)
     return rows
 
 
-def _objects(finding: Finding) -> set[str]:
-    every = with_consequences([finding])
-    return {ident for each in every for ident in (each.object, each.diagnosis.object, *each.affected)}
-
-
-def _events(finding: Finding) -> set[str]:
-    """Return the events that are enough to set a finding off. What is always wrong shows under deploy."""
-    if finding.severity is Severity.INFO:
-        return set()
-    every = with_consequences([finding])
+def _cause(finding: Finding) -> _Cause:
+    """Find the events that are enough to set a finding off. What is always wrong shows under deploy."""
+    every, risk = with_consequences([finding]), risk_of(finding)
     events = {event_of(label.partition(OF)[0]) for each in every for label in each.faults if THEN not in label}
     events |= {DEPENDENCY} & {harm_of_rule(each.id)[1] for each in every}
-    worst = risk_of(finding).event
-    return events | {DEPLOY if worst == ALWAYS else worst}
+    events.add(DEPLOY if risk.event == ALWAYS else risk.event)
+    return _Cause(
+        finding,
+        {ident for each in every for ident in (each.object, each.diagnosis.object, *each.affected)},
+        {each.id for each in every},
+        {event: _of_finding(finding, event) for event in events if finding.severity is not Severity.INFO},
+    )
 
 
-def _outcome(event: str, workloads: Sequence[WorkloadResult], findings: Sequence[Finding], whole: bool) -> Outcome:
+def _outcome(event: str, workloads: Sequence[WorkloadResult], causes: Sequence[_Cause], whole: bool) -> Outcome:
     """Return the worst that was measured or found. Only what was tried on every workload is survived."""
-    found = [outcome for finding in findings for outcome in _of_finding(finding, event)]
+    found = [outcome for cause in causes if (outcome := cause.events[event])]
     checked = []
     for workload in (workload for workload in workloads if workload.replicas):
         cells = [cell for fault, cell in workload.faults.items() if cell.examples and event_of(fault) == event]
         checked.append(bool(cells) and workload.ready >= workload.replicas)
-        own = [finding for finding in findings if workload.workload in _objects(finding)]
+        own = [cause for cause in causes if workload.workload in cause.objects]
         found += (outcome for cell in cells if workload.ready for outcome in _of_cell(cell, event, own))
         if event == DEPENDENCY and any(cell.impaired_s for cell in workload.faults.values()):
             found.append(Outcome(Harm.OUTAGE, sure=False))
@@ -122,20 +130,26 @@ def _outcome(event: str, workloads: Sequence[WorkloadResult], findings: Sequence
     return Outcome(UNCHECKED if not any(checked) else SURVIVES if all(checked) and whole else PARTLY)
 
 
-def _of_finding(finding: Finding, event: str) -> Iterator[Outcome]:
-    """Yield the harm that the table of workloads does not measure."""
-    risk = risk_of(finding)
+def _of_finding(finding: Finding, event: str) -> Outcome | None:
+    """Return what a finding means for an event. Its consequences may do different harm in different events."""
+    risks = (
+        risk_of(replace(each, consequences=()))
+        for each in with_consequences([finding])
+        if each.severity is not Severity.INFO
+    )
+    risk = max(risks, key=lambda risk: (risk.event == event, risk.score))
     in_doubt = Evidence.GUESS in finding.evidence or finding.diagnosis.depends_on_placement or not finding.examples
     sure = finding.severity is Severity.ERROR or not in_doubt
     if not risk.seconds and (risk.harm is not Harm.OTHER or finding.examples):
-        yield Outcome(risk.harm, 0.0, sure, finding)
-    elif risk.seconds and (event == DEPENDENCY or (risk.event == event and not finding.affected[1:])):
-        yield Outcome(risk.harm, 0.0 if math.isinf(risk.seconds) else risk.seconds, True, finding)
+        return Outcome(risk.harm, 0.0, sure, finding)
+    if risk.seconds and (event == DEPENDENCY or (risk.event == event and not finding.affected[1:])):
+        return Outcome(risk.harm, 0.0 if math.isinf(risk.seconds) else risk.seconds, True, finding)
+    return None
 
 
-def _of_cell(cell: Cell, event: str, findings: Sequence[Finding]) -> Iterator[Outcome]:
-    same_rule = (finding for finding in findings if any(each.id == cell.rule for each in with_consequences([finding])))
-    finding = next(same_rule, findings[0] if findings else None)
+def _of_cell(cell: Cell, event: str, causes: Sequence[_Cause]) -> Iterator[Outcome]:
+    same_rule = (cause.finding for cause in causes if cell.rule in cause.rules)
+    finding = next(same_rule, causes[0].finding if causes else None)
     if cell.unbounded:
         yield Outcome(Harm.PERSON, finding=finding)
     elif cell.outage_s >= _LEAST_OUTAGE_S:  # the outage of a dependency has a made-up length
