@@ -116,7 +116,7 @@ def _cause(finding: Finding) -> _Cause:
 
 def _outcome(event: str, workloads: Sequence[WorkloadResult], causes: Sequence[_Cause], whole: bool) -> Outcome:
     """Return the worst that was measured or found. Only what was tried on every workload is survived."""
-    found = [outcome for cause in causes if (outcome := cause.events[event])]
+    found = list({outcome[:3]: outcome for cause in reversed(causes) if (outcome := cause.events[event])}.values())
     checked = []
     for workload in (workload for workload in workloads if workload.replicas):
         cells = [cell for fault, cell in workload.faults.items() if cell.examples and event_of(fault) == event]
