@@ -151,6 +151,7 @@ class _Loader:
             stand_ins,
             tuple(self._budgets),
             tuple(self._upgrade_jobs),
+            tuple(text for text in texts if text.created),
         )
 
     def _note(

@@ -170,5 +170,7 @@ class Loaded(NamedTuple):
     """All PodDisruptionBudgets as they are written, even those that cannot be read."""
     upgrade_jobs: tuple[Obj, ...] = ()
     """The Jobs that only `helm upgrade` runs. They are not simulated, but selectors can catch their pods."""
+    with_created: tuple[Text, ...] = ()
+    """The texts that know of objects from outside the manifests."""
     written: Loaded | None = None
     """The input before recipes were applied, if any were."""

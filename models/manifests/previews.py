@@ -85,7 +85,8 @@ class _Release(NamedTuple):
     namespace: str
 
 
-def _releases(custom: Sequence[Manifest]) -> Iterator[_Release]:
+def releases_among(custom: Sequence[Manifest]) -> Iterator[_Release]:
+    """Yield the names, charts and namespace of each HelmRelease and Application."""
     for one in custom:
         kind, spec, meta = one.obj["kind"], as_mapping(one.obj.get("spec")), one.obj["metadata"]
         if kind not in ("HelmRelease", "Application") or not pod_creator(one.obj["apiVersion"], kind):
@@ -106,7 +107,7 @@ def _words(values: Sequence[Any]) -> tuple[str, ...]:
 
 def owners(given: Sequence[Given], custom: Sequence[Manifest]) -> Iterator[tuple[Given, str, str]]:
     """Yield each object that a deployer has rendered, with that deployer's id and namespace for it."""
-    releases = {one.id: one for one in _releases(custom)}
+    releases = {one.id: one for one in releases_among(custom)}
     found = [(one, *_owner(one, [*releases.values()])) for one in given]
     proven = {ident for _, ident, proof in found if proof}
     for one, ident, _ in found:

@@ -42,6 +42,24 @@ class Mistake(NamedTuple):
     """Whether values that a pipeline passes to helm may be all that is missing."""
 
 
+class Default(NamedTuple):
+    """A value in a chart's own values.yaml."""
+
+    key: str
+    value: str
+    file: str
+    line: int
+
+
+class Created(NamedTuple):
+    """Objects that come from outside the manifests. ``names`` is a regular expression; what is empty may be any."""
+
+    names: str
+    why: str
+    kind: str = ""
+    namespace: str = ""
+
+
 class Text(NamedTuple):
     """One input: its display name and bytes, or in ``skipped`` the reason why it was not read."""
 
@@ -83,3 +101,7 @@ class Text(NamedTuple):
     """Whether it was skipped because the file is not there."""
     mistake: Mistake | None = None
     """If it is unknown because the files are wrong."""
+    placeholders: tuple[Default, ...] = ()
+    """The defaults in it that an installation is meant to replace."""
+    created: tuple[Created, ...] = ()
+    """What it names and a script of its repository creates. If it is unknown: what it may hold."""

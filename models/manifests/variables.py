@@ -11,11 +11,12 @@ from typing import Any, NamedTuple
 from kchaos.models.api.gotypes import members, struct_of
 from kchaos.models.api.schema import shape_of
 from kchaos.models.api.tree import Obj
+from kchaos.models.manifests.chart_defaults import VALUES, Steps, with_stand_ins
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.field_values import PORT, bounded, fitting
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.postbuild import expand
-from kchaos.models.manifests.source import RENDERED, Text
+from kchaos.models.manifests.source import RENDERED, Default, Text
 from kchaos.models.manifests.yamltree import plain
 
 _NO_YAML = (
@@ -91,6 +92,7 @@ class Variables:
         self._ports: dict[str, int] = {}
         self._shown: dict[str, str] = {}
         self._made_up: dict[str, None] = {}
+        self._of_charts: dict[str, dict[Default, None]] = {}
         self._first: Note | None = None
         self._template: Note | None = None
 
@@ -142,6 +144,14 @@ class Variables:
             self._first = placed(note._replace(hint=_command(source, found[0].variables[0], template)))
         if template and self._template is None:
             self._template = placed(note._replace(hint=_command(source, "${PARAMETER}", template)))
+        # What Flux, Argo CD or helmfile deploys is installed with just these values.
+        defaults = () if source.deployed and source.deployed.managed else source.placeholders
+        for value in dict.fromkeys(each.value for each in defaults):
+            names, same = dict[Steps, str](), [each for each in defaults if each.value == value]
+            filled = with_stand_ins(filled, value, names)
+            for path, name in names.items():
+                found.append(Filled(path, tuple(VALUES + each.key for each in same), name, True))
+                self._of_charts.setdefault(same[0].file, {}).update(dict.fromkeys(same))
         return filled, tuple(found)
 
     def _value(self, written: str, type_: str, field: str) -> tuple[Any, bool]:
@@ -158,7 +168,15 @@ class Variables:
         return self._namespace if _NAMESPACE.fullmatch(word) else word
 
     def notes(self, level: str) -> Iterator[Note]:
-        """Yield the one remark, if anything was filled."""
+        """Yield one remark for the defaults of each chart, and one for all else that was filled."""
+        for file, defaults in self._of_charts.items():
+            keys = tuple(replace_controls(one.key) for one in defaults)
+            message = f"the chart has only a placeholder for {', '.join(keys)}, so kchaos used a made-up name"
+            command = shlex.join(["kchaos", "run", file.rpartition("/")[0] or ".", "-f", "FILE"])
+            hint = replace_controls(f"pass your values: {command}")
+            yield Note("KC308", level, file, min(one.line for one in defaults), message, hint).caused_by(
+                "", made_up=keys
+            )
         if first := self._first or self._template:
             names = [name + self._shown[name] for name in sorted(self._shown, key=lambda name: not self._shown[name])]
             more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""

@@ -315,7 +315,7 @@ def _(files):
         box["image"] = "registry.example/app:1"
 
 
-@on(r"else add it")
+@on(r"else add it|^add it to the files")
 def _(files):
     keys = re.findall(r'"key": "([\w.-]+)"', json.dumps([one for _, one in files.documents], default=str))
     files.add(obj(files.finding.object.partition("/")[0], files.name, data=dict.fromkeys(keys, "eA==")))

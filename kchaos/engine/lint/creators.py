@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 from kchaos.models.api.ids import given_name
 from kchaos.models.api.resources import plural_of
 from kchaos.models.manifests.hooks import hook_of
-from kchaos.models.manifests.load import Manifest
+from kchaos.models.manifests.load import Loaded, Manifest
+from kchaos.models.manifests.previews import releases_among
 from kchaos.models.manifests.redact import hashed
 from kchaos.models.security.rbac import Rbac
 
@@ -98,6 +99,19 @@ class Creators:
             return False
         named = " ".join([need.name, *(each.display_name for each in users)])
         return bool(_WEBHOOK.search(named)) or need.name.startswith(given_name(one.owner))
+
+
+def made_elsewhere(loaded: Loaded, ident: str, user: Manifest | None, guess: bool = True) -> str:
+    """Say which script creates an object that ``user`` needs, or ``guess`` which unread chart or base does; else ""."""
+    kind, space, name = ident.split("/", 2)
+    for text in sorted(loaded.with_created, key=lambda text: text.unknown):
+        for one in text.created if not text.unknown or (guess and user and user.deployed == text.deployed) else ():
+            if one.kind in ("", kind) and one.namespace in ("", space) and re.fullmatch(one.names, name):
+                return one.why
+    for release in releases_among([one for one in loaded.custom if one.unread and guess]):
+        if release.namespace in ("", space) and any(f"-{word}-" in f"-{name}-" for word in release.names):
+            return f"it may come from {release.id.partition('/')[0]} {release.names[0]}, whose chart was not read"
+    return ""
 
 
 def _runs_first(one: Pods) -> bool:

@@ -9,6 +9,7 @@ from itertools import islice
 from kchaos.check.diagnosis import Diagnosis, Evidence, advised
 from kchaos.check.property import Traits
 from kchaos.engine.inputs.needs import ReadNeeds
+from kchaos.engine.lint.creators import made_elsewhere
 from kchaos.engine.lint.unanswered import unanswered
 from kchaos.hints import meant_by
 from kchaos.models.api.ids import named, object_id
@@ -43,7 +44,7 @@ def need_notes(loaded: Loaded, needs: ReadNeeds) -> Iterator[Note]:
     for edge in (one for one in graph.edges if one.source in workloads and one.to != "optional"):
         pods = workloads[edge.source]
         yield from (
-            _missing(edge, services, without, uncalled, operated)
+            _missing(edge, services, without, uncalled, operated or _is_made_elsewhere(edge, pods, loaded))
             if edge.outside
             else islice((note for one in edge.by_port() for note in _unreachable(one, pods, services)), 1)
         )
@@ -61,6 +62,11 @@ def need_notes(loaded: Loaded, needs: ReadNeeds) -> Iterator[Note]:
             starts = (index for index, edge in enumerate(edges) if not index or edge.source in workloads)
             note = representative([_ring([*edges[start:], *edges[:start]]) for start in starts])
             yield note._replace(cause=ring(edge.source for edge in edges))
+
+
+def _is_made_elsewhere(edge: Edge, pods: Pods, loaded: Loaded) -> bool:
+    name, space, *_ = (*title(edge.target).split("."), pods.space)
+    return bool(made_elsewhere(loaded, f"Service/{space}/{name}", pods.manifest))
 
 
 def _note(rule: str, level: str, edge: Edge, text: str, hint: str | Diagnosis) -> Note:

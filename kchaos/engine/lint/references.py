@@ -8,15 +8,17 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from kchaos.canonical import encode
+from kchaos.check.verdict import former
 from kchaos.engine.environment.volume_claims import generated_claims, near_claim
-from kchaos.engine.lint.creators import Creators
+from kchaos.engine.lint.creators import Creators, made_elsewhere
 from kchaos.engine.lint.ports import port_notes
 from kchaos.hints import closest, meant_by, words_in
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get, mappings
+from kchaos.models.manifests.chart_defaults import VALUES
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import ASSUMED, DOCS, MISSPELT, NOT_IN_INPUT, Note, Rule
+from kchaos.models.manifests.notes import ASSUMED, DOCS, MADE_ELSEWHERE, MISSPELT, NOT_IN_INPUT, Note, Rule
 from kchaos.models.manifests.pod_templates import CLAIM, Need, Pods, needs_of, pods_of
 from kchaos.models.manifests.previews import why_no_secrets
 from kchaos.models.security.rbac import Rbac
@@ -26,7 +28,7 @@ LISTED = 6
 ALWAYS = {"ConfigMap": ("kube-root-ca.crt",), "ServiceAccount": ("default",)}
 """Objects that Kubernetes creates in each namespace."""
 _TOKEN = re.compile(r"-token(-[a-z0-9]{5})?$")
-_CONTEXT_HINT = "if it exists in your cluster, give it with --context; else add it"
+_CONTEXT_HINT = "add it to the files; if something else creates it, pass its manifest with --context"
 _EFFECTS = {
     "account": ("runs as", "the API server refuses the pods"),
     "volume": ("mounts", "the pods stay in ContainerCreating"),
@@ -50,7 +52,7 @@ def references(
     pods = [*pods_of([(one.obj, one) for one in manifests]), *pods_of([(obj, None) for obj in context])]
     yield from port_notes(manifests, pods)
     yield from (note for one in pods for note in _set_twice(one))
-    yield from _governing(manifests, context)
+    yield from _governing(loaded, manifests, context)
     yield from _missing(loaded, manifests, context, pods, Rbac(lambda plural: stored.get(plural, {})))
 
 
@@ -71,7 +73,7 @@ def _set_twice(pods: Pods) -> Iterator[Note]:
                 yield pods.manifest.note("KC307", "warning", field, text, "keep only the one that is meant")
 
 
-def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterator[Note]:
+def _governing(loaded: Loaded, manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterator[Note]:
     found = [obj for obj in [*(m.obj for m in manifests), *context] if obj["kind"] == "Service"]
     services, all_json = [(given_namespace(obj), given_name(obj)) for obj in found], b""
     for one in manifests:
@@ -100,9 +102,12 @@ def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterato
         all_json = all_json or b"\n".join(encode(m.obj) for m in manifests)
         looked_up = f".{wanted}".encode() in all_json  # as in web-0.wanted.namespace.svc
         typo = bool(near) and abs(len(near) - len(wanted)) <= 2  # rather than another Service of the same chart
-        yield one.note(
-            "KC320", "warning" if typo or elsewhere or looked_up else "info", "spec.serviceName", summary, hint
-        ).caused_by(MISSPELT if near or elsewhere else NOT_IN_INPUT, fact=f"its Service {wanted} does not exist")
+        level = "warning" if typo or elsewhere or looked_up else "info"
+        if why := made_elsewhere(loaded, f"Service/{space}/{wanted}", one, guess=not (typo or elsewhere)):
+            level, summary, hint = "info", f"{summary}; {why}", ""
+        yield one.note("KC320", level, "spec.serviceName", summary, hint).caused_by(
+            MISSPELT if near or elsewhere else NOT_IN_INPUT, fact=f"its Service {wanted} does not exist"
+        )
 
 
 class _MissingObject(NamedTuple):
@@ -138,21 +143,41 @@ def _missing(
                 reported[need.kind, one.space, need.name, need.key] = None
                 yield from _key(one, need, found, writers)
     creators = Creators(loaded.custom, [one for one in pods if one.manifest], rbac, [name for _, _, name in gaps])
-    open_: dict[str, list[tuple[_MissingObject, Note]]] = {}
+    open_: dict[str, list[Note]] = {}
     for (kind, _, _), gap in gaps.items():
         note = _missing_note(gap, existing, creators, why_no_secrets(loaded) if kind == "Secret" else "")
         if note.level == "info":
             yield note
         else:
-            open_.setdefault(kind, []).append((gap, note))
-    for kind, rows in open_.items():
-        yield from (note for _, note in rows[:LISTED])
-        if len(rows) > LISTED:
-            names = ", ".join(gap.first.name for gap, _ in rows[LISTED:])
-            note = rows[LISTED][1]
-            note = note.caused_by(note.diagnosis.kind, missing=[each.object for _, each in rows[LISTED:]])
-            summary = f"{len(rows) - LISTED} more {kind}s that pods need are not in these files: {names}"
-            yield note._replace(message=summary, hint="give them with --context, or add them", cause=ASSUMED)
+            open_.setdefault(kind, []).append(_explained(note, gap, loaded))
+    for kind, notes in open_.items():
+        yield from notes[:LISTED]
+        yield from _summarised(kind, notes[LISTED:])
+
+
+def _explained(note: Note, gap: _MissingObject, loaded: Loaded) -> Note:
+    """Make a warning a remark if the object comes from elsewhere. No guess outweighs the signs of a mistake."""
+    user, need = gap.users[0], gap.first
+    assert user.manifest is not None
+    why = made_elsewhere(loaded, note.object, user.manifest, guess=note.diagnosis.kind == NOT_IN_INPUT)
+    if any(one.value == need.name and one.variables[0].startswith(VALUES) for one in user.manifest.filled):
+        why = "kchaos made up its name for a placeholder in the chart's values"
+    if not why:
+        return note
+    summary = f"{need.kind} {need.name} is not in these files ({user.display_name} needs it): {why}"
+    return user.manifest.note("KC319", "info", need.path, summary, "", note.object).caused_by(MADE_ELSEWHERE)
+
+
+def _summarised(kind: str, notes: Sequence[Note]) -> Iterator[Note]:
+    """Yield one note for all objects that are merely missing. Baselines know each of the notes by the first."""
+    known_as = tuple(former(one.rule, one.object, one.object) for one in notes[:1])
+    notes = [*notes[:1], *(one._replace(formerly=known_as) for one in notes[1:])]
+    yield from (one for one in notes if one.diagnosis.kind != NOT_IN_INPUT)
+    if rest := [one for one in notes if one.diagnosis.kind == NOT_IN_INPUT]:
+        names = ", ".join(one.object.rpartition("/")[2] for one in rest)
+        summary = f"{len(rest)} more {kind}s that pods need are not in these files: {names}"
+        note = rest[0]._replace(cause=ASSUMED).caused_by(NOT_IN_INPUT, missing=[one.object for one in rest])
+        yield note._replace(message=summary, hint="pass them with --context, or add them") if rest[1:] else note
 
 
 def _key(one: Pods, need: Need, found: Obj, writers: Creators) -> Iterator[Note]:
@@ -216,7 +241,10 @@ def _missing_note(
         if elsewhere
         else _CONTEXT_HINT
     )
-    summary = f"{users[0]}{more} {verb} {what}, which is not in these files: without it {effect}; assumed to exist"
+    summary = (
+        f"{users[0]}{more} {verb} {what}, which is not in these files and was assumed to exist. "
+        f"If it does not, {effect}"
+    )
     note = manifest.note("KC319", "warning", field, summary, hint, ident)
     fact = f"{users[0]}{more} {verb} {what}, which does not exist: without it {effect}"
     note = note.caused_by(MISSPELT if near else "" if elsewhere else NOT_IN_INPUT, fact=fact)

@@ -31,7 +31,7 @@ def refusal_notes(booted: Boot, by_id: Mapping[str, Manifest]) -> Iterator[Note]
             diagnosis = advised(
                 "not rendered", f"{found} is an unrendered placeholder: render the template first", path
             )
-        summary = f"the API server refuses {obj['kind']} {obj['metadata'].get('name', '')}: {text}"
+        summary = f"the API server refuses {obj['kind']} {obj['metadata'].get('name', '')}: {_plain(text)}"
         one = by_id.get(ident)
         note = one.note("KC309", "error", path, summary) if one else Note("KC309", "error", "", 0, summary)
         yield note._replace(object=ident).diagnosed(diagnosis.having(quoted=re.findall(r'["`]([^"`\s]+)["`]', text)))
@@ -53,6 +53,12 @@ def _uncompiled(objects: Iterable[Obj]) -> Iterator[Refusal]:
 
             if errors := expression_errors(obj):
                 yield Refusal(obj, "Invalid", aggregate([one.message() for one in errors]))
+
+
+def _plain(message: str) -> str:
+    """Return a server's message without its regular expressions, and without the numbers of standards."""
+    message = re.sub(r" \((e\.g\. ('[^']*', ( or )?)+)?regex used for validation is '[^']*'\)", "", message)
+    return re.sub(r"a (lowercase RFC 1123|DNS-1035) (subdomain|label) must", "it must", message)
 
 
 def _short(message: str) -> str:

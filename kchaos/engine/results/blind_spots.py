@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, with_consequences
 from kchaos.harness.words import counted
@@ -16,7 +14,7 @@ if TYPE_CHECKING:
     from kchaos.engine.results.result import Result
 
 OBJECTS, VALUES, NODES, OPERATED = "assumed objects", "made-up values", "assumed nodes", "pods of operators"
-_NAMES_WIDTH, _SUMMARY_WIDTH, _WIDTH = 36, 90, 230
+_NAMES_WIDTH, _SUMMARY_WIDTH, _WIDTH = 36, 70, 230
 
 
 class BlindSpot(NamedTuple):
@@ -48,7 +46,7 @@ def _kind(finding: Finding, result: Result) -> str:
     """Return the kind of entry that a finding belongs to, or "" if it asks for an action."""
     kind, values = finding.diagnosis.kind, finding.diagnosis.values
     if finding.cause == ASSUMED:  # a real cluster does lack it, and what a change newly needs may well be forgotten
-        return "" if kind == MISSPELT or Evidence.SNAPSHOT in finding.evidence or result.upgrade else OBJECTS
+        return "" if kind == MISSPELT or result.snapshot or result.upgrade else OBJECTS
     if not finding.figures.get("unknown"):
         return ""
     if finding.severity is not Severity.INFO:
@@ -75,7 +73,7 @@ def _objects(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, st
         kinds = {ident.partition("/")[0] if ident.count("/") == 2 else "Service" for ident in missing}
         what = counted(len(missing), kinds.pop() if len(kinds) == 1 else "object")
         verb, them = ("was", "it") if len(missing) == 1 else ("were", "them")
-        names = _few((ident.rpartition("/")[2] for ident in missing), len(missing))
+        names = _few(sorted(ident.rpartition("/")[2] for ident in missing), len(missing))
         yield f"{what} not in the files {verb} assumed to exist{names}", f"pass {them} with --context FILE"
 
 
@@ -105,19 +103,20 @@ def _operated(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, s
     if found:
         names = _few((f"{one.object.partition('/')[0]} {_name(one)}" for one in found), len(found))
         text = f"The pods of {counted(len(found), 'custom resource')} were not tested{names}"
-        yield text, "add the workloads that the operator creates to the input, or accept KC311 in kchaos.yaml"
+        yield text, "pass the operator's workloads as files, and accept KC311 in kchaos.yaml"
 
 
 def _other(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, str]]:
     """Let the first finding speak for the others, since each has its own reason and remedy."""
     if found:
         first = found[0]
-        more = f" (also {counted(len(found) - 1, 'other')}{_few(map(_name, found[1:]), len(found) - 1)})"
-        more *= len(found) > 1
-        text = first.summary if first.object or not first.file else f"{first.file}: {first.summary}"
+        lead = f"{counted(len(found), 'part')} could not be checked. The first: " * (len(found) > 1)
         remedy = first.advice or f"accept {first.id} in kchaos.yaml"
-        width = max(_SUMMARY_WIDTH, _WIDTH - len(more) - len(remedy))
-        yield textwrap.shorten(text, width, placeholder=" …") + more, remedy
+        where = f" ({_name(first)})" if first.file and not first.object else ""
+        width = max(_SUMMARY_WIDTH, _WIDTH - len(lead + where + remedy))
+        summary = first.summary  # it may begin with a long path, and the reason comes last
+        short = summary if len(summary) <= width else f"{summary[: width // 2 - 1]}…{summary[-(width // 2) :]}"
+        yield lead + short + where, remedy
 
 
 def _name(finding: Finding) -> str:

@@ -49,7 +49,7 @@ from kchaos.models.api.tree import get
 from kchaos.models.deploy.phases import phases
 from kchaos.models.deploy.release import DEFINITION, Version, definition_of, is_served
 from kchaos.models.manifests.loaded import Loaded, Manifest
-from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.notes import MADE_ELSEWHERE, Note
 from kchaos.models.manifests.source import Text
 from kchaos.properties.messages import Reason
 from kchaos.properties.upgrades import declared as rules
@@ -105,7 +105,7 @@ def rehearse(
     whole = with_hooks(request, request.texts, new.loaded)
     provided = provided_to(request, new, notes)
     if request.upgrade.old is not None:
-        lacking = {note.object for note in notes if (note.rule, note.level) == ("KC319", "warning")}
+        lacking = {note.object for note in notes if _is_lacking(note)}
         upgraded = _from_old(request, request.upgrade.old, new, whole, provided, lacking, is_over)
         upgraded = upgraded._replace(result=upgraded.result and _with_unvalidated(upgraded.result, new))
     else:
@@ -126,8 +126,17 @@ def provided_to(request: RunRequest, prepared: Prepared, notes: Sequence[Note]) 
         *(one.id for one in (*prepared.context.manifests, *prepared.context.custom)),
         *(one.id for one in prepared.loaded.manifests if one.input in borrowed),
         *(object_id(one.obj) for one in prepared.booted.refused),
-        *(note.object for note in notes if (note.rule, note.level) in _NOT_OURS and note.object),
+        *(
+            note.object
+            for note in notes
+            if (note.rule, note.level) in _NOT_OURS and note.object and not _is_lacking(note)
+        ),
     }
+
+
+def _is_lacking(note: Note) -> bool:
+    """Return whether pods need an object that nothing would bring back, if an upgrade pruned it."""
+    return note.rule == "KC319" and (note.level == "warning" or note.diagnosis.kind == MADE_ELSEWHERE)
 
 
 _NOT_OURS = (("KC319", "info"), ("KC303", "error"), ("KC305", "error"))

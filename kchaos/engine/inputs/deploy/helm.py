@@ -15,7 +15,7 @@ from kchaos.engine.inputs.chart_values import hidden_sets, with_variables, witho
 from kchaos.engine.inputs.deploy import charts, fetch, kept_charts
 from kchaos.engine.inputs.deploy.as_upgrade import copy_for_upgrade
 from kchaos.engine.inputs.deploy.bounds import join, within
-from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, documents, is_file, read, syntax_mistakes
+from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, documents, is_file, read, syntax_mistakes, word
 from kchaos.engine.inputs.deploy.gaps import depending_on
 from kchaos.engine.inputs.deploy.programs import ProgramFailed, absent, run
 from kchaos.engine.inputs.deploy.units import Chart, HelmOptions, Tree
@@ -23,9 +23,10 @@ from kchaos.errors import InvalidScenario, Location
 from kchaos.installing import how_to_install
 from kchaos.models.api.tree import as_mapping
 from kchaos.models.api.versions import features, nearest
+from kchaos.models.manifests.chart_defaults import placeholder_defaults, used_by
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.notes import Note
-from kchaos.models.manifests.source import RENDERED, Mistake, Text
+from kchaos.models.manifests.source import RENDERED, Created, Mistake, Text
 from kchaos.models.openapi.builtin import builtin_kinds
 
 _SOURCE = b"# Source: "
@@ -130,10 +131,28 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
         passed_on = [(key, tree[key]) for tree in trees for key in keys if key in tree]
         sets = [value for _, value in release.sets if value.partition(".")[0] in keys]
         gaps = [depending_on(text, passed_on, sets) for text in gaps]
-    return [
+        gaps = [text._replace(created=(_of_dependencies(release, folder, keys, passed_on),)) for text in gaps]
+    texts = [
         text._replace(commands=commands, sources=tuple(map(read, filter(is_file, template))), overrides=overrides)
         for text, template in zip(texts, templates, strict=True)
-    ] + gaps
+    ]
+    if overrides and not values:  # with the user's values, a placeholder that is left does fail the install
+        stated = " ".join(value for _, value in release.sets)
+        unset = [one for one in placeholder_defaults(overrides[0]) if one.value not in stated]
+        unset = [one for one in unset if one.key not in re.split("[ ,=]", stated)]
+        texts = [text._replace(placeholders=used_by(text, unset)) for text in texts]
+    return texts + gaps
+
+
+def _of_dependencies(
+    release: Chart, folder: Path, keys: Sequence[str], values: Sequence[tuple[str, object]]
+) -> Created:
+    """Guess which objects come from dependencies: those with such a name, or the release's but not the chart's."""
+    renamed = (word(tree, key) for _, tree in values for key in ("fullnameOverride", "nameOverride"))
+    names = [rf".*\b{re.escape(name)}\b.*" for name in (*keys, *renamed) if name not in ("", "global")]
+    own = word(charts.metadata(folder, release.root if folder == release.chart else folder), "name")
+    names.append(rf"(?!.*\b{re.escape(own)}\b){re.escape(release.release)}-.*")
+    return Created("|".join(names), "it may come from a dependency of the chart that was not read")
 
 
 def _named(name: str) -> Text:

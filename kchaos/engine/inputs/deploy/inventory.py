@@ -37,8 +37,8 @@ _TEMPLATES = (".tmpl", ".tpl", ".template", ".j2", ".erb")
 _OWN_FILES = (".scenario.json", ".case.json", "result.json", "unfinished.json")
 _NOT_HIDDEN = (".argocd", ".flux", ".k8s", ".kubernetes", ".helm", ".deploy", ".openshift")
 """At the top of a checkout."""
-_FOREIGN_FOLDERS = ("node_modules", "kchaos-corpus", "site-packages", "__pycache__")
-_NEVER_FOLDERS = re.compile(
+FOREIGN_FOLDERS = ("node_modules", "kchaos-corpus", "site-packages", "__pycache__")
+NEVER_FOLDERS = re.compile(
     r"(?i)_*(examples?|samples?|tests?|test[-_]?data|e2e|fixtures|snapshots?__|tests__|talos|molecule"
     r"|archived?|deprecated|disabled|unused|attic|graveyard|retired)"
 )
@@ -172,7 +172,7 @@ def scan(
 
     def visit(path: Path, ignores: list[Patterns]) -> Folder:
         try:
-            paths = [one for one in sorted(path.iterdir()) if one.name not in _FOREIGN_FOLDERS]
+            paths = [one for one in sorted(path.iterdir()) if one.name not in FOREIGN_FOLDERS]
         except OSError:
             return Folder(path, [File(path, frozenset(["Unreadable"]), 1)])
         paths = [one for one in paths if one.name[0] != "." or (one.name in _NOT_HIDDEN and path / ".git" in paths)]
@@ -228,4 +228,4 @@ def _never(path: Path, beside: list[Path], rules: Callable[[Path], Path]) -> boo
     if is_file(rules(path / SETTINGS)) or (not stem(path.name) and sum(not stem(one.name) for one in beside) > 1):
         return False  # test beside prod is a variant
     at_the_top = path.name in _NEVER_AT_THE_TOP and os.path.lexists(path.parent / ".git")
-    return at_the_top or _NEVER_FOLDERS.fullmatch(path.name) is not None
+    return at_the_top or NEVER_FOLDERS.fullmatch(path.name) is not None

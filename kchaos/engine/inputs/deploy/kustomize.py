@@ -54,7 +54,7 @@ from kchaos.installing import how_to_install
 from kchaos.models.api.tree import as_mapping, get
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.parts import parts
-from kchaos.models.manifests.source import RENDERED, Deployed, Text
+from kchaos.models.manifests.source import RENDERED, Created, Deployed, Text
 
 MAX_FOLDERS = 5000
 """Bases that include each other twice multiply."""
@@ -64,6 +64,7 @@ _NO_ANNOTATIONS = re.compile(r"^  annotations:\n(?!    )", re.MULTILINE)
 _DROPPED = b"config.kubernetes.io/local-config"
 _FOLLOW_THE_NAMESPACE = re.compile(rb"WebhookConfiguration|kind: APIService|subjects:")
 """Objects with references that kustomize moves along."""
+_ANYTHING = (Created(".*", "it may come from a base or chart of the kustomization that was not read"),)
 _FOR_ALL_OBJECTS = ("namespace", "namePrefix", "nameSuffix", "commonLabels", "labels", "replacements")
 _PATCHES = ("patches", "patchesStrategicMerge", "patchesJson6902")
 _ONLY_SECRETS = re.compile(r"(?i)sops|secret")
@@ -289,7 +290,7 @@ class _Copy:
             except (InvalidScenario, HarnessError) as error:
                 if key == "components":  # it would change the other objects
                     raise
-                self.gaps.append(gap(error, line_with(one.file, name), name))
+                self.gaps.append(gap(error, line_with(one.file, name), name)._replace(created=_ANYTHING))
                 return ""
             where = line_with(one.file, name)
             self._fetched[root] = self._fetched.get(outer) or Deployed("kustomize", "", where.file, where.line)
@@ -368,7 +369,7 @@ class _Copy:
             by = Deployed("kustomize", name, where.file, where.line)
             return [text._replace(deployed=by) for text in helm.render(chart, self._options)]
         except (InvalidScenario, HarnessError) as error:
-            return [gap(error, where, chart)]
+            return [gap(error, where, chart)._replace(created=_ANYTHING)]
 
     def built(self, staged: Path, name: str, folder: Path) -> list[Text]:
         """Run the tool. Each document gets a comment that names its file."""

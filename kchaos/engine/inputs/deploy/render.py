@@ -176,7 +176,7 @@ def with_deployed(texts: Sequence[Text], repository: Repository, followed: Seque
     seen, elsewhere = set[str](), {one.id for one in followed}
 
     def follow(texts: Sequence[Text], above: Sequence[Declared], depth: int) -> Iterator[Text]:
-        yield from texts
+        yield from map(repository.with_created, texts)
         found = deployers(texts)
         for one in found:  # this tells the loader that it is not unknown
             yield Text(f"{one.file}{RENDERED}", b"", deployed=Deployed("", one.name, one.file, one.line, one.id))

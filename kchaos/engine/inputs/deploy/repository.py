@@ -13,10 +13,12 @@ from kchaos.engine.inputs.deploy.bounds import git_root, is_within, join, possib
 from kchaos.engine.inputs.deploy.documents import Declared, is_file, items, objects, read, word
 from kchaos.engine.inputs.deploy.inventory import Folder, Patterns, scan
 from kchaos.engine.inputs.deploy.kustomizations import GENERATORS
+from kchaos.engine.inputs.deploy.scripts import created_in
 from kchaos.engine.inputs.deploy.units import Asked, Build, HelmOptions, RemoteFolder
 from kchaos.engine.inputs.deploy.variants import stage_of
-from kchaos.models.manifests.source import Text
+from kchaos.models.manifests.source import Created, Text
 
+_REFERENCE = re.compile(rb"secret|configMap|serviceAccount|claimName|serviceName")
 _PIPELINES = (".github/**/*.y*ml", ".circleci/*.yml", ".gitlab-ci.yml", "Jenkinsfile", "Makefile", "*.sh", "*/*.sh")
 
 
@@ -62,6 +64,16 @@ class Repository:
     def _sets_images(self) -> bool:
         scripts = (path for pattern in _PIPELINES for path in self.root.glob(pattern) if is_within(path, self.root))
         return any(re.search(rb"(kubectl|oc) .*set image", read(path).data) for path in filter(is_file, scripts))
+
+    @cached_property
+    def _created(self) -> list[Created]:
+        return list(created_in(self.root, self.wanted))
+
+    def with_created(self, text: Text) -> Text:
+        """Add the objects that a text names, and that Terraform or a script of the repository creates."""
+        if not _REFERENCE.search(text.data):
+            return text
+        return text._replace(created=tuple(one for one in self._created if re.search(one.names.encode(), text.data)))
 
     def as_found(self, text: Text) -> Text:
         """Mark a plain file that a pipeline may finish, if the user gave a whole checkout."""

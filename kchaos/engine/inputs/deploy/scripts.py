@@ -1,0 +1,83 @@
+"""Finds the objects that a repository's Terraform files, scripts and pipelines create. Nothing in them is run."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterator
+from itertools import islice
+from pathlib import Path
+
+from kchaos.engine.inputs.deploy.documents import is_file, is_folder, read_file
+from kchaos.engine.inputs.deploy.inventory import FOREIGN_FOLDERS, NEVER_FOLDERS, Patterns, is_ignored
+from kchaos.models.manifests.controls import replace_controls
+from kchaos.models.manifests.source import Created
+
+MAX_FOLDERS, MAX_BYTES = 2000, 1 << 20
+_PIPELINES = (".github", ".circleci")
+_SCRIPT = re.compile(r"(?i).*\.(tf|tofu|sh|bash|mk)|(make|just|jenkins)file|(taskfile|\.gitlab-ci)\.ya?ml")
+_FOR_TESTS = re.compile(r"(?i)(?<![a-z])(tests?|e2e|kind|minikube)(?![a-z])")
+_KINDS = {
+    **{kind.lower(): kind for kind in ("Secret", "ConfigMap", "ServiceAccount", "PersistentVolumeClaim", "Service")},
+    **{"cm": "ConfigMap", "sa": "ServiceAccount"},
+}
+_COMMENT = re.compile(r"(?m)^[ \t]*(?:(?:#|//).*|/\*(?s:.*?)(?:\*/|\Z))")
+_RESOURCE = re.compile(r'(?ms)^resource +"kubernetes_(\w+?)(?:_v1)?" (.*?)(?:^\}|\Z)')
+_INNER_MAP = re.compile(r"(?s)\b(labels|annotations) *=[^{\n]*\{.*?(\}|\Z)")
+_COMMAND = re.compile(r"(?i)\b(?:kubectl|oc)\b([^|;&\n]*)(.*)")
+_CREATE = re.compile(r"\screate +(?:(secret) +[\w-]+|(configmap|cm|serviceaccount|sa)) +(?:--[\w-]+=\S+ +)*(\S+)")
+_NAMESPACE = re.compile(r" (?:-n|--namespace)[ =]+(\S+)")
+_NAME = re.compile(r"[a-z0-9][a-z0-9.-]*")
+
+
+def created_in(root: Path, wanted: Callable[[Path], bool]) -> Iterator[Created]:
+    """Yield what is created under a literal name. A namespace that is not literal may be any."""
+    for path in _scripts(root, wanted):
+        text = _COMMENT.sub("", read_file(path).data.decode("utf-8", "replace"))
+        why = replace_controls(f"{os.fsencode(path.relative_to(root).as_posix()).decode(errors='replace')} creates it")
+        for kind, space, name in (*_resources(text), *_commands(text)):
+            if kind in _KINDS and _NAME.fullmatch(name):
+                yield Created(re.escape(name), why, _KINDS[kind], space if _NAME.fullmatch(space) else "")
+
+
+def _scripts(root: Path, wanted: Callable[[Path], bool]) -> Iterator[Path]:
+    """Yield the files nearest to the top first. What sets up tests and examples creates nothing in a real cluster."""
+    folders = [(root, list[Patterns]())]
+    for folder, above in islice(folders, MAX_FOLDERS):
+        ignores = [*above, *Patterns.of(folder / ".gitignore")]
+        in_pipeline = any(part in _PIPELINES for part in folder.relative_to(root).parts)
+        for path in sorted(folder.iterdir()) if os.access(folder, os.R_OK | os.X_OK) else ():
+            name, inner = path.name, is_folder(path)
+            if inner:
+                hidden = name[0] == "." and name not in _PIPELINES
+                fits = not (hidden or name in FOREIGN_FOLDERS or NEVER_FOLDERS.fullmatch(name))
+            else:
+                fits = bool(_SCRIPT.fullmatch(name)) or (in_pipeline and name.endswith((".yml", ".yaml")))
+            if (
+                not fits
+                or _FOR_TESTS.search(name)
+                or path.is_symlink()
+                or not wanted(path)
+                or is_ignored(path, ignores)
+            ):
+                continue
+            if inner:
+                folders.append((path, ignores))
+            elif is_file(path) and os.access(path, os.R_OK) and path.stat().st_size <= MAX_BYTES:
+                yield path
+
+
+def _resources(text: str) -> Iterator[tuple[str, str, str]]:
+    for kind, body in _RESOURCE.findall(text):
+        plain = _INNER_MAP.sub("", re.sub(r"\$\{[^{}]*\}", "$", body))
+        if block := re.search(r"\bmetadata *\{([^}]*)", plain):
+            fields = dict(re.findall(r'\b(name|namespace) *= *(?:"(.*?)")?', block[1]))
+            yield kind.replace("_", ""), fields.get("namespace", "default"), fields.get("name", "")
+
+
+def _commands(text: str) -> Iterator[tuple[str, str, str]]:
+    lines = re.sub(r"""["']""", "", re.sub(r"\\\r?\n|\t", " ", text))
+    for command, rest in _COMMAND.findall(re.sub(r"&&|\|\||;", "\n", lines)):
+        found, space = _CREATE.search(_NAMESPACE.sub("", command)), _NAMESPACE.search(command + rest)
+        if found and ("--dry-run" not in command or re.search(r" (apply|replace) ", rest)):
+            yield found[1] or found[2], space[1] if space else "", found[3]
