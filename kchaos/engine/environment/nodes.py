@@ -35,15 +35,9 @@ ZONES = 3
 SIZES = ((8, 32), (16, 64), (32, 128), (64, 256))
 """Node sizes as (CPUs, GiB). The smallest one that fits the largest pod is used."""
 SIZED = ", sized by what the pods request (--nodes, --zones or --topology change it)"
-_STANDARD_LABELS = (
-    "beta.kubernetes.io/arch",
-    "beta.kubernetes.io/os",
-    "kubernetes.io/arch",
-    "kubernetes.io/hostname",
-    "kubernetes.io/os",
-    ZONE,
-    REGION,
-)
+_OF_THE_SPEC = ("kubernetes.io/hostname", ZONE, REGION)
+_USUAL = {(f"{beta}kubernetes.io/{k}", v) for beta in ("", "beta.") for k, v in (("arch", "amd64"), ("os", "linux"))}
+"""The labels that simulated nodes have anyway."""
 
 
 class ClusterNodes(NamedTuple):
@@ -467,7 +461,7 @@ def node_spec(node: Obj, autoscaled: bool) -> NodeSpec:
         memory=str(capacity.get("memory", "32Gi")),
         pods=int(str(capacity.get("pods", "110"))),
         ephemeral_storage=str(capacity.get("ephemeral-storage", "100Gi")),
-        labels={k: v for k, v in labels.items() if k not in _STANDARD_LABELS},
+        labels={k: v for k, v in labels.items() if k not in _OF_THE_SPEC and (k, v) not in _USUAL},
         taints=taints,
         annotations=notes or msgspec.UNSET,
         extended={k: str(v) for k, v in capacity.items() if k not in known and not k.startswith("hugepages-")},

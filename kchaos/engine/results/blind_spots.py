@@ -85,7 +85,7 @@ def _values(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, str
             if len(names) == 1
             else f"{len(names):,} placeholders got made-up values"
         )
-        yield what + _few(names, len(names)), notes[0].hint
+        yield what + _few(names, len(names)), notes[0].hint.replace("`", "")
     else:
         yield from _other(result, found)
 

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from kchaos.check.verdict import known_from, with_consequences
-from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.environment.nodes import node_spec, nodes_from_counts
 from kchaos.engine.inputs.files import HelmOptions, read_paths
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import RunRequest
@@ -176,3 +176,11 @@ def test_mistakes_are_not_hidden_among_many_assumed_objects():
     assert spot.text == "8 Secrets not in the files were assumed to exist: a, b, c, …"
     mistakes = [one for one in result.findings if one.id == "KC319" and one not in spot.findings]
     assert len(mistakes) == 2 and all(one.among(known_from(before.findings)) for one in mistakes)
+
+
+def test_nodes_of_another_architecture():
+    result = run({"app.yaml": argo(), "web/a.yaml": pod("nodeSelector: {kubernetes.io/arch: arm64}")})
+    (spot,) = blind_spots(result)
+    assert (spot.text, spot.findings[0].id) == ("No simulated node fits 1 workload: web", "KC201")
+    real = {"metadata": {"name": "pi", "labels": {"kubernetes.io/arch": "arm64", "kubernetes.io/os": "linux"}}}
+    assert node_spec(real, False).labels == {"kubernetes.io/arch": "arm64"}  # else --topology would not help
