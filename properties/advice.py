@@ -280,7 +280,9 @@ def _could_spread(context: Context, obj: Obj, names: set[str], before: Spread) -
 def probe_advice(obj: Obj | None) -> Diagnosis:
     """Return the advice to add a readinessProbe, which may keep members that start in order from ever starting."""
     ordered = obj is not None and starts_in_order(obj) and obj["spec"].get("replicas", 1) > 1
-    return remedy("ready too early").then("; if that takes a quorum, also set podManagementPolicy: Parallel" * ordered)
+    return remedy("ready too early").then(
+        "; if readiness needs a quorum, also set podManagementPolicy: Parallel" * ordered
+    )
 
 
 def outage_advice(
@@ -312,7 +314,7 @@ def outage_advice(
 
 def _disks_stay(obj: Obj) -> str:
     """Return a caution for the advice to spread a workload over zones, if its pods have disks."""
-    caution = ". If it runs already, its zonal disks stay where they are: move one member at a time first"
+    caution = ". If it is already deployed, its zonal disks stay where they are: move one member at a time first"
     return caution if get(obj, "spec", "volumeClaimTemplates") else ""
 
 

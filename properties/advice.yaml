@@ -3,51 +3,53 @@
 # change and shows that the finding goes away (tests/properties/test_advice_texts.py).
 
 # a pod can't be scheduled
-hostPort conflict: ["a hostPort allows one pod per node: run no more replicas than nodes (one fewer for rollouts), or
-    use a Service instead", CONTAINER.ports, spec.replicas]
+hostPort conflict: ["run no more replicas than nodes (one fewer for rollouts), or use a Service instead (a hostPort
+    allows one pod per node)", CONTAINER.ports, spec.replicas]
 anti-affinity conflict: ["make the anti-affinity preferred, or have one more {place} than replicas (a rollout needs an
     extra pod)", POD.affinity.podAntiAffinity]
-another's anti-affinity: ["the required anti-affinity of {holder} keeps it off the other nodes: make that preferred, or
-    add a node", POD.affinity.podAntiAffinity]
-affinity conflict: ["its required podAffinity leaves it no other node: make it preferred", POD.affinity.podAffinity]
+another's anti-affinity: ["make the required anti-affinity of {holder} preferred, or add a node (that rule keeps this
+    pod off the other nodes)", POD.affinity.podAntiAffinity]
+affinity conflict: ["make its podAffinity preferred (the required one leaves it no other node)",
+    POD.affinity.podAffinity]
 spread too strictly: ["set whenUnsatisfiable: ScheduleAnyway, raise maxSkew, or have nodes in every zone that the
     constraint counts", POD.topologySpreadConstraints]
 spread counts a closed node: ["set `nodeTaintsPolicy: Honor` in its topologySpreadConstraint on {topology_key}: without
     it, {domain} counts though no pod can go there"]
 spread needs more domains: ["remove minDomains from its topologySpreadConstraint on {topology_key}, and set
-    `nodeTaintsPolicy: Honor`; or add a node that can stand in for {domain}"]
-spread over a lost zone: ["nothing, if the other pods can carry the load: it waits until its nodes are back.
-    `nodeTaintsPolicy: Honor` in the topologySpreadConstraint lets it use the remaining nodes",
+    `nodeTaintsPolicy: Honor`; or add a node that can replace {domain}"]
+spread over a lost zone: ["set `nodeTaintsPolicy: Honor` in the topologySpreadConstraint, so that it can use the
+    remaining nodes; or change nothing, if the other pods can carry the load until its nodes are back",
     POD.topologySpreadConstraints]
-its disk's zone is full: ["the volume's zone is full: add a node to that zone, or copy the data to a new claim of a
+its disk's zone is full: ["add a node to the volume's zone, which is full, or copy the data to a new claim of a
     StorageClass that replicates across zones", spec.storageClassName]
-no other node in its disk's zone: ["the volume of PVC {claim} is in zone {zone}, which has no other node for it: add a
-    node to that zone"]
-its disk is on a drained node: ["the volume of PVC {claim} exists only on {node}, so its pod waits for that node: keep
-    such pods on different nodes, or copy the data to a network disk"]
+no other node in its disk's zone: ["add a node to zone {zone} (the volume of PVC {claim} is there, and no other node in
+    it can run the pod)"]
+its disk is on a drained node: ["keep pods with local volumes on different nodes, or copy the data to a network disk
+    (the volume of PVC {claim} exists only on {node}, so its pod waits for that node)"]
 a disk in a lost zone: ["copy the data to a new claim of a StorageClass that replicates across zones{more}, or accept in
     kchaos.yaml that it goes down with its zone", spec.storageClassName]
-no provisioner: ["nothing provisions its volume: use a StorageClass that exists, or add a PersistentVolume (--context)",
+no provisioner: ["use a StorageClass that exists, or add a PersistentVolume (--context): nothing provisions its volume",
     spec.storageClassName]
 missing PVC: ["add the PVC that it refers to: it is not in these files (--context)", POD.volumes]
 insufficient resources: ["lower its requests, or use more or larger nodes ({node_options})", CONTAINER.resources]
 too many pods: ["use more nodes ({node_options})"]
-no such node: ["no node has the label it selects: describe your nodes (--topology with the output of kubectl get nodes
-    -o yaml)", POD.nodeSelector]
-a label that no node has: ["it selects {label}, and {theirs}: correct its nodeSelector or node affinity, or label a
-    node. If these are not yours, describe your nodes (--topology with the output of kubectl get nodes -o yaml)",
+no such node: ["describe your nodes (--topology with the output of kubectl get nodes -o yaml): no node has the label it
+    selects", POD.nodeSelector]
+a label that no node has: ["correct its nodeSelector or node affinity, or label a node: it selects {label}, and
+    {theirs}. If your cluster differs, describe your nodes (--topology with the output of kubectl get nodes -o yaml)",
     POD.nodeSelector]
-a volume on a node that it may not use: ["the volume of PVC {claim} is on {node}, which its nodeSelector or affinity
-    rules out: let it run there, or copy the data to a volume that it can reach", POD.nodeSelector]
-its nodes are tainted: ["the nodes that its nodeName, nodeSelector or affinity allows have the taint {taint}: tolerate
-    it", POD.tolerations]
-a daemon has its port: ["{holder} holds hostPort {port} on each node: take another, or use a Service", CONTAINER.ports]
-one node for all: ["no other node can run its pods: add one"]
-its nodes are down: ["all nodes that its nodeSelector or affinity allows are full or down: let it run on others too, or
-    accept that it waits", POD.nodeSelector]
+a volume on a node that it may not use: ["let it run on {node}, or copy the data to a volume that it can reach (the
+    volume of PVC {claim} is on {node}, which its nodeSelector or affinity rules out)", POD.nodeSelector]
+its nodes are tainted: ["tolerate the taint {taint} (the nodes that its nodeName, nodeSelector or affinity allows have
+    it)", POD.tolerations]
+a daemon has its port: ["use another hostPort, or a Service ({holder} holds hostPort {port} on each node)",
+    CONTAINER.ports]
+one node for all: ["add a second node that can run its pods"]
+its nodes are down: ["let it run on more nodes, or accept that it waits (all nodes that its nodeSelector or affinity
+    allows are full or down)", POD.nodeSelector]
 tainted: ["tolerate the taint, or add nodes without it ({topology_option})", POD.tolerations]
-no device: ["no node has {device} available: describe your nodes (--topology with the output of kubectl get nodes -o
-    yaml)", CONTAINER.resources]
+no device: ["describe your nodes (--topology with the output of kubectl get nodes -o yaml): no node has {device}
+    available", CONTAINER.resources]
 preempted: ["leave capacity for one more pod (lower requests, more or larger nodes), or set preemptionPolicy: Never on
     PriorityClass {name} (which must be recreated for that); if these pods matter more, give them a higher
     priorityClassName", preemptionPolicy]
@@ -63,8 +65,8 @@ stated priority: ["remove `priority` and `preemptionPolicy` from the pod templat
     them", POD.priority]
 stated overhead: ["remove `overhead`: pods get it from their RuntimeClass", POD.overhead]
 over quota: ["raise the ResourceQuota {quota}, or request less", spec.hard, CONTAINER.resources]
-quota requires resources: ["the ResourceQuota requires these values on every container: set them, or give the namespace
-    a LimitRange with defaults", CONTAINER.resources]
+quota requires resources: ["set the requests and limits that the ResourceQuota requires on every container, or give the
+    namespace a LimitRange with defaults", CONTAINER.resources]
 Pod Security violation: ["add the missing settings to securityContext, or change the namespace's
     pod-security.kubernetes.io/enforce", POD.securityContext]
 no priority class: ["add the PriorityClass: it is not in these files (--context)", POD.priorityClassName]
@@ -76,25 +78,26 @@ ReplicaSet over quota: ["raise the ResourceQuota: a rollout needs an extra Repli
     (revisionHistoryLimit)", spec.hard]
 a surge over quota: ["raise the ResourceQuota {quota} to fit one more pod, or stop an old pod first: maxUnavailable: 1
     and maxSurge: 0", spec.hard, spec.strategy.rollingUpdate.maxUnavailable, spec.strategy.rollingUpdate.maxSurge]
-two daemons on a node: ["the new pod does not fit beside the old one: write maxSurge: 0 and maxUnavailable: 1",
+two daemons on a node: ["set maxSurge: 0 and maxUnavailable: 1 (the new pod does not fit beside the old one)",
     spec.updateStrategy.rollingUpdate.maxSurge]
-rollout with ReadWriteOnce: ["a ReadWriteOnce volume can't be on two nodes: use strategy: {{type: Recreate}}, or a
-    StatefulSet with one PVC per pod", spec.strategy.type]
+rollout with ReadWriteOnce: ["use strategy: {{type: Recreate}}, or a StatefulSet with one PVC per pod (a ReadWriteOnce
+    volume can't be on two nodes)", spec.strategy.type]
 no room for a surge: ["or stop an old pod first: maxUnavailable: 1 and maxSurge: 0",
     spec.strategy.rollingUpdate.maxUnavailable, spec.strategy.rollingUpdate.maxSurge]
 
 # a rollout stops all pods
-Recreate: ["strategy Recreate stops all pods before it creates new ones: use RollingUpdate with maxUnavailable: 0, if a
-    new pod finds room and gets ready beside an old one (not so if only the leader is ready); otherwise set the allowed
+Recreate: ["use RollingUpdate with maxUnavailable: 0 (strategy Recreate stops all pods before it creates new ones). If a
+    new pod can't be scheduled or become ready beside an old one, as when only the leader is ready, set the allowed
     downtime in kchaos.yaml (outage_s)", spec.strategy.type]
-Recreate with one pod: ["one replica with strategy Recreate suggests that it must run alone: set the allowed downtime in
-    kchaos.yaml (outage_s), or state `side_by_side: true` there if two of its pods may run at once", spec.strategy.type]
-all at once: ["{setting} lets a rollout stop {whom}: set maxUnavailable: 0 and maxSurge: 1",
+Recreate with one pod: ["set the allowed downtime in kchaos.yaml (outage_s): one replica with strategy Recreate suggests
+    that it must run alone. If two of its pods may run at once, set `side_by_side: true` there instead",
+    spec.strategy.type]
+all at once: ["set maxUnavailable: 0 and maxSurge: 1 ({setting} lets a rollout stop {whom})",
     spec.strategy.rollingUpdate.maxUnavailable, spec.strategy.rollingUpdate.maxSurge]
-all daemons at once: ["maxUnavailable: {value} lets a rollout stop all {want} pods at once: set maxUnavailable: 1",
+all daemons at once: ["set maxUnavailable: 1 (maxUnavailable: {value} lets a rollout stop all {want} pods at once)",
     spec.updateStrategy.rollingUpdate.maxUnavailable]
-several members at once: ["maxUnavailable: {value} lets a rollout stop {most} of its {want} pods at once (a StatefulSet
-    follows it since Kubernetes 1.37): set maxUnavailable: 1", spec.updateStrategy.rollingUpdate.maxUnavailable]
+several members at once: ["set maxUnavailable: 1 (since Kubernetes 1.37, a StatefulSet's maxUnavailable: {value} lets a
+    rollout stop {most} of its {want} pods at once)", spec.updateStrategy.rollingUpdate.maxUnavailable]
 ready too early: ["add a readinessProbe that succeeds only when the container can serve requests",
     CONTAINER.readinessProbe]
 
@@ -103,55 +106,58 @@ all in one zone: ["spread the pods over zones: topologySpreadConstraints on topo
     matchLabelKeys: [{revision_label}])", POD.topologySpreadConstraints]
 all on one node: ["spread the pods over nodes: topologySpreadConstraints on kubernetes.io/hostname with
     whenUnsatisfiable: DoNotSchedule ({where}also matchLabelKeys: [{revision_label}])", POD.topologySpreadConstraints]
-kept in one place: ["its nodeName, nodeSelector or affinity allows only {place}: let it run elsewhere, too",
+kept in one place: ["let it run on more nodes (its nodeName, nodeSelector or affinity allows only {place})",
     POD.nodeSelector]
 one disk for all: ["use a ReadWriteMany volume or, if no pod needs the files of another, a StatefulSet with one PVC per
-    pod. Either takes a new PVC: keep {claim} until its data is copied. If it is a database, run one pod instead",
+    pod. Both need a new PVC: keep {claim} until its data is copied. If it is a database, run one pod instead",
     POD.volumes]
-a database twice on one disk: ["two pods of {program} must never write to the same files: run one replica, with
-    strategy: {{type: Recreate}}", spec.replicas, spec.strategy.type]
+a database twice on one disk: ["run one replica, with strategy: {{type: Recreate}} (two pods of {program} must never
+    write to the same files)", spec.replicas, spec.strategy.type]
 one pod: ["spread over nodes and zones, if two can run side by side; otherwise set the allowed downtime in kchaos.yaml
     (outage_s)", spec.replicas]
-meant to run alone: ["a StatefulSet of one suggests that it must run alone (a guess): run two only if it elects a leader
-    or shares its work; or set the allowed downtime in kchaos.yaml (outage_s)", spec.replicas]
+meant to run alone: ["run two replicas only if it elects a leader or shares its work; otherwise set the allowed downtime
+    in kchaos.yaml (outage_s). A StatefulSet with one replica suggests that it must run alone (a guess)", spec.replicas]
 started by hand: ["let it start unattended (Vault: auto-unseal), or have someone on call to start it: until then it
     serves no requests"]
-stays on a dead node: ["it tolerates node.kubernetes.io/unreachable forever, so nothing moves it off a dead node:
-    tolerate only the taints you need, or give that toleration `tolerationSeconds: 300`", POD.tolerations]
-one pod with a disk: ["a second pod on another node can't use PVC {claim}: copy its data to a new ReadWriteMany claim
-    and run two, if they can share one disk; or set the allowed downtime in kchaos.yaml (outage_s)", POD.volumes]
+stays on a dead node: ["tolerate only the taints you need, or add `tolerationSeconds: 300` (it tolerates
+    node.kubernetes.io/unreachable forever, so nothing moves it off a dead node)", POD.tolerations]
+one pod with a disk: ["copy its data to a new ReadWriteMany PVC and run two replicas, if they can share one disk (a
+    second pod on another node can't use PVC {claim}); or set the allowed downtime in kchaos.yaml (outage_s)",
+    POD.volumes]
 one database: ["{how}; or set the allowed downtime in kchaos.yaml (outage_s)"]
-held by a dead node: ["add a manual step to your runbook: once you are sure that the node is off, `kubectl taint nodes
-    NODE node.kubernetes.io/out-of-service=nodeshutdown:NoExecute` frees {what} for another node"]
+held by a dead node: ["add the out-of-service taint to your runbook for dead nodes: once you are sure that the node is
+    off, `kubectl taint nodes NODE node.kubernetes.io/out-of-service=nodeshutdown:NoExecute` frees {what} for another
+    node"]
 a bare pod: ["run it as a Deployment or StatefulSet"]
 
 # quorum is lost
 members in few zones: ["spread the members over three zones: topologySpreadConstraints on topology.kubernetes.io/zone
     with DoNotSchedule", POD.topologySpreadConstraints]
-four members: ["run three or five members: of four in three zones, two always share one", spec.replicas]
+four members: ["run three or five members: with four in three zones, one zone holds two, and losing it breaks the
+    quorum", spec.replicas]
 members on few nodes: ["spread the members over nodes: topologySpreadConstraints on kubernetes.io/hostname with
     DoNotSchedule", POD.topologySpreadConstraints]
 no PDB: ["add a PodDisruptionBudget (apiVersion: policy/v1) with maxUnavailable: 1 for its pods: it makes the second
     drain wait"]
-PDB too loose: ["PDB {name} allows several evictions at once: set maxUnavailable: 1", spec.maxUnavailable]
+PDB too loose: ["set maxUnavailable: 1 in PDB {name} (it allows several evictions at once)", spec.maxUnavailable]
 
 # requests are lost in planned operations
-ends at SIGTERM: ["keep serving while endpoints are removed: add {what}"]
-one container ends first: ["{whom} exits as soon as its pod is deleted, while {other} waits: give it a preStop hook too,
-    `sleep: {{seconds: {seconds}}}`", CONTAINER.lifecycle.preStop]
-unready endpoints: ["remove publishNotReadyAddresses from the Service that clients use, once members that need it to
-    find each other have a headless one", spec.publishNotReadyAddresses]
+ends at SIGTERM: ["add {what}, so that pods get requests only while they can serve them"]
+one container ends first: ["add a preStop hook `sleep: {{seconds: {seconds}}}` to container {container} too ({whom}
+    exits as soon as its pod is deleted, while {other} waits)", CONTAINER.lifecycle.preStop]
+unready endpoints: ["remove publishNotReadyAddresses from the Service that clients use; if the pods need it to find each
+    other, give them a separate headless Service first", spec.publishNotReadyAddresses]
 
 # a drain is blocked
-overlapping PDBs: ["PDBs {names} select the same pod, so every eviction fails: keep only one of them, or let each select
-    its own pods", spec.selector]
-PDB allows no eviction: ["PDB {name} ({key}: {value}) allows no disruption of {whom}: set maxUnavailable: 1"]
-PDB above replicas: ["PDB {name} requires {value} pods but selects only {expected}: set maxUnavailable: 1, or a
-    percentage in quotes"]
-PDB with unhealthy pods: ["PDB {name} would allow it if all {expected} pods were ready: fix the {broken} not ready;
-    unhealthyPodEvictionPolicy: AlwaysAllow lets unhealthy pods be evicted", spec.unhealthyPodEvictionPolicy]
-PDB at its limit: ["PDB {name} is at its limit of {lost} of {expected} pods unavailable: uncordon each node before you
-    drain the next"]
+overlapping PDBs: ["keep only one PDB, or let each select its own pods (PDBs {names} select the same pod, so every
+    eviction fails)", spec.selector]
+PDB allows no eviction: ["set maxUnavailable: 1 in PDB {name} (its {key}: {value} allows no disruption of {whom})"]
+PDB above replicas: ["set maxUnavailable: 1 in PDB {name}, or a percentage in quotes (it requires {value} pods but
+    selects only {expected})"]
+PDB with unhealthy pods: ["fix the pods that are not ready ({broken} of {expected}; PDB {name} would then allow the
+    eviction); unhealthyPodEvictionPolicy: AlwaysAllow lets unhealthy pods be evicted", spec.unhealthyPodEvictionPolicy]
+PDB at its limit: ["uncordon each node before you drain the next (PDB {name} is at its limit of {lost} of {expected}
+    pods unavailable)"]
 
 # slow starts, and problems that last as long as a fault
 killed while it starts: ["add a startupProbe to container {container}: the {handler} of its livenessProbe, with
@@ -189,8 +195,8 @@ a disk of one pod: ["let the other pods get the data over the network: mount it 
 
 # pitfalls of drains, rollbacks and deletion
 held by a finalizer: ["make sure that the finalizers of its pods are removed when they terminate"]
-behind a broken pod: ["nothing to change: this is how StatefulSets work (documented as forced rollback); after reverting
-    a template, delete its broken pod"]
+behind a broken pod: ["delete the broken pod after reverting a template. There is nothing to change: this is how
+    StatefulSets work (documented as forced rollback)"]
 zero grace period: ["set terminationGracePeriodSeconds: 30, or leave it out: 0 is unsafe in a StatefulSet",
     POD.terminationGracePeriodSeconds]
 
@@ -206,24 +212,26 @@ webhook stays down: ["check why the webhook's backend does not recover, or set f
 a webhook of one pod: ["run two or more replicas of the webhook's backend, spread over nodes"]
 
 # data loss, and quorums across workloads
-data in its pod: ["keep it on a volume: {how}", POD.volumes]
+data in its pod: ["keep its data on a volume: {how}", POD.volumes]
 a cache: ["fine for a cache; if it holds other data too: {how}", POD.volumes]
 members not spread: ["keep the members apart: give their pods a common label, and select it in topologySpreadConstraints
     on kubernetes.io/hostname and topology.kubernetes.io/zone and in a PodDisruptionBudget with maxUnavailable: 1, in
     place of those that they have", POD.topologySpreadConstraints]
 
 # needs
-hangs on one pod: ["If {caller} answers without it, write `optional` under needs in kchaos.yaml"]
-waits in a ring: ["remove one wait of the ring, and let that program try again by itself"]
-no such port: ["ask a port that {target} has"]
-another resolver: ["write dnsPolicy: ClusterFirstWithHostNet, or ClusterFirst if it has no hostNetwork", POD.dnsPolicy]
-a policy in the way: ["allow it: ingress for the pods of {target}, and egress for the calling pods"]
+hangs on one pod: ["If {caller} works without it, mark it `optional` under needs in kchaos.yaml"]
+waits in a ring: ["break the circular dependency: remove one of the waits, and let that program retry its connection
+    instead"]
+no such port: ["use a port that {target} exposes"]
+another resolver: ["set dnsPolicy: ClusterFirstWithHostNet, or ClusterFirst if it has no hostNetwork", POD.dnsPolicy]
+a policy in the way: ["allow the traffic in the NetworkPolicies: ingress for the pods of {target}, and egress for the
+    calling pods"]
 a policy against DNS: ["add an egress rule for port 53, protocol UDP and TCP, to kube-system"]
-what it needs has no pod: ["run a pod behind {target}, or do without it"]
+what it needs has no pod: ["run a pod behind {target}, or remove the dependency"]
 liveness asks another: ["let the livenessProbe check only its own process", CONTAINER.livenessProbe]
-exits without it: ["let the program try {target} again by itself, instead of exiting"]
-readiness asks another: ["let the readinessProbe check only its own process: no other pod reaches {target} either, so
-    users get nothing instead of an error page", CONTAINER.readinessProbe]
+exits without it: ["let the program retry its connection to {target} instead of exiting"]
+readiness asks another: ["let the readinessProbe check only its own process: when {target} is down, all pods become
+    unready at once, so users get no response instead of an error page", CONTAINER.readinessProbe]
 
 # nodes run out of memory
 a leak: ["give container {container} a memory limit and an equal request, so that it is OOM-killed alone",

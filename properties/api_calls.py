@@ -130,7 +130,7 @@ class _Answered(UnderFaults):
             if t - since > MIN_REPORTED_S:
                 text = (
                     f"its call to {call} has had no response for {t - since:.0f} s, "
-                    f"though {describe_faults(self.faults)} is healed"
+                    f"though {describe_faults(self.faults)} has ended"
                 )
                 yield Violation(
                     t=since, object=workload, summary=text, severity=Severity.ERROR, root=f"no answer {workload}"

@@ -42,8 +42,8 @@ from kchaos.properties.single_pod import BARE, BY_HAND, TAKES_ALL, is_arbiter, s
 
 SINGLE_POD_KINDS = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController", "Pod")
 """Kinds that may run as a single pod."""
-UNTIL_HEALED = "until the fault is healed"
-GUESSED = "; that it needs this majority is a guess (quorum, quorum_with in kchaos.yaml)"
+UNTIL_HEALED = "(no automatic recovery)"
+GUESSED = "; the need for a majority is a guess (set quorum or quorum_with in kchaos.yaml)"
 
 
 class Outages(WithPreemptions):
@@ -156,7 +156,7 @@ class Outages(WithPreemptions):
             if workload in unrecovered or length <= self._allowed_outage_s(workload):
                 continue
             until_healed = self._lasted_until_healed(start, start + length)
-            duration = f"for {length:.0f} s, {UNTIL_HEALED}," if until_healed else f"for {length:.0f} s"
+            duration = f"for {length:.0f} s {UNTIL_HEALED}" if until_healed else f"for {length:.0f} s"
             few = f"fewer than {quorum} of {want} members" + (", at times none," if workload in self._outages else "")
             text = f"{few} served {duration} during {self._circumstances(workload)}"
             severity, root = Severity.ERROR, f"quorum {workload} {self._weaknesses()}"
@@ -260,7 +260,7 @@ class Outages(WithPreemptions):
         if unrecovered and workload in self.context.facts.get("rollback_targets", ()):
             return  # rollout-ends reports a stuck rollback
         if unrecovered:
-            text = f"still no pod serves {total:.0f} s after {fault_text}, though the fault is healed"
+            text = f"still no pod serves {total:.0f} s after {fault_text}, though the fault has ended"
             root, bare = f"no recovery {workload}", workload.startswith("Pod/")
             text += ": nothing recreates a bare Pod (kubectl drain evicts one only with --force)" if bare else ""
             yield Violation(

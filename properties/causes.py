@@ -181,7 +181,7 @@ def stops_all_pods(context: Context, workload: Obj) -> Obstacle | None:
 def lucky_rollout(context: Context, workload: Obj, t: float) -> Iterator[Violation]:
     """Report a rollout that ended only because the scheduler chose the node that has the disk."""
     if claim := surges_onto_its_disk(context, workload):
-        text = f"a rollout can hang: it ends only if the new pod happens to get the node that has PVC {claim}"
+        text = f"a rollout can hang: it ends only if the new pod happens to land on the node that has PVC {claim}"
         name, advice = object_id(workload), remedy("rollout with ReadWriteOnce")
         found = Violation(
             t=t, object=name, summary=text, severity=Severity.WARNING, root=f"rollout {name}", diagnosis=advice

@@ -21,7 +21,10 @@ from kchaos.properties.advice import (
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import workload_of
 
-_OVERLAP = ". Despite strategy Recreate, its replacement then starts while it stops; else scale it to 0 before a drain"
+_OVERLAP = (
+    ". Despite strategy Recreate, the new pod then starts while the old one stops; if that is unsafe, "
+    "scale it to 0 before a drain"
+)
 
 
 def _ready_before(context: Context, budget: Obj) -> int:

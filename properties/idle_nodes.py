@@ -17,7 +17,10 @@ from kchaos.properties.disruption import Handlers
 from kchaos.properties.pending_reasons import Obstacle
 
 OBSTACLES = {
-    "annotation": ("the annotation {} forbids it", "nothing, if that is worth a node; else remove the annotation"),
+    "annotation": (
+        "the annotation {} forbids it",
+        "remove the annotation, unless this pod is worth keeping a node for",
+    ),
     "budget": (
         "PDB {} allows no eviction",
         "give the pods exactly one PDB that leaves room, such as maxUnavailable: 1, and keep them all ready",

@@ -191,7 +191,7 @@ class LoadJudge(UnderFaults):
         unstated = unstated_metrics(self.plan.targets[setting.workload], setting.hpas)
         unstated = [] if cause is Cause.CALLEE else unstated
         if unstated:
-            how = f"say in kchaos.yaml how load moves {', '.join(unstated)}: until then its autoscaler sees nothing"
+            how = f"say in kchaos.yaml how load affects {', '.join(unstated)}: until then its autoscaler sees nothing"
             advice = advised("unstated metric", how)
         rule = {"": PEAK, "load": GROWTH}.get(setting.fault, OPERATION if setting.planned else FAILURE)
         rule = FAILURE if self.multiple_faults else {Cause.QUOTA: QUOTA, Cause.RIVALS: RIVALS}.get(cause, rule)
@@ -218,7 +218,7 @@ class LoadJudge(UnderFaults):
             t=reset.t,
             object=setting.workload,
             summary=f"every apply at the peak sets it from {setting.before.wanted} pods back to {written}, "
-            f"against {setting.scaler}" + (f": {harm}" if over else ""),
+            f"overriding {setting.scaler}" + (f": {harm}" if over else ""),
             root=setting.workload,
             severity=Severity.ERROR if over else Severity.WARNING,
             diagnosis=advised(

@@ -213,7 +213,7 @@ def _in_words(
         if cause in (Cause.MAXIMUM, Cause.STRATEGY):
             return "it runs one pod at a time", remedy(RECREATE_ALONE).advice if cause is Cause.STRATEGY else more
     elif setting.workload.startswith(("DaemonSet/", "Pod/")):
-        more = "let each pod serve more, or run it as a Deployment, whose pods can be multiplied"
+        more = "let each pod serve more, or run it as a Deployment with more replicas"
     most = max(one.wanted for one in states)
     stays = scaler is not None and most == setting.before.wanted and setting.fault == "other" and not setting.killed
     top = minimum.replace("min", "max", 1)
@@ -246,7 +246,7 @@ def _in_words(
         ),
         Cause.TARGET: (
             f"{scaler} sees no need for more",
-            f"lower the target of {scaler}, or scale on a metric that shows full pods, or {more}",
+            f"lower the target of {scaler}, or scale on a metric that shows saturation, or {more}",
         ),
         Cause.FROM_ZERO: ("it had been scaled to zero", f"{more}, or put a proxy that holds requests in front"),
         Cause.LATE: (
@@ -256,9 +256,9 @@ def _in_words(
         ),
         Cause.TOO_FEW: (_why_it_stays(scaler, most) if scaler and stays else "", more),
         Cause.UNEVEN: (
-            "some pods were full while others had room",
-            "spread the requests evenly: new pods get none from kept connections or session affinity, and traffic "
-            f"policy Local favours pods that have a node to themselves; or {more}",
+            "some pods were overloaded while others had spare capacity",
+            "spread the requests evenly: new pods get none from keep-alive connections or session "
+            f"affinity, and traffic policy Local favours pods that have a node to themselves; or {more}",
         ),
         Cause.STRATEGY: (
             "the rollout stops pods before their successors serve",
@@ -270,7 +270,7 @@ def _in_words(
         ),
         Cause.CALLEE: (
             f"the calls that it needs {'fail' if worst.hurt else 'wait'} at {worst.callee}",
-            f"mend {worst.callee}, or do without its answer (optional: true); more pods of the caller do not help",
+            f"fix {worst.callee}, or make the call optional (optional: true); more pods of the caller do not help",
         ),
         Cause.TIMEOUT: (
             f"its callers give up before it answers, which takes {worst.latency_s:.3g} s",

@@ -119,9 +119,9 @@ def _leak(harm: _Harm, others: Sequence[str]) -> tuple[str, Diagnosis, bool]:
     if critical(harm.pod):
         why = ", since a critical pod is never evicted"
     elif others and _priority(harm.victims[others[0]]) < _priority(harm.pod):
-        why = f", for a priority below its {_priority(harm.pod)} and use above the request"
+        why = f", for having a priority below its {_priority(harm.pod)} and using more than requested"
     else:
-        why = ", for use further above the request"
+        why = ", for being further above the memory request"
     guess = "a leak and the node's size are guesses" if limit and harm.guessed else "that it leaks is a guess"
     why = why if others and harm.by[others[0]] == "kubelet" else ""
     ends = harm.ends(others or harm.victims)
@@ -179,7 +179,7 @@ def _with_outages(cause: Violation, outages: dict[str, Violation]) -> Violation:
     worst = max(down, key=lambda one: one.figures["outage_s"])
     length = "while that lasts" if worst.figures.get("unbounded") else f"for {worst.figures['outage_s']:.0f} s"
     state = "without a quorum" if "quorum" in worst.figures else "down"
-    more = f", and {len(down) - 1} more for no longer" if len(down) > 1 else ""
+    more = f", and {len(down) - 1} more for at most as long" if len(down) > 1 else ""
     effect = f"{_named(worst.object)} is {state} {length}{more}"
     return replace(cause, summary=f"{cause.summary}{AS_A_RESULT}{effect}", effect=effect)
 

@@ -17,7 +17,7 @@ from kchaos.models.needs.graph import Entrance
 from kchaos.models.needs.plan import DNS, NEEDS, NO_NEEDS, Hop, Plan, chain, title
 from kchaos.models.needs.reach import Why
 from kchaos.properties.advice_texts import remedy
-from kchaos.properties.availability import Outages
+from kchaos.properties.availability import UNTIL_HEALED, Outages
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
 from kchaos.properties.single_pod import single_pod_cause
@@ -83,9 +83,7 @@ class _Hangs(Outages):
 
     def _violation(self, outage: Violation, entrance: Entrance, hops: list[Hop]) -> Violation:
         guess = next((hop for hop in reversed(hops) if not hop.down), None)
-        duration = (
-            "until the fault is healed" if outage.figures["unbounded"] else f"for {outage.figures['outage_s']:.0f} s"
-        )
+        duration = UNTIL_HEALED if outage.figures["unbounded"] else f"for {outage.figures['outage_s']:.0f} s"
         way = chain([*(hop.source for hop in hops), outage.object])
         advice = single_pod_cause(self.context, outage.object, (), False).diagnosis
         return Violation(
@@ -93,7 +91,7 @@ class _Hangs(Outages):
             object=outage.object,
             summary=f"{entrance.name} has {self._pods(entrance)} pods, but depends on this single pod: {way}"
             + (f" (a guess from {guess.need.by})" if guess else "")
-            + f". It was {'impaired' if guess else 'down'} {duration} during {describe_faults(self.faults)}",
+            + f". It was {'possibly degraded' if guess else 'down'} {duration} during {describe_faults(self.faults)}",
             evidence=(Evidence.GUESS,)
             if guess
             else tuple(Evidence.SETTINGS for hop in hops if hop.need.basis == "stated"),
@@ -179,7 +177,7 @@ class _Held(UnderFaults):
         advice = "waits in a ring" if members else _ADVICE.get(why, "what it needs has no pod")
         severity, more = Severity.ERROR, ""
         if members[1:]:
-            more = f"; {chain([*members, members[0]])} wait in a ring"
+            more = f"; {chain([*members, members[0]])} is a circular dependency"
         elif why in _POLICIES:
             severity, more = Severity.WARNING, "; a policy outside these files may still allow it"
         elif not members and why not in _ADVICE:  # if the target has pods, their own finding says why they fail
@@ -221,7 +219,7 @@ class _Held(UnderFaults):
         return Violation(
             t=marks[0].t,
             object=workload,
-            summary=f"{data['asker']} fails with {target}{AS_A_RESULT}{effect}",
+            summary=f"{data['asker']} fails when {target} is unreachable{AS_A_RESULT}{effect}",
             effect=effect,
             evidence=(Evidence.SETTINGS,) if data["stated"] else (),
             severity=severity,
@@ -261,7 +259,7 @@ PROPERTIES = (
         HANGS,
         "",
         "no-single-pod-behind",
-        "An entrance with several pods needs no workload that has only one.",
+        "An entry point with several pods does not depend on a workload that has only one.",
         K8S + "workloads/pods/disruptions/#dealing-with-disruptions",
         _Hangs,
         Guarantee.WITHOUT_FAULTS,

@@ -16,12 +16,12 @@ from kchaos.properties.messages import Reason
 _TIES = {
     Reason.VOLUME_ELSEWHERE: advised(
         "its volume is on a replaced node",
-        "its volume is on a node that the upgrade replaces, and is lost with it: use a StorageClass of network disks, "
-        "or move its data to the new nodes by hand, one pod at a time",
+        "use a StorageClass of network disks, or move its data to the new nodes by hand, "
+        "one pod at a time (its volume is on a node that the upgrade replaces, and is lost with it)",
     ),
     Reason.SELECTOR: advised(
         "selects a replaced node",
-        "it selects a node that the upgrade replaces: select a label that new nodes have too",
+        "select a label that new nodes have too (it selects a node that the upgrade replaces)",
         f"{POD}.nodeSelector",
     ),
 }

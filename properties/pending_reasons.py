@@ -219,10 +219,12 @@ class ScaleUps:
         for one in self._waiting(workload):
             said = read_message(one["message"])
             if said.first(Reason.MOST_NODES):
-                text = f"a new node would fit it, but {said.names['most']} is the maximum of --autoscale: raise it"
+                text = (
+                    f"allow more nodes: a new node would fit it, but {said.names['most']} is the maximum of --autoscale"
+                )
                 return advised(Reason.MOST_NODES.value, text)
             if said.names.get("resource") in ("cpu", "memory"):
-                text = "it would not fit on a new node either: lower its requests, or use larger nodes (--node-size)"
+                text = "lower its requests, or use larger nodes (--node-size): it would not fit on a new node either"
                 return advised(
                     "larger than a node", text, f"{CONTAINER}.resources", reasons=[Reason.INSUFFICIENT.value]
                 )

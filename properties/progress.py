@@ -215,7 +215,8 @@ class _Placed(UnderFaults):
             ):
                 owner = workload_of(self.context, pod)
                 text = (
-                    f"{pod['metadata']['name']} waits for a node after healing, and the scheduler has given no reason"
+                    f"{pod['metadata']['name']} is still Pending after the fault ended, "
+                    "and the scheduler has given no reason"
                 )
                 yield Violation(t=t, object=owner, summary=text, severity=Severity.ERROR, root=f"forgotten {owner}")
 
@@ -350,7 +351,7 @@ def _recovered(
             want = min(want, size.replicas(workload))
         if now.get(workload, 0) < want and workload not in stuck and size.was_fully_up(workload):
             waits, denied = _waits(context, workload), denials.why(workload)
-            text = f"{now.get(workload, 0)} of {want} pods are ready after healing" + (
+            text = f"{now.get(workload, 0)} of {want} pods are ready after the fault ended" + (
                 f"; still waiting: {waits}" if waits else f"; no new pod is created: {denied}" if denied else ""
             )
             unschedulable = any(workload_of(context, pod) == workload for pod in _unscheduled(context))

@@ -92,7 +92,7 @@ class _GroupQuorum(UnderFaults):
             if group in self._inferred:
                 if any(one in self.context.facts.get("resized", ()) for one in workloads):
                     continue
-                text += "; judging by their settings they vote together (quorum_with in kchaos.yaml)"
+                text += "; judging by their settings they form one quorum (quorum_with in kchaos.yaml)"
                 weaknesses = "+".join(sorted({weakness_of(one["name"]) for one in self.faults}))
                 before = [
                     former("KC202", f"two drains {one}" if self.drains else f"quorum {one} {weaknesses}", one)
@@ -115,7 +115,10 @@ def _spread_advice(context: Context, workloads: Iterable[str]) -> Diagnosis:
     """Return how to keep the members apart. A required spread can keep one out of its disk's zone for good."""
     objects = filter(None, (workload_object(context, one) for one in workloads))
     mixed = len({_has_a_disk(one) for one in objects}) > 1
-    zones = ". For zones write ScheduleAnyway: if required, a member without a disk can take another's zone for good"
+    zones = (
+        ". For zones use ScheduleAnyway: with DoNotSchedule, "
+        "a member without a volume can permanently take the zone that another needs"
+    )
     return remedy("members not spread").then(zones if mixed else "")
 
 

@@ -145,11 +145,14 @@ def _second_pod(kept: Store) -> str:
     """Return what it takes to have more than one pod of a program with state."""
     program = kept.program
     if program is UNKNOWN:
-        return "check whether it can replicate, as it seems to keep data (a guess; programs in kchaos.yaml settles it)"
+        return (
+            "check whether it can replicate, as it seems to keep data (a guess; "
+            "describe it under programs in kchaos.yaml)"
+        )
     how = program.high_availability.advice if program.high_availability else "see whether it can replicate"
     if kept.single and kept.worth is not Importance.NOTHING and program.votes is not False:
-        return f"two pods of {program.name} would be two databases: {how}"
-    return f"{program.name}: {how}"
+        return f"{how} (with more replicas alone, two pods of {program.name} would be two databases)"
+    return f"{how} ({program.name})"
 
 
 def _tolerates_dead_node(obj: Obj) -> bool:
@@ -165,7 +168,7 @@ def _on_a_dead_node(context: Context, obj: Obj) -> Cause | None:
         detail = f": nothing replaces {whose} pod on an unreachable node"
         return Cause(
             "held by a dead node",
-            remedy("held by a dead node", what="its name and its disks"),
+            remedy("held by a dead node", what="the pod's name and volumes"),
             "single StatefulSet replica",
             detail,
         )

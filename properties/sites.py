@@ -28,6 +28,7 @@ from kchaos.models.network.traffic import RATE
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import UNKNOWN, Spread, outage_advice, spread, two_faults_advice
 from kchaos.properties.advice_texts import CONTAINER, POD, remedy
+from kchaos.properties.availability import UNTIL_HEALED
 from kchaos.properties.causes import because
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, describe_faults
@@ -176,7 +177,7 @@ class _SiteDown(_Entrances):
             severity, root, advice = Severity.WARNING, TOO_EARLY, remedy("ready too early")
         else:
             advice = outage_advice(self.context, workload, self.faults, self._before.get(workload, UNKNOWN))
-        duration = "until the fault is healed" if held else f"for {total_s:.0f} s"
+        duration = UNTIL_HEALED if held else f"for {total_s:.0f} s"
         return Violation(
             t=down[0].start_s,
             object=workload,
@@ -218,7 +219,7 @@ class _LateBalancer(_Entrances):
                 figures={"lost_requests": round(lost, 1), "notice_s": notice_s},
                 diagnosis=advised(
                     "balancer outlives pod",
-                    f"keep the pods serving until then: a preStop hook that first sleeps {safe_wait_s(notice_s)} s, "
+                    f"add a preStop hook that first sleeps {safe_wait_s(notice_s)} s, "
                     "within terminationGracePeriodSeconds; or set externalTrafficPolicy: Cluster, which hides the "
                     "clients' addresses",
                     "spec.externalTrafficPolicy",

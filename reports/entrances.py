@@ -9,7 +9,9 @@ from kchaos.models.faults.needs import AWAY
 from kchaos.models.needs.plan import chain
 from kchaos.reports.workload_table import seconds
 
-GUESS = "Impaired rests on a guess from an address. `kchaos graph` shows it, and needs in kchaos.yaml settles it."
+GUESS = (
+    "impaired: may fail; the dependency is guessed from a host name (see `kchaos graph`, or set needs in kchaos.yaml)."
+)
 
 
 def of(result: Result) -> tuple[EntranceResult, ...]:
@@ -24,19 +26,21 @@ def hit_by(result: Result, workload: str) -> tuple[EntranceResult, Failure] | No
 
 
 def overview(entrance: EntranceResult) -> str:
-    """Return ``3 single points of failure; back 12 s after a cold start``."""
+    """Return ``3 single points of failure; serves 12 s after a cold start``."""
     supposed = sum(one.fault.startswith(AWAY) for one in entrance.failures)
     count = len(entrance.failures) - supposed
     text = f"{counted(count, 'single point')} of failure" if count else "no single point of failure was found"
-    text += f"; it fails with {counted(supposed, 'other service')}" * bool(supposed)
-    return text + (f"; back {seconds(entrance.cold_start_s)} after a cold start" if entrance.cold_start_s else "")
+    text += f"; depends on {counted(supposed, 'other service')}" * bool(supposed)
+    return text + (f"; serves {seconds(entrance.cold_start_s)} after a cold start" if entrance.cold_start_s else "")
 
 
 def duration(failure: Failure) -> str:
     """Return how long a failure lasts, and in which fault."""
     if failure.fault.startswith(AWAY):
-        return "while that is away"
-    return f"{'until the repair' if failure.unbounded else f'for {seconds(failure.outage_s)}'} in {failure.fault}"
+        return "while that dependency is down"
+    return (
+        f"{'no automatic recovery' if failure.unbounded else f'for {seconds(failure.outage_s)}'} during {failure.fault}"
+    )
 
 
 def through(failure: Failure) -> str:

@@ -318,7 +318,7 @@ def is_karmada(obj: Obj) -> bool:
 def why_no_pods(obj: Obj, stated: bool) -> str:
     """Return what a note says of a custom resource without pods. ``stated``: kchaos.yaml says that it has none."""
     if not stated and may_create_pods(obj["apiVersion"], obj["kind"]):
-        return "not known whether it creates pods; assumed not (`custom_resources` in kchaos.yaml settles it)"
+        return "not known whether it creates pods; assumed not (set `custom_resources` in kchaos.yaml if it does)"
     return FOR_KARMADA if is_karmada(obj) else simulated_as(obj) or "creates no pods: not modelled"
 
 

@@ -82,7 +82,11 @@ class Data(DuringUpgrade):
         if kind == CLAIM:
             users = [user for user, one in self.before.objects.items() if ident in dict(_claims_by_path(one).values())]
             users = [user for user in users if user in self.after.objects]
-            lost = "its volume stays, released" if ident in self._retained else "its volume is deleted with the data"
+            lost = (
+                "its PersistentVolume stays, in phase Released"
+                if ident in self._retained
+                else "its volume is deleted with the data"
+            )
         elif kind == "Namespace":
             users = [user for user, one in self.after.objects.items() if given_namespace(one) == given_name(obj)]
             lost = "everything in it is deleted, claims too"

@@ -55,7 +55,7 @@ class Order(DuringUpgrade):
             verb = "seems to wait for" if guess else "is bound only for" if obj["kind"] == CLAIM else "needs"
             summary = (
                 f"the {data['way']} by {data['by']} never ends: {named(ident)} in {data['phase']} {verb} "
-                f"{named(needs)}, which comes only with {data['comes']}"
+                f"{named(needs)}, which is applied later, with {data['comes']}"
             )
             assumed = obj["kind"] == CLAIM and self._class_of(obj) not in self.after.objects
             summary += " (if its StorageClass waits for the first consumer, as most do)" if assumed else ""
@@ -74,7 +74,7 @@ class Order(DuringUpgrade):
         obj, what = self.after.objects[ident], named(needs)
         hooks, weight = phases.hooks_of(release, obj), phases.weight(release, obj)
         if any(one.name == comes for one in self.after.releases):
-            return f"deploy {what} in something that {release.name} depends on, or turn dependsOn round"
+            return f"deploy {what} in something that {release.name} depends on, or reverse dependsOn"
         if obj["kind"] == CLAIM:
             return f"deploy the claim in the same phase and wave as {what}"
         if not hooks and release.tool.helm:
@@ -253,10 +253,16 @@ class Rollback(_Stalls):
         """Judge the end of a rollback."""
         if (mark.data["way"], mark.data["state"]) != ("rollback", "settled"):
             return
-        when = "a rollback from the middle" if self.args.get("stop_after_s") else "a rollback after this upgrade"
+        when = (
+            "a rollback of the half-finished upgrade"
+            if self.args.get("stop_after_s")
+            else "a rollback after this upgrade"
+        )
         for ident, refused in self.did("refused").items():
             words, _, field, cause = explained(refused, self.after.objects.get(ident), self.before.objects[ident])
-            advice = f"ship the change of {field or named(ident)} in a release of its own, and never go back past that"
+            advice = (
+                f"ship the change of {field or named(ident)} in a release of its own, and never roll back past that"
+            )
             yield self.violation(
                 refused.t,
                 ident,

@@ -15,20 +15,20 @@ from kchaos.properties.refusal_advice import holder_of, refusal_advice
 from kchaos.properties.upgrades.base import DuringUpgrade, some
 
 _BY_REASON = {
-    Reason.NOT_OWNED: "a hook or Job made it, not helm: give it a new name, or upgrade once with --take-ownership",
+    Reason.NOT_OWNED: "give it a new name, or upgrade once with --take-ownership: a hook or Job made it, not helm",
     Reason.NO_DEFINITION: "move the CRD to crds/ or to a chart of its own, or make the resource a post-install hook",
     Reason.EXISTS: "add before-hook-creation to its helm.sh/hook-delete-policy",
     Reason.FIELD_CONFLICT: "leave `replicas` out: the autoscaler owns it. Or upgrade with --force-conflicts",
     Reason.DUPLICATE_KEYS: "keep one of the entries: a server-side apply takes each key once",
     Reason.STORED_VERSION: "keep that version in the CRD with `storage: false` until all objects are migrated",
     Reason.STALE_STRATEGY: "write `rollingUpdate: null` with a client-side apply, or patch the live strategy first",
-    Reason.SHRINKS: "a claim never shrinks: keep its size, or copy the data to a new claim",
+    Reason.SHRINKS: "keep its size, or copy the data to a new claim: a PVC can't shrink",
     Reason.NO_RESIZE: "keep its size, or set allowVolumeExpansion: true in its StorageClass",
 }
 _IMMUTABLE = {
-    "Job": "a Job never changes: make it a hook that is created anew, or put a version into its name",
-    "Pod": "a Pod hardly changes: run it under a Deployment, or give it a new name",
-    **dict.fromkeys(("Secret", "ConfigMap"), "give it a new name, and write that where it is used"),
+    "Job": "make it a hook that is recreated, or put a version into its name: a Job's template is immutable",
+    "Pod": "run it under a Deployment, or give it a new name: most fields of a Pod are immutable",
+    **dict.fromkeys(("Secret", "ConfigMap"), "give it a new name, and update the references to it"),
     **dict.fromkeys(
         ("PersistentVolume", "PersistentVolumeClaim"), "keep {field} as it was, or copy the data to a new claim"
     ),
@@ -126,7 +126,11 @@ class Refusals(DuringUpgrade):
                 )
             only_helm4 = release.guessed and release.deployer == "helm4" and said.first(*_OF_SERVER_SIDE)
             summary = f"{refused.data['by']} can't apply it: {words}. {self._left(ident)}"
-            summary += ". helm 3, and helm 4 on a release of helm 3, would go on (--deployer)" if only_helm4 else ""
+            summary += (
+                ". helm 3, and helm 4 on a release installed by helm 3, would accept it (--deployer)"
+                if only_helm4
+                else ""
+            )
             root = f"{ident} {'spec' if cause else field.partition('[')[0]}" if refused.data.get("reason") else ident
             found = self.violation(
                 refused.t, ident, summary, advice, True, root, field=field, cause=cause, unbounded=True

@@ -159,11 +159,12 @@ class Requests(DuringUpgrade):
         if forward and now < was and stated[0] is not None and stated[1] is None:
             scalers = (obj for obj in self.after.objects.values() if obj["kind"] == "HorizontalPodAutoscaler")
             scaler = autoscaler_of(scalers, ident)
-            summary = f"replicas is taken out, so it falls from {was} pods to {now}"
+            summary = f"spec.replicas is removed, so it falls from {was} pods to {now}"
             summary += ", until its autoscaler raises it again" if scaler else ""
             advice = (
-                "hand replicas over first: take it out of the last applied manifest (kubectl apply edit-last-applied), "
-                "or let the autoscaler change it under a server-side apply. Else remove it at a quiet hour"
+                "hand replicas over to the autoscaler first: take it out of the last applied manifest "
+                "(kubectl apply edit-last-applied), or let the autoscaler change it under a server-side apply. "
+                "Else remove it at a quiet hour"
             )
             advice = advice if scaler else "keep replicas, or add the autoscaler that is to set it"
             yield self.violation(
@@ -223,7 +224,9 @@ def _cause(ident: str, before: Version, after: Version) -> _Cause | None:
         if earlier in old_ports and target in old_ports ^ new_ports:
             side = "running" if target in new_ports else "new"
             words = f"port {port} goes to targetPort {target}, which the {side} pods of {were[0].display_name} lack"
-            advice = "name the port alike in old and new pods, and write that name as targetPort, a release ahead"
+            advice = (
+                "give the port the same name in old and new pods, and use that name as targetPort one release earlier"
+            )
             return _Cause("port changes", words, advice, field, frozenset([target]))
     if not any(object_id(pods.owner) in after.objects for pods in were):
         words = f"{were[0].display_name} is pruned before {are[0].display_name}, which takes its place, is ready"

@@ -169,11 +169,12 @@ class Settings(DuringUpgrade):
             return None
         source = now[names[0]][0]
         summary = (
-            f"{some(names)}{f' (from {named(source)})' if source else ''} changes, but {store.program.name} takes that "
-            "only when it first fills its volume: it keeps the old one, and refuses clients that start with the new"
+            f"{some(names)}{f' (from {named(source)})' if source else ''} changes, "
+            f"but {store.program.name} reads that only when it initializes its volume: it keeps the old one, "
+            "and refuses clients that start with the new"
         )
         advice = (
-            "keep the old value (is it set under a name that the chart no longer reads, or drawn at random?), "
+            "keep the old value (is it set under a name that the chart no longer reads, or randomly generated?), "
             f"or change it inside {store.program.name} first"
         )
         return self.violation(

@@ -14,7 +14,7 @@ EXPECTED = {
     "budget-blocks-drain": ("KC203", "error", "never ends"),
     "packed-on-one-node": ("KC202", "error", "none of its 3 pods served"),
     "zonal-volume": ("KC201", "warning", "can't be scheduled"),
-    "dead-node-keeps-pod": ("KC202", "warning", "until the fault is healed"),
+    "dead-node-keeps-pod": ("KC202", "warning", "(no automatic recovery)"),
     "endpoint-race": ("KC205", "warning", "requests lost"),
     "stuck-after-bad-template": ("KC204", "info", "stuck"),
     "one-replica": ("KC202", "warning", "its only pod was down"),

@@ -113,7 +113,7 @@ def test_a_rollout_whose_pod_is_still_starting_goes_on():
     dump.get("Pod", "web-def-0")["metadata"]["creationTimestamp"] = NOW
     assert [(name[:7], up) for name, (_, up) in pods_of(dump).items()] == [("web-def", True)] * 2
     result = result_of(dump, "none")
-    assert not serious(result) and any("were on their way" in one.message for one in result.notes)
+    assert not serious(result) and any("were starting or stopping" in one.message for one in result.notes)
 
 
 def test_a_new_pod_that_finds_no_node_here_either():
@@ -259,7 +259,7 @@ def test_the_only_spare_node_is_cordoned():
     dump.deployment("web", ["n1", "n1", "n2", "n2"], container={"resources": {"requests": {"cpu": "2"}}})
     dump.budget("web", maxUnavailable=1)
     result = result_of(dump, "drain,node-upgrade")
-    assert findings(result, "KC354")[0].advice.endswith("kubectl uncordon n3")
+    assert findings(result, "KC354")[0].advice.startswith("kubectl uncordon n3,")
     (way,) = result.snapshot.ways_through
     assert way.commands == ("kubectl uncordon n3",) and not way.upgrade.blocked
 

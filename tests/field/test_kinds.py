@@ -236,7 +236,7 @@ def test_a_password_that_is_read_once(disk, told, alarms):
         f"{side}/app.yaml": database + obj("v1", "Secret", "db", f"stringData: {{MYSQL_PASSWORD: {side}}}")
         for side in ("old", "new")
     }
-    assert ("only when it first fills" in dict(alarms(files, "--from=old", path="new"))["KC256"]) == told
+    assert ("only when it initializes" in dict(alarms(files, "--from=old", path="new"))["KC256"]) == told
 
 
 def test_a_null_in_bound_claims_is_one_finding(alarms):

@@ -95,7 +95,7 @@ def test_workloads_that_list_each_other_have_one_quorum():
 def test_a_guessed_quorum_says_so(image, guessed):
     found = answer(RING, "node-power-loss", budget=4, nodes=2, zones=1, edits=[("zookeeper:3.9", image)]).findings
     quorums = [one.summary for one in found if "quorum" in one.figures]
-    assert bool(quorums) == guessed and all("guess (quorum, quorum_with" in one for one in quorums)
+    assert bool(quorums) == guessed and all("guess (set quorum or quorum_with" in one for one in quorums)
 
 
 def test_unknown_software_with_data_is_not_told_to_run_two():

@@ -131,7 +131,7 @@ def budget(chosen):
     return obj("PodDisruptionBudget", "added", "policy/v1", spec={"maxUnavailable": 1, "selector": chosen})
 
 
-@on(r"^run two or more replicas|ReadWriteMany claim and run two|^set minReplicas: 2 in \w+ ([\w-]+)")
+@on(r"^run two or more replicas|ReadWriteMany PVC and run two|^set minReplicas: 2 in \w+ ([\w-]+)")
 def _(files, scaler):
     files.obj["spec"]["replicas"] = 2
     for one in files.named("HorizontalPodAutoscaler", scaler or ""):
@@ -139,12 +139,12 @@ def _(files, scaler):
     spread(files.obj, (HOST, ZONE), selector(files.obj))
 
 
-@on(r"PVC (\S+): copy its data to a new ReadWriteMany")
+@on(r"copy its data to a new ReadWriteMany .*? can't use PVC ([\w.-]+)")
 def _(files, name):
     files.named("PersistentVolumeClaim", name)[0]["spec"]["accessModes"] = ["ReadWriteMany"]
 
 
-@on(r"^(?!a second pod).*(?:; or|run alone:) set the allowed downtime")  # programs do not replicate here
+@on(r"^(?!copy its data)(?:.*(?:; or|its work; otherwise|instead:) )?set the allowed downtime")  # nothing replicates
 def _(files):
     allowed = {f"{files.space}/{files.name}": {"outage_s": 3600}}
     files.options |= {"settings": Settings(workloads=allowed), "faults": files.finding.fault.split()[0]}
@@ -172,7 +172,7 @@ def _(files):
     for one in files.named("StatefulSet"):
         pod_template(one)["metadata"]["labels"]["votes"] = "yes"
         spread(one, (HOST, ZONE), chosen)
-        if "For zones write ScheduleAnyway" in files.finding.advice:
+        if "For zones use ScheduleAnyway" in files.finding.advice:
             pod_template(one)["spec"]["topologySpreadConstraints"][1]["whenUnsatisfiable"] = "ScheduleAnyway"
 
 
@@ -187,7 +187,7 @@ def _(files):
     files.add(budget(selector(files.obj)))
 
 
-@on(r"PDB (\S+) .*: set maxUnavailable: 1|and write maxUnavailable: 1")
+@on(r"set maxUnavailable: 1 in PDB ([\w.-]+)|and write maxUnavailable: 1")
 def _(files, name):
     files.named("PodDisruptionBudget", name or files.name)[0]["spec"] |= {"minAvailable": None, "maxUnavailable": 1}
 
@@ -224,7 +224,7 @@ def _(files, seconds):
 
 @on(r"(?:set|with|rollingUpdate\.|first:) ?maxUnavailable: (\d)(?: and maxSurge: (\d))?")
 def _(files, unavailable, surge):
-    if not files.finding.advice.startswith(("PDB", "add a PodDis", "keep the members")):
+    if not files.finding.advice.startswith(("set maxUnavailable: 1 in PDB", "add a PodDis", "keep the members")):
         bounds = {"maxUnavailable": int(unavailable), **({"maxSurge": int(surge)} if surge else {})}
         files.obj["spec"]["updateStrategy" if files.obj["kind"] == "DaemonSet" else "strategy"] = {
             "rollingUpdate": bounds

@@ -49,7 +49,7 @@ def context(obj: dict[str, Any]) -> Context:
 @pytest.mark.parametrize(
     ("strategy", "container", "expected"),
     [
-        ({"type": "Recreate"}, PROBE, "use RollingUpdate with maxUnavailable: 0, if a new pod finds room and gets"),
+        ({"type": "Recreate"}, PROBE, "use RollingUpdate with maxUnavailable: 0 (strategy Recreate stops all pods"),
         ({"rollingUpdate": {"maxUnavailable": "100%"}}, PROBE, "maxUnavailable: 100% lets a rollout stop all 3"),
         ({"rollingUpdate": {"maxUnavailable": 3}}, {}, "maxUnavailable: 3 lets a rollout stop all 3"),
         ({"rollingUpdate": {"maxUnavailable": 1}}, {}, "add a readinessProbe"),
@@ -119,7 +119,7 @@ def test_a_daemon_is_blamed_for_its_sidecars_port_of_the_same_protocol(restarts,
     pod = {"kind": "Pod", "metadata": {"name": "web", "namespace": "shop"}, "spec": spec}
     view = View({"nodes": {"n": {"metadata": {"name": "n"}}}, "pods": {"shop/dns-1": daemon}})
     advice = placement_advice(Context(view, {}, {}), pod, "1 node(s) didn't have free ports").advice
-    assert advice.startswith("DaemonSet dns holds hostPort 53") == blamed
+    assert ("DaemonSet dns holds hostPort 53" in advice) == blamed
 
 
 @pytest.mark.parametrize(
@@ -129,15 +129,15 @@ def test_a_daemon_is_blamed_for_its_sidecars_port_of_the_same_protocol(restarts,
             {"minAvailable": 3},
             {"desiredHealthy": 3, "expectedPods": 3},
             {"web": 3},
-            "minAvailable: 3) allows no disruption of 3 pods",
+            "minAvailable: 3 allows no disruption of 3 pods",
         ),
-        ({"maxUnavailable": 1}, {"desiredHealthy": 2, "expectedPods": 3}, {"web": 2}, "fix the 1 not ready"),
+        ({"maxUnavailable": 1}, {"desiredHealthy": 2, "expectedPods": 3}, {"web": 2}, "not ready (1 of"),
         ({"maxUnavailable": 1}, {"desiredHealthy": 2, "expectedPods": 3}, {"web": 3}, "uncordon each node"),
         (
             {"maxUnavailable": 1},
             {"desiredHealthy": 5, "expectedPods": 6},
             {"web": 2, "api": 3, "db": 9},
-            "fix the 1 not ready",
+            "not ready (1 of",
         ),
         ({"minAvailable": 1}, {"desiredHealthy": 1, "expectedPods": 1}, {"web": 1}, "two or more replicas"),
         (

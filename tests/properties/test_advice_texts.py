@@ -69,7 +69,7 @@ def test_a_drain_of_the_only_node_that_pods_may_use() -> None:
     (found,) = Side(
         (budget(minAvailable=1), app(pod={"nodeSelector": {HOST: "node-1"}})), (step("drain", "node-1"),)
     ).found("KC203")
-    assert "allows only one node: let it run elsewhere" in found.advice and "replicas" not in found.advice
+    assert "affinity allows only one node" in found.advice and "replicas" not in found.advice
 
 
 @pytest.mark.parametrize(("nodes", "severity"), [(2, Severity.INFO), (3, Severity.WARNING)])
@@ -96,7 +96,7 @@ def test_zones_are_only_preferred_if_a_member_has_no_disk(disks: str, only_prefe
     steps = (step("node-power-loss", "node-of(Deployment/default/a)"),)
     settings = {"workloads": {"default/a": {"quorum_with": ["default/b", "default/c"]}}}
     (found,) = Side((*claims, *members), steps, settings=settings).found("KC214")
-    assert ("For zones write ScheduleAnyway" in found.advice) == only_preferred
+    assert ("For zones use ScheduleAnyway" in found.advice) == only_preferred
 
 
 def test_a_log_shipper_loses_no_requests() -> None:

@@ -172,7 +172,7 @@ def test_outages_that_last_until_healing(fault: str, back_s: float, held: bool) 
     """An outage that ends at healing is unbounded, unless it is a slow start that happens to end then."""
     for size, workload in ((1, WEB), (3, DB)):
         found = _members((10.0, 0, 0), (back_s, size, size), faults=(fault,), replicas=size, workload=workload)
-        assert found and all(("until the fault is healed" in violation.summary) == held for _, violation in found)
+        assert found and all(("(no automatic recovery)" in violation.summary) == held for _, violation in found)
 
 
 # -- quorum ------------------------------------------------------------------------------------------------------------

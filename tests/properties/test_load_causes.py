@@ -17,7 +17,7 @@ CAUSES = {
     "no metric": ("a request", "cpu-hides-full-pods", [], {"edits": NO_CPU}),
     "memory": ("memory limit", FIXED, [], {"memory_per_request": "100Mi"}),
     "too few": ("raise replicas", FIXED, [SPIKE], {"spike": {}}),
-    "uneven": ("kept connections", "spike-outruns-start", [SPIKE], {"assumed": {"keeps_connections": True}}),
+    "uneven": ("keep-alive connections", "spike-outruns-start", [SPIKE], {"assumed": {"keeps_connections": True}}),
 }
 
 

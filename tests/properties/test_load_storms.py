@@ -48,7 +48,7 @@ def test_a_storm_names_its_chain_and_each_advice_ends_it():
 def test_the_caller_names_its_callee():
     found = shop(SPIKE, **RETRIES)[0]
     assert set(found) == {("KC222", WEB), ("KC222", DB), ("KC229", DB)}
-    assert found["KC222", WEB].figures["cause"] == "callee" and found["KC222", WEB].advice.startswith(f"mend {DB}")
+    assert found["KC222", WEB].figures["cause"] == "callee" and found["KC222", WEB].advice.startswith(f"fix {DB}")
     assert "600 requests/s need 6 pods" in found["KC222", DB].summary
 
 

@@ -41,7 +41,7 @@ def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None
 
 def test_the_outage_of_a_victim_is_told_under_its_cause() -> None:
     ((_, only),) = found((app(), logs(sized())), LEAK)
-    assert "the kubelet evicts Deployment web before it, for a priority below its 1000" in only.summary
+    assert "the kubelet evicts Deployment web before it, for having a priority below its 1000" in only.summary
     assert "is a guess). As a result, Deployment web is down for 3" in only.summary
 
 

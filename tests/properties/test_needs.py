@@ -49,7 +49,7 @@ def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None
 def test_a_guess_impairs_and_a_stated_need_takes_down():
     guessed, sure = run(pair(NAMES_DB), DB_LOST), run(pair(), DB_LOST, **stated("answer"))
     assert told(guessed) == ["warning KC202 db", "warning KC240 db"]
-    assert "web → db (a guess from variable DB_URL). It was impaired for" in text(guessed, "KC240")
+    assert "web → db (a guess from variable DB_URL). It was possibly degraded for" in text(guessed, "KC240")
     assert told(sure) == ["error KC240 db", "warning KC202 db"]
     assert "web → db. It was down for" in text(sure, "KC240")
 

@@ -91,7 +91,7 @@ NODES = {
     [
         ({"kubernetes.io/hostname": "a"}, 1, "allows only one node"),
         ({}, 1, "set maxUnavailable: 0 and maxSurge: 1"),
-        ({}, 2, "at once: set maxUnavailable: 1"),
+        ({}, 2, "set maxUnavailable: 1 (maxUnavailable:"),
     ],
 )
 def test_pods_that_keep_apart_need_a_spare_node_to_surge(

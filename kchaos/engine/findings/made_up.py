@@ -40,7 +40,7 @@ def hedged(finding: Finding, manifests: Mapping[str, Manifest], default_nodes: b
         and finding.diagnosis.kind == Reason.MULTI_ATTACH
         and _of_no_class(finding, manifests)
     ):
-        why = "if your default StorageClass attaches disks; --topology can say so"
+        why = "if your default StorageClass attaches disks; pass yours with --topology"
     else:
         return finding
     evidence = (*finding.evidence, Evidence.GUESS)

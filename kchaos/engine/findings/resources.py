@@ -78,7 +78,7 @@ def _told(finding: Finding, manifests: Mapping[str, Manifest], accepts: Sequence
         finding.figures.get(ADVISED) or advice != finding.advice or diagnosis.values.get("container") in sidecars
     )
     if leads and (made.is_made or of_sidecar):
-        finding = finding.worded(lambda text: f"{text} (a recipe stood in for {about.recipe})")
+        finding = finding.worded(lambda text: f"{text} (based on kchaos's model of {about.recipe})")
     resources = [
         found.resource if (found := one in manifests and operated(manifests[one].obj)) else one
         for one in finding.affected

@@ -37,7 +37,7 @@ def operators(unknown: Iterable[Manifest]) -> Iterator[Note]:
         if known is None and (signs := signs_of_pods(one.obj)):
             text = (
                 f"a guess from its fields ({', '.join(signs)}): an operator creates pods for it, which are not tested "
-                "(`custom_resources` in kchaos.yaml settles it)"
+                "(confirm or correct this under `custom_resources` in kchaos.yaml)"
             )
             hint += f"; if it creates no pods, write `custom_resources: {{{group_kind(one.obj)}: false}}`"
         yield Note("KC311", "unknown", one.file, one.line, f"{kind} {name}: {text}", hint, one.id).caused_by(
@@ -68,7 +68,7 @@ def unknown_fields(loaded: Loaded) -> Iterator[Note]:
             up = get(schema, *(step for name in above[2:] for step in ("properties", name)), "properties", key)
             hint = f"move it up, to {'.'.join([*above[1:], key])}" if up and above[1:] else "correct it, or remove it"
             text = (
-                f"unknown field {path}, says its definition: kubectl and helm 4 refuse the object, and others drop it"
+                f"unknown field {path}, according to its CRD: kubectl and helm 4 refuse the object, and others drop it"
             )
             yield one.note("KC304", "warning", path, text, hint)
 
@@ -84,8 +84,8 @@ def defined_too_late(loaded: Loaded) -> Iterator[Note]:
         names = (name, f"{name}-operator") if group not in defined else ()
         for release in (each for each in releases if each.deployed == one.deployed and given_name(each.obj) in names):
             text = (
-                f"{label(one.obj)} is in the Kustomization of {label(release.obj)}, which seems to bring its "
-                "definition: where that is not installed yet, Flux applies neither, nor anything else of it"
+                f"{label(one.obj)} is in the Kustomization of {label(release.obj)}, which seems to install its CRD: "
+                "on a cluster without that CRD, Flux applies nothing in this Kustomization"
             )
             hint = "move it to a Kustomization of its own, with dependsOn on this one"
             yield one.note("KC359", "warning", "kind", text, hint)._replace(cause=f"definitions of {release.id}")

@@ -54,7 +54,7 @@ def load_notes(settings: Settings, system: System, booted: Boot) -> Iterator[Not
     for workload, target in plan.targets.items():
         key, hpas = list(target.shares)[-1], [one for one in stored if autoscaler(one).target == workload]
         if unstated := unstated_metrics(target, hpas):
-            text = f"{autoscaler(hpas[0])} scales on {', '.join(unstated)}, which the load on {key} does not move"
+            text = f"{autoscaler(hpas[0])} scales on {', '.join(unstated)}, which the load on {key} does not affect"
             yield note(key, "unknown", text, _how_to_state(unstated[0]), f"{workload}/unstated")
         for service in (one for one in target.stated.passes_to if one not in target.calls):
             why, hint = _why_not_called(service, behind)
@@ -79,7 +79,7 @@ def load_notes(settings: Settings, system: System, booted: Boot) -> Iterator[Not
 
 def _why_not_called(service: str, behind: Mapping[str, Sequence[str]]) -> tuple[str, str]:
     if behind.get(service):
-        return "close a ring, and were left out", "remove them, and add their rate to the callee's requests_per_s"
+        return "form a cycle, and were left out", "remove them, and add their rate to the callee's requests_per_s"
     if service in behind:
         return "were left out: it selects no workload in these files", "name a Service that does, or remove them"
     hint = did_you_mean(service, list(behind), "add it to the files or to --context")

@@ -76,7 +76,7 @@ def _note(rule: str, level: str, edge: Edge, text: str, hint: str | Diagnosis) -
 def _asks(edge: Edge) -> str:
     if edge.basis == "stated":
         return f"kchaos.yaml says that {named(edge.source)} {_STATED[edge.to]} {title(edge.target)}"
-    return f"{edge.evidence[0].what} {'names' if edge.to == 'answer' else 'asks'} {title(edge.target)}"
+    return f"{edge.evidence[0].what} {'names' if edge.to == 'answer' else 'calls'} {title(edge.target)}"
 
 
 def _unreachable(edge: Edge, pods: Pods, services: Services) -> Iterator[Note]:
@@ -86,10 +86,10 @@ def _unreachable(edge: Edge, pods: Pods, services: Services) -> Iterator[Note]:
     start, ports = f"{named(edge.source)} {outcome}: {_asks(edge)}", services.ports(edge.target)
     forwards = not services.headless(edge.target) and get(services.objects[edge.target], "spec", "selector")
     if edge.port and forwards and edge.port not in ports:
-        hint = f"write a port of the Service: {', '.join(map(str, ports))}"
-        yield _note(UNMET, level, edge, f"{start} on port {edge.port}, which it lacks", hint)
+        hint = f"use a port of the Service: {', '.join(map(str, ports))}"
+        yield _note(UNMET, level, edge, f"{start} on port {edge.port}, which that Service does not expose", hint)
     elif setting := bypasses_cluster_dns(pods.spec):
-        text = f"{start}, but with {setting} no name of a Service resolves"
+        text = f"{start}, but with {setting} Service names do not resolve"
         yield _note(UNMET, level, edge, text, remedy("another resolver"))
 
 
@@ -102,7 +102,7 @@ def _missing(
     misplaced = namespace and any(one.endswith(f"/{name}") for one in services.objects)
     if edge.basis == "stated" or " " in name or (rest[1:2] != ["svc"] * bool(rest) and not misplaced):
         return
-    text = f"{_asks(edge)}, which is no Service of these files"
+    text = f"{_asks(edge)}, which is not a Service in these files"
     outcome = "its calls may fail" if edge.to == "answer" else "it may wait for ever"
     alike = (f"{kind}/{rest[0] if rest else space}/{name}" for kind in ("Deployment", "StatefulSet"))
     if name.endswith("-"):
@@ -139,7 +139,10 @@ def _liveness(edge: Edge, pods: Pods) -> Note:
     probes = [one for one in probes if "exec" in one] or probes
     seconds = {probe.get("periodSeconds", 10) * probe.get("failureThreshold", 3) for probe in probes}
     away = f"for {min(seconds)} s" if len(seconds) == 1 else "for a while"
-    text = f"{_asks(edge)}: when that is away {away}, all pods of {named(edge.source)} are restarted, and back off"
+    text = (
+        f"{_asks(edge)}: when that is down {away}, all pods of {named(edge.source)} are restarted, "
+        "and may end in CrashLoopBackOff"
+    )
     text += " (a guess: the probe may pass without it)" * (edge.basis == "inferred")
     hint = remedy("liveness asks another" if probes else "exits without it", target=title(edge.target))
     return _note(LIVENESS, "warning", edge, text, hint)
@@ -148,12 +151,12 @@ def _liveness(edge: Edge, pods: Pods) -> Note:
 def _ring(edges: Sequence[Edge]) -> Note:
     first = edges[0]
     if len(edges) == 1:
-        text = f"{_asks(first)}, which leads only to ready pods of {named(first.source)}: once all are gone, as at the "
-        text += "first install, none becomes ready"
-        hint = "ask localhost instead" if first.to == "ready" or first.probe else "remove the wait"
+        text = f"{_asks(first)}, which routes only to ready pods of {named(first.source)}: "
+        text += "once all are gone, as at the first install, none becomes ready"
+        hint = "call localhost instead" if first.to == "ready" or first.probe else "remove the wait"
         if first.basis == "inferred":
             text += " (a guess: it may go on without an answer)"
-            hint = "ask localhost from a container beside it, or a headless Service with publishNotReadyAddresses: true"
+            hint = "call localhost from a sidecar, or a headless Service with publishNotReadyAddresses: true"
             return _note(UNMET, "warning", first, text, hint)
     else:
         steps = "; ".join(f"{named(edge.source)} waits for {named(edge.target)}" for edge in edges)
@@ -175,7 +178,7 @@ RULES = (
     Rule(
         "KC339",
         "alive-alone",
-        "No livenessProbe asks another Service.",
+        "No livenessProbe calls another Service.",
         "docs/applications/needs.md",
         Traits(distance=30),
     ),

@@ -344,7 +344,7 @@ def _consumer(world: _World, pods: Pods, named: list[Edge], closed: Mapping[str,
                 f"{pods.display_name} calls Service {name} ({where.file}:{where.line}), "
                 f"and {with_verb(blocked, 'block')} it"
             )
-            hint = "allow it: ingress for the Service's pods, or egress for the calling pods"
+            hint = "allow the traffic: ingress for the Service's pods, or egress for the calling pods"
             for note in _note(world, "warning", blocked, text, hint, edge.source):
                 yield note._replace(cause=unmet(edge.source, edge.target))
 

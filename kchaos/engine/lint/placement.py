@@ -71,14 +71,17 @@ def placement_notes(loaded: Loaded, nodes: ClusterNodes, booted: Boot, public: S
         elif one.manifest.id in public and _unguarded(one, tables):
             text = (
                 f"nothing keeps the {len(one.pods)} pods of {label(one.stored)} apart, and no PodDisruptionBudget "
-                "covers them: once they share a node, one drain takes all of them from their users"
+                "covers them: once they share a node, one drain evicts all of them at once"
             )
             hint = "add a PodDisruptionBudget with maxUnavailable: 1, and topologySpreadConstraints on " + HOSTNAME
             yield one.note(LUCKY, "warning", _POD, text, hint)._replace(cause=UNGUARDED)
         elif key := next((key for key in _DOMAINS if _was_lucky(one, key)), ""):
             loose[key].append(one)
     if parts := [f"of {_names(some)} may share a {_DOMAINS[key]}" for key, some in loose.items() if some]:
-        text = f"nothing requires the spread that these runs had: most or all pods {', and those '.join(parts)}"
+        text = (
+            "the simulated pods were spread out, but no rule enforces that: "
+            f"most or all pods {', and those '.join(parts)}"
+        )
         yield [*loose[HOSTNAME], *loose[ZONE]][0].note(LUCKY, "info", _POD, text)
 
 
@@ -149,10 +152,12 @@ def _chosen_nodes(workloads: Sequence[_Workload], nodes: ClusterNodes) -> Iterat
             needs.append((one, f"{count + 1} {domain}s for a rollout of {name(one.stored)}"))
     if needs:
         text = f"your cluster is assumed to have {listed([need for _, need in needs], NAMED)}"
-        yield needs[0][0].note(SPARE, "info", _POD, f"{text}; --nodes or --topology settles it")
+        yield needs[0][0].note(SPARE, "info", _POD, f"{text}; describe yours with --nodes or --topology")
     if in_pools:
         text = f"the pods of {_names(in_pools)} run only on nodes that kchaos added for their selector"
-        yield in_pools[0].note(SPARE, "info", _POD, f"{text}, and stay Pending without such; --topology settles it")
+        yield in_pools[0].note(
+            SPARE, "info", _POD, f"{text}, and stay Pending if you have none; describe your nodes with --topology"
+        )
 
 
 def _spare_node(one: _Workload, pooled: bool) -> Note:
@@ -161,10 +166,10 @@ def _spare_node(one: _Workload, pooled: bool) -> Note:
     text = (
         f"a rollout of {label(one.stored)} needs {count + 1} nodes{' that match its selector' if pooled else ''}, and "
         f"never ends on {count}: its {why} allows one pod on a node, and no old pod stops before a new one is ready. "
-        "kchaos assumed the spare node"
+        "The simulation assumed that you have the extra node"
     )
     more = (
-        ", which leaves a gap in each rollout"
+        ", which means downtime in each rollout"
         if count == 1
         else ""
         if ports

@@ -57,8 +57,8 @@ def _odd_probes(pods: Pods, configs: Configs) -> Iterator[Note]:
             if port not in declared and not _may_listen(pods, port, configs):
                 effect = "never become ready" if probe == "readinessProbe" else "are restarted again and again"
                 text = (
-                    f"{probe} of container {container.get('name', '')} of {pods.display_name} asks port {port}, which "
-                    f"nothing else names: unless it listens there, the pods {effect}"
+                    f"{probe} of container {container.get('name', '')} of {pods.display_name} checks port {port}, "
+                    f"which is not declared anywhere: unless it listens there, the pods {effect}"
                 )
                 hint = f"write {right}, as its other probe does; or declare {port} under ports"
                 assert pods.manifest is not None
@@ -79,8 +79,8 @@ def _not_its_port(pods: Pods, configs: Configs) -> Iterator[Note]:
         for probe, handler, port in list(_probed(one.spec))[:1]:
             if port != one.program.listens:
                 text = (
-                    f"{probe} of {pods.display_name} asks port {port}, but judging by its name, {one.image} listens on "
-                    f"{one.program.listens}: the probe never passes"
+                    f"{probe} of {pods.display_name} checks port {port}, but judging by its name, "
+                    f"{one.image} listens on {one.program.listens}: the probe never passes"
                 )
                 hint = f"write {one.program.listens} for the container's port, its probes and the Service's targetPort"
                 yield pods.manifest.note("KC318", "warning", f"{pods.path}.containers[0].{probe}.{handler}", text, hint)
@@ -126,7 +126,7 @@ def _service_ports(
                 if same:
                     hint = (
                         f"the container's {target} is {same[0].get('protocol') or 'TCP'}, "
-                        f"the Service's port is {protocol}: write the same"
+                        f"the Service's port is {protocol}: use the same protocol"
                     )
                 else:
                     hint = _name_hint(target, [str(d["name"]) for d in declared if d.get("name")], "port")

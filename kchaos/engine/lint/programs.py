@@ -102,8 +102,9 @@ def _ordered_start(ensemble: Ensemble, manifest: Manifest) -> Iterator[Note]:
     never = ensemble.whole and holds(first.program.first_start_needs_quorum, first.container.settings)
     name = given_name(first.obj)
     text = (
-        f"{first.program.name} {'never starts, at first or' if never else 'may not start again'} after all its pods "
-        f"were lost: {name}-0 is ready only with a quorum, and {name}-1 is created only when {name}-0 is ready"
+        f"{first.program.name} {'never starts, at the first install or' if never else 'may not start again'} "
+        f"after all its pods were lost: {name}-0 is ready only with a quorum, "
+        f"and {name}-1 is created only when {name}-0 is ready"
     )
     yield manifest.note("KC333", "error" if never else "warning", "spec.podManagementPolicy", text, _PARALLEL)
 
@@ -190,7 +191,7 @@ def _hook_too_long(pods: Pods, container: Container) -> Iterator[Note]:
             f"the preStop hook of {pods.display_name} waits in a loop, for up to {grace_s / 3600:.1f} h "
             "(terminationGracePeriodSeconds): node upgrades give up on a drain, or kill the pod, after an hour or less"
         )
-        hint = "lower the grace period and hand unfinished work on, or raise the drain timeout of its nodes"
+        hint = "lower the grace period and hand unfinished work to other pods, or raise the drain timeout of its nodes"
         yield _note("KC360", "warning", pods, container, text, hint)
     elif ours and isinstance(grace_s, int) and hook and 0 < grace_s < (hook_s := prestop_s(container.spec, DEFAULTS)):
         text = (

@@ -98,7 +98,10 @@ def _carriers(routing: Routing, routes: Sequence[Route]) -> Iterator[Problem]:
         text = f"and {more} more get" if more else "gets"
         text += f" requests for {describe_hosts(sorted({one.host for one in own}))} through "
         if controller is None:
-            text += "a stand-in that never fails; to test the controller too, add its files or give them with --context"
+            text += (
+                "a simulated controller that never fails; to test the controller too, "
+                "add its files or give them with --context"
+            )
         else:
             text += " and ".join(map(_name, controller.workloads))
         yield Problem(own[0].source, "spec", text, "", "info")
@@ -111,7 +114,10 @@ def _balancers(routing: Routing, system: System) -> Iterator[Problem]:
     for kind in dict.fromkeys(kind for kind, _ in direct.values()):
         first, *more = (key for key, one in direct.items() if one[0] == kind)
         text = f"and {len(more)} more are" if more else "is"
-        text += f" behind the {kind.name}, which is assumed to use a deleted pod for {kind.notice_s:g} s"
+        text += (
+            f" behind the {kind.name}, which is assumed to keep sending requests to a deleted pod for "
+            f"{kind.notice_s:g} s"
+        )
         yield Problem(f"Service/{first}", "spec", text, "", "info")
     for key, service in routing.backends.services.items():
         if (

@@ -168,7 +168,9 @@ def _spare_nodes(standing: Standing, booted: Boot) -> Iterator[Note]:
             helped.setdefault(spare, []).append(node)
     for spare, nodes in sorted(helped.items()):
         text = f"{spare} is cordoned, and without it the pods of {listed(nodes, NAMED)} have no room elsewhere"
-        yield _note(SPARE, "warning", text, f"unless it is to go: kubectl uncordon {spare}", f"Node//{spare}")
+        yield _note(
+            SPARE, "warning", text, f"kubectl uncordon {spare}, unless the node is being retired", f"Node//{spare}"
+        )
 
 
 # -- the copy ----------------------------------------------------------------------------------------------------------
@@ -180,7 +182,9 @@ def _gaps(cluster: RealCluster) -> Iterator[Note]:
         # kubectl prints nothing of a kind that a cluster has none of.
         level = "unknown" if kind in about.unseen or kind == "Node" else "info"
         hint = (
-            "`kchaos snapshot --print-role` shows the rights that it takes" if about.unseen else "add them to the file"
+            "`kchaos snapshot --print-role` shows the permissions that it needs"
+            if about.unseen
+            else "add them to the file"
         )
         yield _note(WHOLE, level, f"the snapshot has no {kind}s: {_DECISIVE[kind]}", hint)
     if others := [kind for kind in about.unseen if kind not in _DECISIVE]:
@@ -212,7 +216,7 @@ def _differences(cluster: RealCluster, standing: Standing, booted: Boot) -> Iter
     ]
     if moved:
         names = listed([one.partition("/")[2] for one in moved], NAMED)
-        text = f"pods were on their way, and are taken to have arrived before any fault: {names}"
+        text = f"pods were starting or stopping, and are assumed to be done before any fault: {names}"
         yield _note(WHOLE, "info", text, "if one never gets ready, a snapshot in three minutes shows it")
     for workload, why in standing.invalid.items():
         text = f"{workload.partition('/')[2]} is not judged, since kchaos would refuse a new pod of it: {why}"
@@ -223,7 +227,7 @@ def _differences(cluster: RealCluster, standing: Standing, booted: Boot) -> Iter
         none_allowed = get(real, "status", "expectedPods") and not real["status"].get("disruptionsAllowed")
         if none_allowed and budget["status"].get("disruptionsAllowed") and namespace(budget) not in unsettled:
             why = get(condition(real, "DisruptionAllowed"), "reason", default="no reason is given")
-            text = f"PodDisruptionBudget {name(budget)}: it allows no eviction ({why}), but does in the copy"
+            text = f"PodDisruptionBudget {name(budget)}: it allows no eviction ({why}), but does in the simulation"
             yield _note(WHOLE, "unknown", text, f"kubectl -n {namespace(budget)} describe pdb {name(budget)}", ident)
 
 

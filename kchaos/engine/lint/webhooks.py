@@ -85,7 +85,8 @@ def lone_gatekeepers(manifests: Sequence[Manifest]) -> Iterator[Note]:
         if [(obj["kind"] != "DaemonSet", get(obj, "spec", "replicas", default=1)) for obj in behind] == [(True, 1)]:
             text = (
                 f"webhook {hook.get('name', '')} fails closed for the pods of nearly all namespaces, and "
-                f"{label(behind[0])} has one pod: while that is away, as after a lost node, no pod is created"
+                f"{label(behind[0])} has one pod: while that pod is down, as after a node failure, "
+                "no pod can be created"
             )
             hint = "select only the namespaces that need it, run two replicas, or set failurePolicy: Ignore"
             yield one.note("KC361", "warning", f"webhooks[{index}]", text, hint)

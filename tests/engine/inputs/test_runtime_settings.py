@@ -59,7 +59,7 @@ def test_another_pod_leads_when_the_leader_is_lost() -> None:
 
 def test_manual_start_waits_for_healing() -> None:
     """A drained vault is sealed until the drain is over; without the setting it is back after a few seconds."""
-    for by_hand, words in ((True, "until the fault is healed"), (False, "for")):
+    for by_hand, words in ((True, "(no automatic recovery)"), (False, "for")):
         system = system_of(_app("vault"), settings=Settings(workloads={"default/vault": {"manual_start": by_hand}}))
         booted = boot(system, 0)
         node = next(iter(booted.image.store.tables["pods"].values()))["spec"]["nodeName"]

@@ -38,12 +38,12 @@ CASES = {
     "own Service": (
         [OWN, WEB],
         [OWN, service("web", 80, publishNotReadyAddresses=True)],
-        ("error KC338", "none becomes ready → ask localhost instead"),
+        ("error KC338", "none becomes ready → call localhost instead"),
     ),
     "port of the pods": (
         [waits("web", "db", 8080), *DATABASE],
         [waits("web", "db", 8080), workload("db"), service("db", clusterIP="None")],
-        ("error KC338", "on port 8080, which it lacks → write a port of the Service: 5432"),
+        ("error KC338", "on port 8080, which that Service does not expose → use a port of the Service: 5432"),
     ),
     "other namespace": (
         [waits("web", "db"), ELSEWHERE],
@@ -78,7 +78,7 @@ CASES = {
     "the node's resolver": (
         [on_the_host("ClusterFirst"), *DATABASE],
         [on_the_host("ClusterFirstWithHostNet"), *DATABASE],
-        ("warning KC338", "no name of a Service resolves"),
+        ("warning KC338", "Service names do not resolve"),
     ),
     "lookup": (
         [workload(init=[sh("until nslookup db.default.svc; do sleep 1; done")]), ELSEWHERE],
@@ -88,7 +88,7 @@ CASES = {
     "liveness": (
         [workload(**env(H="db"), **probe("liveness", "pg_isready -h $H", periodSeconds=5)), *DATABASE],
         [workload(**env(H="db"), **probe("liveness", "pg_isready -h localhost")), *DATABASE],
-        ("warning KC339", "asks Service db: when that is away for 15 s, all pods of Deployment web are restarted"),
+        ("warning KC339", "calls Service db: when that is down for 15 s, all pods of Deployment web are restarted"),
     ),
 }
 

@@ -68,7 +68,7 @@ FOUND: dict[str, tuple[str, str, str, int, str, str]] = {
         "error",
         24,
         "named http",
-        "write the same",
+        "use the same protocol",
     ),
     "a number that nobody declares": (app(service="targetPort: 8080"), "KC317", "info", 24, "declares (80)", ""),
     "a readiness probe": (

@@ -87,7 +87,7 @@ def test_the_reports_tell_it():
     console = Console(file=io.StringIO(), width=120)
     terminal.show(shop(), console)
     shown = console.file.getvalue()
-    assert "shop.example.com: 2 single points of failure; it fails with 1 other service" in shown
+    assert "shop.example.com: 2 single points of failure; depends on 1 other service" in shown
     assert "impaired web → cart → store: for" in shown
     assert "~ impaired" in shown
     page = html(shop())

@@ -55,7 +55,7 @@ def test_an_upgrade_fails_only_if_it_takes_down_what_is_needed(cli):
 
 def test_a_new_ring_of_waits_keeps_the_upgrade_from_ending(cli):
     found = findings(run(cli, PLAIN, RING), "KC252")
-    assert ["wait in a ring" in one["summary"] for one in found] == [True, True]
+    assert ["is a circular dependency" in one["summary"] for one in found] == [True, True]
 
 
 def test_a_wait_that_is_turned_round_is_no_ring(cli):

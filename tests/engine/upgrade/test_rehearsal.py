@@ -338,7 +338,7 @@ def test_flux_waits_for_what_depends_on_it(cli, wait):
     Path("new/.git").mkdir(parents=True)
     found = of_the_way(run(cli, None, {name: yaml.safe_dump_all(some) for name, some in parts.items()}, "--nodes=3"))
     assert [one["id"] for one in found] == ["KC251"] * wait
-    assert all("ConfigMap settings, which comes only with Kustomization" in one["summary"] for one in found)
+    assert all("ConfigMap settings, which is applied later, with Kustomization" in one["summary"] for one in found)
 
 
 def chart(*objects, text=""):

@@ -29,7 +29,7 @@ def findings(name, twin):
 def test_the_sample_fails_and_its_twin_does_not(name):
     line, advice = SAMPLES[name]["finds"]
     found, twin = findings(name, False), findings(name, True)
-    assert advice in found[line].advice and "a recipe stood in for" in found[line].summary
+    assert advice in found[line].advice and "based on kchaos's model of" in found[line].summary
     assert line not in twin and not [one for one in twin if one.startswith("error")]
 
 
