@@ -15,6 +15,7 @@ from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
 from kchaos.engine.campaign.search_space import SearchSpace
 from kchaos.engine.campaign.sweep import MOST_WORKLOADS, OF_NODES, Sweep, parse_faults, search_space, sweep
 from kchaos.engine.campaign.trigger_plan import plan_triggers
+from kchaos.engine.findings.advised_fields import with_places
 from kchaos.engine.findings.confirmation import confirmed
 from kchaos.engine.findings.consequences import by_cause
 from kchaos.engine.findings.deciding_scenarios import deciding
@@ -290,6 +291,7 @@ def _conclude(
         result = msgspec.structs.replace(result, examples=msgspec.structs.replace(result.examples, interrupted=True))
     manifests = {one.id: one for one in prepared.loaded.manifests}
     findings = of_resources(result.findings, manifests, request.settings.accept)
+    findings = with_places(findings, prepared.loaded, prepared.context)
     if request.upgrade.old is not None:
         old = found.rehearsed.old and found.rehearsed.old.loaded
         findings = tuple(at_changed_lines(findings, request.upgrade.old.lines, old, prepared.loaded))
@@ -354,7 +356,7 @@ def build_result(
         objects=len(loaded.manifests) + len(loaded.custom),
         workloads=workloads(booted, done, manifests, notes, plan),
         needs=needs_result(plan, done.examples) if plan else None,
-        findings=findings,
+        findings=with_places(findings, loaded, prepared.context),
         faults=faults(done, kinds),
         node_upgrades=node_upgrades(done.examples),
         load=load_results(done.examples),

@@ -8,9 +8,10 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from kchaos.models.manifests.chart_keys import Key, Layer, definitions, key_in, layers, subchart_of
 from kchaos.models.manifests.outline import ITEM, STEP, Field, documents, literals, outline, template
 from kchaos.models.manifests.overrides import Documents, line_in_patch, patches, values_key
-from kchaos.models.manifests.source import RENDERED, Text
+from kchaos.models.manifests.source import RENDERED, Release, Text
 from kchaos.models.manifests.text import decode
 
 
@@ -21,6 +22,15 @@ class Place(NamedTuple):
     line: int
     value: str = ""
     patched: bool = False
+
+
+class FromChart(NamedTuple):
+    """The release and the template that an object comes from, and where its owner gives values."""
+
+    release: Release
+    template: str
+    layers: list[Layer]
+    defaults: Field
 
 
 class Origin:
@@ -48,6 +58,39 @@ class Origin:
                 break
             trail.append(above[-1])
         return self._trace(trail, True, True)
+
+    def chart(self, node: Any) -> FromChart | None:
+        """Return the chart of an object, also if kustomize has changed that since."""
+        chain = self._chain(node)
+        inner = chain[-1]._source
+        if inner.release is None:
+            return None
+        files = [one for origin in reversed(chain) for one in origin._overrides]
+        defaults = dict(files).get(inner.release.defaults, Field(ITEM, 0, "", []))
+        return FromChart(inner.release, inner.name.removesuffix(RENDERED), layers(inner.release, files), defaults)
+
+    def key(self, node: Any, path: str) -> Key:
+        """Return the key of a chart's values for a field, which may be absent; () if the template does not show one."""
+        inner, root = self._chain(node)[-1], outline(node)
+        release, steps = inner._source.release, [quoted or plain for quoted, plain in STEP.findall(path)]
+        if release is None or not (written := _written(root, inner._sources[:1])):
+            return ()
+        trail = root.trail(steps)
+        trail += [Field(ITEM if step.isdecimal() else step, 0, "", []) for step in steps[len(trail) - 1 :]]
+        key = key_in(written[2], trail, definitions(release))
+        return key if key[:1] in ((), ("global",)) else (*subchart_of(written[0], release), *key)
+
+    def _chain(self, node: Any) -> list[Origin]:
+        """Return this origin and the rendered ones below it that an object has come through."""
+        chain, root = [self], outline(node)
+        while (last := chain[-1])._source.release is None:
+            named = [one for one in last._sources if one[0] == last.comment(root.line)]
+            written = _written(root, named or last._sources[:1])
+            if written is None or not (written[1].rendered or written[1]._source.release):
+                break
+            chain.append(written[1])
+            root = written[2]
+        return chain
 
     def comment(self, line: int) -> str:
         """Return the NAME of ``# Source: NAME`` in the document that has a line, or ""."""
@@ -106,17 +149,9 @@ class Origin:
         name, comment = root.get("metadata", "name").text, self.comment(root.line)
         named = [one for one in self._sources if one[0] == comment]
         sources = named or self._sources[:1]
-        ranked = [
-            (sum(map(len, parts)) if all(part in name for part in parts) else -1, file, origin, one)
-            for file, origin in sources
-            for parts, one in origin._declared(root.get("kind").text)
-        ]
         found: list[Field] = []
-        if ranked:
-            best = max(one[0] for one in ranked)
-            _, file, origin, written = max(
-                (one for one in ranked if one[0] == best), key=lambda it: root.likeness(it[3])
-            )
+        if declared := _written(root, sources):
+            file, origin, written = declared
             found, name = written.follow(trail), written.get("metadata", "name").text or name
             last, place = found[-1], Place(file, found[-1].line)
             if origin.rendered:
@@ -134,3 +169,15 @@ class Origin:
                 if line := line_in_patch(entry, patch, trail, name):
                     return Place(file, line, patched=True)
         return place
+
+
+def _written(root: Field, sources: Sequence[tuple[str, Origin]]) -> tuple[str, Origin, Field] | None:
+    """Return the document that an object was most likely rendered from, after its file."""
+    name = root.get("metadata", "name").text
+    ranked = [
+        (sum(map(len, parts)) if all(part in name for part in parts) else -1, file, origin, one)
+        for file, origin in sources
+        for parts, one in origin._declared(root.get("kind").text)
+    ]
+    best = max((one[0] for one in ranked), default=0)
+    return max((one[1:] for one in ranked if one[0] == best), key=lambda it: root.likeness(it[2]), default=None)

@@ -14,7 +14,7 @@ from kchaos.models.manifests.outline import ITEM, Field
 
 Documents = Sequence[tuple[str, Field]]
 """Each with the name of its file. The last wins."""
-_VALUE = re.compile(r"\.Values((?:\.\w+)+)")
+VALUE = re.compile(r"\.Values((?:\.\w+)+)")
 _ONLY_VALUE = re.compile(r"\{\{-? *(?:toYaml |int )?\$?\.Values[\w.]+(?: *\| *\w+(?: \d+)?)* *-?\}\}")
 
 
@@ -81,7 +81,7 @@ def values_key(file: str, written: Sequence[Field], rest: Sequence[Field], files
     chart = posixpath.dirname(files[0][0]) if files else file
     below = re.findall(r"(?:^|/)charts/([^/]+)", file.removeprefix(chart)) if file.startswith(chart) else []
     actions = [one.text for it in written for one in (it, *it.below) if one.text and (one is it or not one.key)]
-    keys = [found.split(".")[1:] for text in actions for found in _VALUE.findall(text)]
+    keys = [found.split(".")[1:] for text in actions for found in VALUE.findall(text)]
     keys = [key if key[0] == "global" else below + key for key in keys]
     more = "".join("[]" if one.key == ITEM else f".{one.key}" for one in rest[1:])
     alone = len(actions) == 1 and _ONLY_VALUE.fullmatch(actions[0])

@@ -6,6 +6,8 @@ from typing import NamedTuple
 
 RENDERED = " (rendered)"
 """Follows the name of a file in the name of what a tool made of it."""
+SNAPSHOT = "the snapshot"
+"""The name of the texts that are made of a real cluster."""
 
 
 class Deployed(NamedTuple):
@@ -40,6 +42,22 @@ class Mistake(NamedTuple):
     line: int = 0
     lacks_values: bool = False
     """Whether values that a pipeline passes to helm may be all that is missing."""
+
+
+class Release(NamedTuple):
+    """The release of a chart that has rendered a text."""
+
+    name: str
+    namespace: str
+    folder: str
+    chart: str
+    """The chart as a deployer names it: in its repository, or the last part of its path."""
+    defaults: str = ""
+    """Its values.yaml, if the chart is among the owner's files."""
+    values: tuple[str, ...] = ()
+    """The owner's values files."""
+    helpers: tuple[Text, ...] = ()
+    """The files with the chart's named templates."""
 
 
 class Text(NamedTuple):
@@ -83,3 +101,4 @@ class Text(NamedTuple):
     """Whether it was skipped because the file is not there."""
     mistake: Mistake | None = None
     """If it is unknown because the files are wrong."""
+    release: Release | None = None

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
 from kchaos.check.diagnosis import Diagnosis
+from kchaos.check.verdict import Finding, Place
 from kchaos.models.api.tree import Obj, at
 from kchaos.models.api.workloads import pod_path
-from kchaos.models.manifests.load import Manifest
-from kchaos.models.manifests.loaded import steps_of
-from kchaos.properties.advice_texts import POD
+from kchaos.models.manifests.chart_keys import layer_for
+from kchaos.models.manifests.load import Loaded, Manifest
+from kchaos.models.manifests.loaded import path_text, steps_of
+from kchaos.models.manifests.source import SNAPSHOT
+from kchaos.properties.advice_texts import POD, REPLICAS
+
+_BUDGET_KEYS = ("podDisruptionBudget", "pdb", "disruptionBudget")
 
 
 def located(diagnosis: Diagnosis, about: str, rule: str, manifests: Mapping[str, Manifest]) -> Diagnosis:
@@ -44,3 +49,40 @@ def set_by(diagnosis: Diagnosis, manifests: Mapping[str, Manifest]) -> str:
         return ""
     written = (path for path in diagnosis.fields if found.node_at(path))
     return next(filter(None, map(found.set_by, written)), "")
+
+
+def with_places(findings: Iterable[Finding], *inputs: Loaded) -> tuple[Finding, ...]:
+    """Return the findings, each with the place where its advice applies if that is an object of the inputs."""
+    manifests = {one.id: one for loaded in reversed(inputs) for one in (*loaded.custom, *loaded.manifests)}
+
+    def placed(one: Finding) -> Finding:
+        diagnosis = located(one.diagnosis, one.object, one.property, manifests)
+        found = manifests.get(diagnosis.object) if one.advice and not one.please_report else None
+        place = _change_in(found, diagnosis) if found else None
+        if place and not (diagnosis.field or place.key) and place.object == one.object and not one.examples:
+            place = replace(place, file=one.file, line=one.line) if place.file else place  # the check knows the line
+        return replace(one, change_in=place, consequences=tuple(map(placed, one.consequences)))
+
+    return tuple(map(placed, findings))
+
+
+def _change_in(manifest: Manifest, diagnosis: Diagnosis) -> Place:
+    path = diagnosis.field.replace("[*]", "[0]")
+    if manifest.made:
+        source = manifest.made.source(steps_of(path), nearest=True)
+        manifest, path = (source.manifest, path_text(source.path)) if source else (manifest.written, "")
+    if manifest.input == SNAPSHOT:
+        return Place(object=manifest.id)
+    place, origin = manifest.place(path), manifest.origin
+    chart = origin.chart(manifest.node) if origin and not (place.patched and manifest.node_at(path)) else None
+    if origin and chart and chart.layers:
+        key = origin.key(manifest.node, path) if path else ()
+        if path and not key and place.value:
+            key = tuple(place.value.partition(",")[0].partition("[")[0].split("."))
+        if diagnosis.kind == "no PDB" and (count := origin.key(manifest.node, REPLICAS)):
+            beside = ((*count[:-1], name) for name in _BUDGET_KEYS)
+            key = next((one for one in beside if chart.defaults.get(*one).line), ())
+        if key:
+            layer = layer_for(key, chart.layers)
+            return Place(object=manifest.id, file=layer.file, line=layer.find(key)[1], key=".".join(key))
+    return Place(object=manifest.id, file=place.file, line=place.line)

@@ -18,7 +18,7 @@ from kchaos.models.api.selectors import Predicate, compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import pod_template
 from kchaos.models.manifests.loaded import Manifest
-from kchaos.models.manifests.source import Text
+from kchaos.models.manifests.source import SNAPSHOT, Text
 from kchaos.models.needs.graph import OUTSIDE
 from kchaos.models.node.static_pods import is_static
 from kchaos.models.snapshot.copies import Copy
@@ -28,8 +28,7 @@ from kchaos.models.snapshot.owners import STANDS_FOR
 from kchaos.models.snapshot.standing import STANDING
 from kchaos.models.snapshot.words import is_hidden
 
-NAME = "the snapshot"
-"""The name of the texts that are made of it."""
+NAME = SNAPSHOT
 PREFIX = "snapshot:"
 """Before the file of --from."""
 _ARGO = "argocd.argoproj.io"

@@ -14,18 +14,19 @@ from tempfile import TemporaryDirectory
 from kchaos.engine.inputs.chart_values import hidden_sets, with_variables, without_values
 from kchaos.engine.inputs.deploy import charts, fetch, kept_charts
 from kchaos.engine.inputs.deploy.as_upgrade import copy_for_upgrade
-from kchaos.engine.inputs.deploy.bounds import join, within
+from kchaos.engine.inputs.deploy.bounds import is_within, join, within
 from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, documents, is_file, read, syntax_mistakes
 from kchaos.engine.inputs.deploy.gaps import depending_on
 from kchaos.engine.inputs.deploy.programs import ProgramFailed, absent, run
 from kchaos.engine.inputs.deploy.units import Chart, HelmOptions, Tree
 from kchaos.errors import InvalidScenario, Location
+from kchaos.harness.system.cache import cache_folder
 from kchaos.installing import how_to_install
 from kchaos.models.api.tree import as_mapping
 from kchaos.models.api.versions import features, nearest
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.notes import Note
-from kchaos.models.manifests.source import RENDERED, Mistake, Text
+from kchaos.models.manifests.source import RENDERED, Mistake, Release, Text
 from kchaos.models.openapi.builtin import builtin_kinds
 
 _SOURCE = b"# Source: "
@@ -130,10 +131,23 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
         passed_on = [(key, tree[key]) for tree in trees for key in keys if key in tree]
         sets = [value for _, value in release.sets if value.partition(".")[0] in keys]
         gaps = [depending_on(text, passed_on, sets) for text in gaps]
+    about = _described(release, folder, values)
     return [
-        text._replace(commands=commands, sources=tuple(map(read, filter(is_file, template))), overrides=overrides)
+        text._replace(
+            commands=commands, sources=tuple(map(read, filter(is_file, template))), overrides=overrides, release=about
+        )
         for text, template in zip(texts, templates, strict=True)
     ] + gaps
+
+
+def _described(release: Chart, folder: Path, values: Sequence[Text]) -> Release:
+    def owned(*names: str) -> tuple[str, ...]:
+        return tuple(name for name in names if is_file(name) and not is_within(Path(name), cache_folder()))
+
+    defaults, files = "".join(owned((folder / "values.yaml").as_posix())), owned(*(one.name for one in values))
+    helpers = sorted(folder.glob("templates/**/_*")) if isinstance(release.chart, Path) else []
+    texts = tuple(map(read, filter(is_file, helpers)))
+    return Release(release.release, release.namespace, folder.as_posix(), release.chart.name, defaults, files, texts)
 
 
 def _named(name: str) -> Text:

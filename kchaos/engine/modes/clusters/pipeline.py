@@ -13,6 +13,7 @@ from kchaos.check.diagnosis import NO_DIAGNOSIS
 from kchaos.check.verdict import Finding, fingerprints_of
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.campaign.rounds import CampaignRun
+from kchaos.engine.findings.advised_fields import with_places
 from kchaos.engine.findings.early import EarlyFindings
 from kchaos.engine.findings.grouping import FindingWithExample, findings_from_notes
 from kchaos.engine.findings.refused_budgets import naming_refused_budgets
@@ -211,9 +212,8 @@ class _Run:
         named_budgets = naming_refused_budgets(findings, self._prepared.loaded, self._prepared.booted)
         fitted = self._search.shares.for_template
         found = (fitted(one) if one.clusters and one.id not in BY_ID else one for one in named_budgets)
-        return of_resources(
-            found, {one.id: one for one in self._spread.loaded.manifests}, self._request.settings.accept
-        )
+        loaded, accepts = self._spread.loaded, self._request.settings.accept
+        return with_places(of_resources(found, {one.id: one for one in loaded.manifests}, accepts), loaded)
 
     def _places(self, done: CampaignRun) -> dict[str, set[str]]:
         """Return the clusters of each finding, by fingerprint. A note that holds for all is about the files."""

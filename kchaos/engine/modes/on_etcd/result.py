@@ -10,6 +10,7 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict
 from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants, example
 from kchaos.engine.campaign.rounds import CampaignRun
+from kchaos.engine.findings.advised_fields import with_places
 from kchaos.engine.findings.consequences import by_cause
 from kchaos.engine.findings.grouping import (
     FindingWithExample,
@@ -98,7 +99,7 @@ def result_of(
         examples=counts(done),
         objects=len(loaded.manifests) + len(loaded.custom),
         workloads=workloads(session.booted, done._replace(examples=()), manifests),
-        findings=tuple(findings),
+        findings=with_places(findings, loaded, prepared.context),
         faults=faults(done, etcd_catalog()),
         notes=note_results(notes),
         not_modelled=tuple(not_modelled(loaded, request.settings.webhooks)),
