@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import json
+import shlex
 from collections.abc import Iterator
 
 from rich.console import Console
 from rich.text import Text
 
 from kchaos.engine.campaign.examples import NO_FAULT
-from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
+from kchaos.engine.results.suggested_change import ChangeResult, CommandResult, PatchCommand, SourceResult
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.reports.headline import first_few, plural
 from kchaos.reports.workload_table import seconds
@@ -30,9 +32,12 @@ def show(change: ChangeResult, diff: str, console: Console) -> None:
         console.print(Text(f"  {row}", style="bold" if plain else _STYLE.get(row[:1], "")), soft_wrap=True)
     if len(rows) > MAX_DIFF_LINES:
         console.print(f"  … {len(rows) - MAX_DIFF_LINES} more lines in the patch", style="dim")
-    if not diff:
+    if not diff and not change.kubectl:
         for one in change.edits:
             console.print(Text(f"  {one}"), soft_wrap=True)
+    for patch in change.kubectl:
+        console.print(Text(f"  {describe_patch(patch)}:"), soft_wrap=True)
+        console.print(Text(f"    {patch.command}", style="bold"), soft_wrap=True)
     for label, fact in facts(change):
         console.print(Text(f"  {label}: {fact}", style="dim"), soft_wrap=True)
     previous_note = ""
@@ -63,13 +68,15 @@ def headline(change: ChangeResult) -> str:
         return f"not confirmed by a fresh run, as {change.not_confirmed}: {expected} ({tried}{early})"
     done, all_ = change.level1
     level1 = f"level 1 passes {done}/{all_}"
+    partly = change.sources and (change.sources.by_hand or any(one.not_written for one in change.sources.values))
+    lead = "with the edits by hand below, " if partly and change.diff else ""
     if change.after == (0, 0) and not change.doubts:
-        size, word = (change.lines, "line") if change.lines else (len(change.edits), "edit")
-        return f"{plural(size, word)}, and nothing is left to fix: {level1} ({tried}{early})"
+        size, word = (change.lines, "line") if change.lines and not partly else (len(change.edits), "edit")
+        return f"{lead}{plural(size, word)}, and nothing is left to fix: {level1} ({tried}{early})"
     verdict = (
         "the verdict is pass" if change.passes else "the verdict is unknown" if change.doubts else "not enough to pass"
     )
-    return f"{verdict}: {_gain(change)}; {level1} ({tried}{early})"
+    return f"{lead}{verdict}: {_gain(change)}; {level1} ({tried}{early})"
 
 
 def _gain(change: ChangeResult) -> str:
@@ -89,6 +96,8 @@ def counts(score: tuple[int, int]) -> str:
 
 def facts(change: ChangeResult) -> Iterator[tuple[str, str]]:
     """Yield the costs and caveats of the change as (label, text)."""
+    if change.sources:
+        yield from _of_sources(change.sources)
     for found in change.minimums:
         when = "without any fault" if found.fault == NO_FAULT else f"in {found.fault}"
         yield (
@@ -111,6 +120,33 @@ def facts(change: ChangeResult) -> Iterator[tuple[str, str]]:
         yield "left", one
     for one in change.refused:
         yield "not written", one
+
+
+def _of_sources(found: SourceResult) -> Iterator[tuple[str, str]]:
+    for one in found.values:
+        value = json.dumps(one.value, separators=(",", ":"))
+        if one.not_written:
+            flag = shlex.join(["--set" if isinstance(one.value, int | None) else "--set-json", f"{one.key}={value}"])
+            yield "set by hand", f"{flag} for the release {one.release} ({one.not_written})"
+    for file in dict.fromkeys(one.file for one in found.values if not one.not_written):
+        keys = (one.key for one in found.values if one.file == file and not one.not_written)
+        yield "sets", f"{', '.join(keys)} in {file}"
+    if found.also_changes:
+        yield "also changes", first_few(found.also_changes)
+    if found.not_confirmed:
+        yield "rendered again", f"not confirmed by a fresh run, as {found.not_confirmed}"
+    elif found.found:
+        fixed = first_few(found.mends) if found.mends else plural(len(found.mended), "finding")
+        verdict = "passes" if found.passes else "does not pass"
+        yield "rendered again", f"this fixes {fixed}; a fresh run {verdict}, with {plural(len(found.left), 'finding')}"
+    for edit in found.by_hand:
+        yield "edit by hand", edit
+
+
+def describe_patch(patch: PatchCommand) -> str:
+    """Say what a command is for, and who else needs the change."""
+    owner = f"; change {patch.owner} too, or its next deploy may undo this" if patch.owner else ""
+    return f"{patch.object} (simulated, not run{owner})"
 
 
 def _hours(before: float, after: float) -> str:

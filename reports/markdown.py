@@ -125,6 +125,12 @@ def change_section(fix: ChangeResult | None, room: int) -> list[str]:
         out += [f"{fence}diff", fix.diff.rstrip("\n"), fence, ""]
     else:
         out += [*(f"- {prose(one)}" for one in fix.edits[:20]), ""]
+    for patch in fix.kubectl:
+        if (room := room - len(patch.command) - len(about := prose(change.describe_patch(patch)))) < 0:
+            out += ["The other commands are in the HTML report.", ""]
+            break
+        fence = fence_for(patch.command, 3)
+        out += [f"{about}:", "", f"{fence}sh", patch.command, fence, ""]
     out += [f"- {label}: {prose(text)}" for label, text in change.facts(fix)]
     for one in fix.commands:
         note = f" ({prose(one.says)})" if one.says else ""

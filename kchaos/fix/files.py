@@ -148,11 +148,11 @@ class Draft(NamedTuple):
         texts = dict(self.texts)
         places = [at, *(self.copies.get(edit.object, ()) if edit.op is not Op.ADD else ())]
         for file, place in sorted(places, reverse=True):  # a removal moves only what follows it
-            texts[file] = _edited_text(self.reader, file, texts[file], place, edit)
+            texts[file] = edited_text(self.reader, file, texts[file], place, edit)
         return texts
 
 
-def _edited_text(reader: Reader, file: str, text: str, place: int, edit: Edit) -> str:
+def edited_text(reader: Reader, file: str, text: str, place: int, edit: Edit) -> str:
     """Return a file's text with an edit applied, after parsing it again to check that nothing else changed."""
     values = reader.values(text)
     if HASH.search(_as_json(edit.value)):

@@ -82,14 +82,14 @@ def _patch(old: Manifest, new: Manifest | None) -> tuple[Obj, str]:
     entry, kind = {"path": _file(old.obj)}, old.obj["kind"]
     if new is not None and is_custom(old.obj["apiVersion"], kind):
         # a merge would replace whole lists, and with them the values that the loader has hidden
-        lines = [f"- {flow_text(one)}\n" for one in _operations(old.obj, new.obj, "")]
+        lines = [f"- {flow_text(one)}\n" for one in operations(old.obj, new.obj, "")]
         return {**entry, "target": {"kind": kind, **_names(old)}}, "".join(lines)
     change: Obj = {"$patch": "delete"} if new is None else strategic_patch(old.obj, new.obj)
     meta = _names(old) | change.pop("metadata", {})
     return entry, _text({"apiVersion": old.obj["apiVersion"], "kind": kind, "metadata": meta, **change})
 
 
-def _operations(old: Any, new: Any, path: str) -> Iterator[Obj]:
+def operations(old: Any, new: Any, path: str) -> Iterator[Obj]:
     """Yield the JSON patch (RFC 6902) between two trees."""
     if isinstance(old, list) and isinstance(new, list) and len(old) <= len(new):
         old, new = dict(enumerate(old)), dict(enumerate(new))
@@ -103,7 +103,7 @@ def _operations(old: Any, new: Any, path: str) -> Iterator[Obj]:
         elif key not in old:
             yield {"op": "add", "path": below, "value": new[key]}
         elif old[key] != new[key]:
-            yield from _operations(old[key], new[key], below)
+            yield from operations(old[key], new[key], below)
 
 
 def kustomization(

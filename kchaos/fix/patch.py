@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import difflib
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import PurePath
 from typing import Any
 
@@ -18,16 +18,16 @@ STDIN = "stdin.yaml"
 MISSING_END = b"\\ No newline at end of file"
 
 
-def unified(before: bytes, after: bytes, name: str) -> bytes:
+def unified(before: bytes, after: bytes, name: str, secret_rows: Iterable[int] = ()) -> bytes:
     """Return the diff of one file, empty if it is unchanged. POSIX format, with GNU's marker for no final newline.
 
-    A hunk has less context where that would show a value of a Secret.
+    A hunk has less context where that would show a value of a Secret, or one of the ``secret_rows``.
     """
     if before == after:
         return b""
     label = name.encode("utf-8", "surrogateescape")
     tail = b"\t" if b" " in label else b""  # GNU patch and git end a name with spaces at a tab
-    old, new, secret = _rows(before), _rows(after), _secret_rows(before)
+    old, new, secret = _rows(before), _rows(after), {*_secret_rows(before), *secret_rows}
     rows = [b"--- a/" + label + tail + b"\n", b"+++ b/" + label + tail + b"\n"]
     for group in difflib.SequenceMatcher(None, old, new).get_grouped_opcodes(CONTEXT):
         changes = [one for one in group if one[0] != "equal"]

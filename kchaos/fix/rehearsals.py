@@ -18,6 +18,7 @@ from kchaos.engine.upgrade.sides import loaded_with, with_hooks
 from kchaos.errors import InvalidScenario
 from kchaos.fix.edits import Edit
 from kchaos.fix.files import Draft, editable
+from kchaos.fix.kubectl import rolled_out
 from kchaos.fix.yaml_edits import EditRefused
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Manifest, Text
@@ -50,7 +51,7 @@ class Rehearsals:
     def patched(self, draft: Draft) -> RunRequest:
         """Return the request to run the patched input. Raises EditRefused."""
         question, render = self._question, self._question.upgrade.render
-        return question._replace(
+        return rolled_out(question, draft.edits)._replace(
             texts=self._edited(question.texts, draft.edits),
             upgrade=question.upgrade._replace(render=render and self._renderer(render, draft.edits)),
         )

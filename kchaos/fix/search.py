@@ -18,6 +18,7 @@ from kchaos.fix.candidates import LOAD_RULES, options
 from kchaos.fix.confirmation import new_errors, would_cause
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.files import Draft
+from kchaos.fix.kubectl import patch_commands
 from kchaos.fix.kustomize import refuse_unpatchable
 from kchaos.fix.recipes.upgrades import has_recipe
 from kchaos.fix.trial import Attempt, BudgetSpent, Lab
@@ -139,6 +140,8 @@ class Search:
     def _draft(self, more: Sequence[Edit] = ()) -> Draft:
         draft = self._base.draft.with_edits(net_edits([*_edits(self._chosen.values()), *more], self._base.draft))
         refuse_unpatchable(self._base.draft, draft)
+        if (cluster := self._lab.question.cluster) is not None:
+            patch_commands(cluster, self._base.draft, draft.edits)  # refuses what no command can do
         return draft
 
     def _reopen(self, weak: Sequence[Weakness]) -> None:

@@ -21,11 +21,14 @@ from kchaos.fix.confirmation import SEARCH_SHARE, as_left, by_hand, confirmed
 from kchaos.fix.cost import daily_cost, played_day
 from kchaos.fix.edits import Op
 from kchaos.fix.files import Draft, editable, encoded
+from kchaos.fix.kubectl import patch_commands
 from kchaos.fix.kustomize import kustomization
 from kchaos.fix.manual_steps import commands
 from kchaos.fix.patch import changed_lines, unified
 from kchaos.fix.rehearsals import hooks_to_edit
 from kchaos.fix.search import FixSearchResult, Search
+from kchaos.fix.sources.search import ReadAgain
+from kchaos.fix.sources.suggest import in_sources
 from kchaos.fix.trial import Attempt, BudgetSpent, Lab, Meter
 from kchaos.fix.weakness import EditedObjects, Option, Weakness
 from kchaos.harness.system.signals import Terminated
@@ -54,6 +57,8 @@ class FixLocations(NamedTuple):
     names: Mapping[str, str] = {}
     base: str = "rendered.yaml"
     says: Sequence[str] = ()
+    again: ReadAgain | None = None
+    """Reads the input from its files again; None if that is not possible, as with a pipe."""
 
 
 def suggest(
@@ -97,7 +102,12 @@ def suggest(
         result, commands=tuple(manual), stopped=stopped, terminated=terminated, examples=meter.examples
     )
     patched = partial(lab.rehearsals.patched, found.best.draft)
-    return confirmed(result, answer.result, found.best.findings, patched, execute_verdict_only)
+    result = confirmed(result, answer.result, found.best.findings, patched, execute_verdict_only)
+    if result.found and question.cluster and (some := patch_commands(question.cluster, draft, found.best.draft.edits)):
+        return msgspec.structs.replace(result, patches={}, kubectl=some)
+    if result.patches and places.again and result.stopped != "interrupted":
+        return in_sources(result, question, answer.result, draft, found.best.draft, places.again)
+    return result
 
 
 def _left(base: Attempt, found: FixSearchResult, lab: Lab, question: RunRequest) -> ChangeResult:

@@ -25,6 +25,7 @@ from kchaos.engine.preparation import InputNotes, assemble
 from kchaos.engine.request import Listener, Prepared, RunRequest
 from kchaos.engine.simulation.boot import Boot
 from kchaos.fix.files import Draft
+from kchaos.fix.kubectl import rolled_out
 from kchaos.fix.rehearsals import Rehearsals
 from kchaos.fix.weakness import EditedObjects, Weakness
 from kchaos.fix.yaml_edits import EditRefused
@@ -188,7 +189,7 @@ class Lab:
         objects = repr([one.obj for one in (*after.manifests, *after.custom)])  # unlike ==, it tells 1 from 1.0
         if self._booted is None or self._booted[0] != objects:
             self._booted, began = None, time.process_time()
-            self._booted = objects, assemble(self.question, after, self._prepared.context)
+            self._booted = objects, assemble(rolled_out(self.question, draft.edits), after, self._prepared.context)
             self._boot_s = time.process_time() - began
         return self._booted[1]._replace(loaded=after)
 

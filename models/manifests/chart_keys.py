@@ -96,7 +96,8 @@ def key_in(written: Field, trail: Sequence[Field], defined: Mapping[str, str]) -
             key = () if any(one.key for one in below) else _only_key(dumps)
             return key and (*key, *rest[: rest.index(ITEM) if ITEM in rest else None])
         here = same
-    return _only_key([*here, *(one for field in here for one in _expanded(field, defined) if not one.key)])
+    below = [one for field in here for one in _expanded(field, defined)]
+    return () if any(one.key for one in below) else _only_key([*here, *below])
 
 
 def _expanded(field: Field, defined: Mapping[str, str], depth: int = 0) -> Iterator[Field]:

@@ -59,6 +59,11 @@ class Release(NamedTuple):
     helpers: tuple[Text, ...] = ()
     """The files with the chart's named templates."""
 
+    @property
+    def id(self) -> tuple[str, str, str]:
+        """Return what tells it from other releases."""
+        return self.name, self.namespace, self.folder
+
 
 class Text(NamedTuple):
     """One input: its display name and bytes, or in ``skipped`` the reason why it was not read."""

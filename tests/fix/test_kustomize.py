@@ -113,7 +113,7 @@ def _fixed(capfd: pytest.CaptureFixture[str], *arguments: str) -> dict[str, Any]
         == 0
     )
     change: dict[str, Any] = json.loads(capfd.readouterr().out)["change"]
-    assert change["passes"] and not change["diff"] and change["after"] == [0, 0]
+    assert change["passes"] and change["patches"] and change["after"] == [0, 0]
     return change
 
 

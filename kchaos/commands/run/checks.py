@@ -80,7 +80,6 @@ _NOT_REAL = (
     "repository",
     "watch",
     "shard",
-    "fix",
     "rules",
     "old_values",
     "pull_request",

@@ -5,14 +5,21 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from rich.console import Console
 
+from kchaos.commands.shared.application import reading_of
+from kchaos.commands.shared.option_values import RunOptions
 from kchaos.commands.shared.progress import ProgressLine
+from kchaos.engine.inputs.applications import find_applications
+from kchaos.engine.inputs.deploy.units import Upgrading
+from kchaos.engine.inputs.files import read_paths
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.fix.patch import STDIN, diff_paths
+from kchaos.fix.sources.search import ReadAgain
 from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.harness.system.output import PATCH, Files
 from kchaos.models.manifests.load import Text
@@ -45,6 +52,19 @@ def change(
             progress(f"what to change: {count} examples")
 
         return search(question, answer, where, tick)
+
+
+def reader(options: RunOptions, kubernetes: str, without: Sequence[Path]) -> ReadAgain:
+    """Return what reads the input from the start, with all its deployers. What it needs is fetched already."""
+
+    def again(upgrading: Upgrading | None) -> list[Text]:
+        helm = reading_of(replace(options, topology=None)).helm  # the topology may have been a pipe
+        helm = helm._replace(kubernetes=kubernetes, fetch=False, upgrading=upgrading)
+        if len(options.paths) == 1 and Path(options.paths[0]).is_dir() and helm.app in ("", "."):
+            return find_applications(Path(options.paths[0]), helm, without).texts(None)
+        return read_paths(options.paths, helm)
+
+    return again
 
 
 def places(texts: Sequence[Text], out: Path) -> FixLocations:
@@ -106,6 +126,7 @@ def how_to_apply(change: ChangeResult, folder: Path) -> list[str]:
             for line in change.patches["kustomization.yaml"].split("\n")
             if line.startswith("# ")
         ]
-        out.append(f"To change the rendered objects, use the kustomization {shlex.quote(str(folder / FIX))}:")
+        lead = "Or, to" if change.diff and change.sources and change.sources.found else "To"
+        out.append(f"{lead} change the rendered objects, use the kustomization {shlex.quote(str(folder / FIX))}:")
         out += [f"  {line}" for line in head]
     return out

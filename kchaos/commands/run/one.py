@@ -313,7 +313,10 @@ def _with_change(job: Job, answer: RunOutput, errors: Console, quiet: bool) -> t
     counted = job.news.fixing if job.news is not None else lambda _: None
     try:
         question = job.question._replace(budget=job.question.budget.part(1, AFTER_SHRINKING))
-        found = fix.change(question, answer, fix.places(job.question.texts, job.out), errors, quiet, counted)
+        where = fix.places(question.texts, job.out)
+        if question.upgrade.render is not None:
+            where = where._replace(again=fix.reader(job.options, question.kubernetes, own_files(job.options)))
+        found = fix.change(question, answer, where, errors, quiet, counted)
     except KeyboardInterrupt as stop:  # outside the search, which handles interrupts itself
         found = ChangeResult(stopped="interrupted", terminated=isinstance(stop, Terminated))
     stopped = Stopped(found.stopped == "interrupted", found.terminated, "this is the best fix found so far")
@@ -363,7 +366,7 @@ def show(job: Job, saved: Saved, errors: Console) -> None:
         print_next_step(
             result,
             folder,
-            can_fix=question.shard.whole and not (question.triggers or question.fail_fast or question.cluster),
+            can_fix=question.shard.whole and not (question.triggers or question.fail_fast),
         )
     for problem in saved.problems:
         warn(errors, problem)

@@ -16,7 +16,11 @@ from kchaos.models.manifests.loaded import path_text, steps_of
 from kchaos.models.manifests.source import SNAPSHOT
 from kchaos.properties.advice_texts import POD, REPLICAS
 
-_BUDGET_KEYS = ("podDisruptionBudget", "pdb", "disruptionBudget")
+_SWITCHED = {
+    "no PDB": ("podDisruptionBudget", "pdb", "disruptionBudget"),
+    "data in its pod": ("persistence", "persistentVolume"),
+}
+"""By kind of cause, the keys that charts have beside that of the replicas for an object that is not rendered."""
 
 
 def located(diagnosis: Diagnosis, about: str, rule: str, manifests: Mapping[str, Manifest]) -> Diagnosis:
@@ -77,10 +81,10 @@ def _change_in(manifest: Manifest, diagnosis: Diagnosis) -> Place:
     chart = origin.chart(manifest.node) if origin and not (place.patched and manifest.node_at(path)) else None
     if origin and chart and chart.layers:
         key = origin.key(manifest.node, path) if path else ()
-        if path and not key and place.value:
+        if not key and ", " in place.value:  # a file has the rendered value
             key = tuple(place.value.partition(",")[0].partition("[")[0].split("."))
-        if diagnosis.kind == "no PDB" and (count := origin.key(manifest.node, REPLICAS)):
-            beside = ((*count[:-1], name) for name in _BUDGET_KEYS)
+        if diagnosis.kind in _SWITCHED and (count := origin.key(manifest.node, REPLICAS)):
+            beside = ((*count[:-1], name) for name in _SWITCHED[diagnosis.kind])
             key = next((one for one in beside if chart.defaults.get(*one).line), ())
         if key:
             layer = layer_for(key, chart.layers)

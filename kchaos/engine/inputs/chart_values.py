@@ -8,8 +8,9 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from kchaos.models.api.tree import leaves
+from kchaos.models.api.tree import at, leaves
 from kchaos.models.manifests.load import Text, load
+from kchaos.models.manifests.outline import Field, documents
 from kchaos.models.manifests.redact import HASH, SECRET_NAME, hashed, without_credentials
 from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, parse
@@ -51,6 +52,29 @@ def as_sets(values: Mapping[KeyPath, Any]) -> tuple[str, ...]:
     """Return such scalars as sorted arguments of ``--set``."""
     texts = {key_name(path): one if isinstance(one, str) else str(one).lower() for path, one in values.items()}
     return tuple(sorted(f"{name}=" + re.sub(r"[\\,{]", r"\\\g<0>", text) for name, text in texts.items()))
+
+
+def overridden_sets(sets: Iterable[str], values: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the further ``--set`` that make some values win over these."""
+    stated = (
+        path for path in given_paths(sets) if isinstance(above := at(values, path[:-1]), dict) and path[-1] in above
+    )
+    found = {path: "null" if at(values, path) is None else at(values, path) for path in stated}
+    return as_sets({path: one for path, one in found.items() if isinstance(one, str | int)})
+
+
+def secret_lines(data: bytes, rendered: Iterable[Text]) -> set[int]:
+    """Return the numbers, from 0, of the lines of a file of values that may hold a credential."""
+    secrets = _secrets(rendered)
+
+    def lines(roots: Iterable[Field]) -> Iterator[int]:
+        for one in (one for root in roots for one in root.walk()):
+            if one.key == "values" and one.text:
+                yield from lines(one.inline())
+            elif _is_secret(one.key, one.text, secrets):
+                yield from range(one.line - 1, one.line + (len(one.text.splitlines()) if "\n" in one.text else 0))
+
+    return set(lines(documents(decode(data)[0])))
 
 
 def hidden_sets(sets: Sequence[str], rendered: Iterable[Text] | None) -> dict[str, str]:

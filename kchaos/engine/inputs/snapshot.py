@@ -42,6 +42,8 @@ class RealCluster(NamedTuple):
     copy: Copy
     unseen: Collection[str]
     sha256: str
+    placed_anew: Collection[str] = ()
+    """The workloads whose pods are scheduled again, and not restored to their nodes."""
 
     def text(self, idents: Iterable[str]) -> Text:
         """Return some of its objects as a text for the loader."""
@@ -49,7 +51,7 @@ class RealCluster(NamedTuple):
 
     def added_to(self, inputs: Mapping[str, Any], manifests: Iterable[Manifest]) -> dict[str, Any]:
         """Return a scenario's inputs with the state of the pods, and with what they show of their programs."""
-        fresh = {one.id: None for one in manifests if one.written.input != NAME}
+        fresh = {one.id: None for one in manifests if one.written.input != NAME or one.id in self.placed_anew}
         standing = self.copy.standing
         there = {
             f"{one['kind']}/{namespace(one)}/{get(one, 'metadata', 'name')}"

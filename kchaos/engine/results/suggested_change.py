@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import msgspec
 
 
@@ -41,15 +43,68 @@ class MinimumResult(msgspec.Struct, frozen=True, kw_only=True):
     """Scenario in which it fails."""
 
 
+class ValueResult(msgspec.Struct, frozen=True, kw_only=True):
+    """A value of a chart that renders a part of the change."""
+
+    release: str
+    """Name of the release."""
+    key: str
+    """The key, as ``--set`` spells it."""
+    value: Any
+    """Its new value."""
+    file: str = ""
+    """The file that it belongs in; empty if there is none."""
+    not_written: str = ""
+    """Why it is not in the diff, and has to be set by hand; otherwise empty."""
+
+
+class SourceResult(msgspec.Struct, frozen=True, kw_only=True):
+    """What the diff and the values achieve without ``patches``, by rendering again and a fresh run."""
+
+    found: bool = False
+    """Whether any edit could be made in values, a base or an overlay."""
+    values: tuple[ValueResult, ...] = ()
+    """The values to set."""
+    by_hand: tuple[str, ...] = ()
+    """The edits that could not, each with its template or file, and the reason."""
+    also_changes: tuple[str, ...] = ()
+    """Other fields and objects that change with them."""
+    passes: bool = False
+    """Whether the verdict is pass."""
+    mended: tuple[str, ...] = ()
+    """Fingerprints of the findings that are fixed."""
+    mends: tuple[str, ...] = ()
+    """What is fixed, by rule and object."""
+    left: tuple[str, ...] = ()
+    """The errors and warnings of the fresh run."""
+    not_confirmed: str = ""
+    """Why there was no fresh run."""
+
+
+class PatchCommand(msgspec.Struct, frozen=True, kw_only=True):
+    """A command that makes a part of the change in a real cluster. kchaos never runs it."""
+
+    object: str
+    """The object, as ``Kind/namespace/name``."""
+    owner: str = ""
+    """The helm release or Argo CD application that needs the same change; empty if it shows none."""
+    command: str
+    """The shell command."""
+
+
 class ChangeResult(msgspec.Struct, frozen=True, kw_only=True):
-    """The smallest helpful change. ``diff`` and ``patches`` are both empty if none was found."""
+    """The smallest helpful change. ``edits`` is empty if none was found."""
 
     edits: tuple[str, ...] = ()
     """Description of each edit."""
     diff: str = ""
-    """Unified diff of the input files; empty for rendered input."""
+    """Unified diff of the input files; for rendered input, of values, bases and overlays."""
     patches: dict[str, str] = {}
     """For rendered input: the files of a kustomization, by name."""
+    sources: SourceResult | None = None
+    """For rendered input: the part of the change that is made in the files that it was rendered from."""
+    kubectl: tuple[PatchCommand, ...] = ()
+    """For a real cluster: the commands that make the change."""
     root: str = ""
     """Folder that paths in the diff are relative to; empty for the current one."""
     lines: int = 0

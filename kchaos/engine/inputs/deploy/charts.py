@@ -18,6 +18,7 @@ from kchaos.engine.inputs.deploy.documents import is_file, items, line_with, map
 from kchaos.engine.inputs.deploy.gaps import gap
 from kchaos.engine.inputs.deploy.units import Asked, RemoteChart, Tree
 from kchaos.engine.inputs.deploy.variants import NO_STAGE, stage_of
+from kchaos.engine.inputs.deploy.what_if import replacement
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.models.manifests.source import Text
 
@@ -136,7 +137,7 @@ def complete(chart: Path, root: Path, work: Path, fetching: bool | Asked, defaul
 
     add(chart, root, Path())
     files.update({} if defaults else {Path("values.yaml"): b""})
-    whole = all(content == chart / name for name, content in files.items())
+    whole = all(content == chart / name and replacement(chart / name) is None for name, content in files.items())
     for name, content in () if whole else files.items():
         copy = work / "chart" / name
         copy.parent.mkdir(parents=True, exist_ok=True)

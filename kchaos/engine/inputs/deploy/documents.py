@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from kchaos.engine.inputs.deploy.units import Tree
+from kchaos.engine.inputs.deploy.what_if import replacement
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import as_mapping, get
 from kchaos.models.manifests.limits import MAX_DOCUMENT, check_size
@@ -79,7 +80,7 @@ def read(path: Path) -> Text:
     name = path.as_posix().encode("utf-8", "replace").decode("utf-8")
     try:
         check_size(name, path.stat().st_size)
-        return Text(name, path.read_bytes())
+        return Text(name, path.read_bytes() if (data := replacement(path)) is None else data)
     except OSError as error:
         raise InvalidScenario(f"can't be read: {error.strerror}", location=Location(name)) from error
 

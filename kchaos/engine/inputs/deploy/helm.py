@@ -11,8 +11,8 @@ from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from kchaos.engine.inputs.chart_values import hidden_sets, with_variables, without_values
-from kchaos.engine.inputs.deploy import charts, fetch, kept_charts
+from kchaos.engine.inputs.chart_values import hidden_sets, overridden_sets, with_variables, without_values
+from kchaos.engine.inputs.deploy import charts, fetch, kept_charts, what_if
 from kchaos.engine.inputs.deploy.as_upgrade import copy_for_upgrade
 from kchaos.engine.inputs.deploy.bounds import is_within, join, within
 from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, documents, is_file, read, syntax_mistakes
@@ -174,6 +174,11 @@ def _template(
     release: Chart, folder: Path, ready: charts.Ready, values: Sequence[Text], options: HelmOptions, work: Path
 ) -> tuple[bytes, str]:
     """Return what helm prints, and its key in the cache if there is one."""
+    assumed = what_if.CURRENT.get()
+    if assumed and (more := assumed.values.get((release.release, release.namespace, folder.as_posix()))):
+        values = [*values, _values(more, folder, release.root)]
+        again = overridden_sets([value for _, value in release.sets], more)
+        release = release._replace(sets=(*release.sets, *(("--set", one) for one in again)))
     version = ["--kube-version", release.kubernetes or f"{options.kubernetes}.0"]
     command, shown = [*_command(release, ready.folder), *version], [*_command(release, folder), *version]
     for number, text in enumerate(values):
@@ -204,9 +209,13 @@ def _template(
         return without_values(error, sets, [text.data for text in values])
 
     template = partial(run, command, "helm template", shlex.join(shown), hide=hide)
+    words = [word.replace(str(work), "") for word in command[:3] + command[4:]]  # where the chart lies is no matter
+    if assumed:
+        if (key := kept_charts.key(ready.folder, words, values)) not in assumed.rendered:
+            assumed.rendered[key] = template()
+        return assumed.rendered[key], ""
     if options.cache is None or not all(text.data for text in values):  # the others are URLs
         return template(), ""
-    words = [word.replace(str(work), "") for word in command[:3] + command[4:]]  # where the chart lies is no matter
     key = kept_charts.key(ready.folder, words, values)
     return kept_charts.rendered(options.cache, key, template), key
 

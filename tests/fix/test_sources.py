@@ -1,0 +1,116 @@
+"""The patch is for the owner's files: values, a base or an overlay."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.fix.owned import BASE, HOOK, LAYOUTS, OVERLAY, RELEASE, VALUES, chart, run
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("helm", "kubectl")]
+
+
+@pytest.fixture(autouse=True)
+def _in_a_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def changed(files):
+    return [name for name, text in files.items() if Path(name).read_bytes() != text.encode()]
+
+
+def fixed(files, arguments, faults="rollout"):
+    """Apply the patch, check that a new run is clean, and return the files that it has changed."""
+    run(files, f"{arguments} --fix", faults)
+    assert not changed(files)
+    subprocess.run(["git", "apply", "out/fix.patch"], check=True)
+    assert not [one for one in run({}, arguments, faults)["findings"] if one["severity"] != "info"]
+    assert all(Path(name).read_bytes().count(b"#") == text.count("#") for name, text in files.items())
+    return changed(files)
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_the_patch_is_in_the_place_that_the_finding_names(layout):
+    files, arguments, place = LAYOUTS[layout]
+    assert fixed(files, arguments) == [place.partition(":")[0]]
+
+
+def test_line_endings_and_a_byte_order_mark_stay():
+    values = "\ufeff" + VALUES.replace("\n", "\r\n")
+    fixed(chart(values=values), "chart")
+    assert Path("chart/values.yaml").read_bytes().decode() == values.replace("{}", "{preStop: {sleep: {seconds: 5}}}")
+
+
+def test_a_packed_subchart_with_an_alias():
+    run(chart("shop"), "shop")
+    Path("top/charts").mkdir(parents=True)
+    Path(shutil.make_archive("shop", "gztar", ".", "shop")).rename("top/charts/shop-1.0.0.tgz")
+    needs = "dependencies: [{name: shop, version: 1.0.0, alias: front}]"
+    files = {"top/Chart.yaml": f"{{apiVersion: v2, name: top, version: 1.0.0, {needs}}}", "top/values.yaml": ""}
+    assert fixed(files, "top") == ["top/values.yaml"]
+
+
+def test_each_application_of_a_folder_gets_its_values():
+    files = {f"{name}/app.yaml": RELEASE.replace("default", name) for name in "ab"}
+    assert fixed(chart() | files, ".") == list(files)
+
+
+ONE = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 1}}"
+
+
+@pytest.mark.parametrize(
+    ("setting", "file"),
+    [
+        ("replicas: [{name: web, count: 1}]", "kustomization"),
+        ("patches: [{path: one.yaml}]", "one"),
+        (f"patches:\n- patch: |\n    {ONE}", "kustomization"),
+        (
+            "patches:\n- target: {kind: Deployment}\n  patch: |\n    - {op: add, path: /spec/replicas, value: 1}",
+            "kustomization",
+        ),
+    ],
+)
+def test_the_overlay_that_sets_a_field_is_patched(setting, file):
+    files = BASE | {"prod/kustomization.yaml": f"{OVERLAY}{setting}\n", "prod/one.yaml": ONE}
+    assert fixed(files, "prod", "drain,rollout") == ["base/web.yaml", f"prod/{file}.yaml"]
+    assert b"prod" not in Path("base/web.yaml").read_bytes()
+
+
+def test_a_template_is_named_if_no_value_does_it():
+    change = run(chart(more="", values=f"{VALUES}lifecycle: {{}}\n"), "chart --fix")["change"]
+    assert change["patches"] and not change["diff"] and not change["sources"]["mends"]
+    assert change["sources"]["by_hand"][0].startswith("chart/templates/web.yaml:22: ")
+
+
+@pytest.mark.parametrize(
+    ("values", "why"),
+    [
+        ("web: &web\n  count: 2\n  hooks: {}\nother: *web\n", "an anchor"),
+        (f"{VALUES}    password: swordfish\n", "would quote a credential"),
+    ],
+)
+def test_a_value_that_cannot_be_written_is_printed(values, why, capfd):
+    change = run(chart(values=values), "chart --fix")["change"]
+    out = capfd.readouterr().out
+    assert not change["diff"] and change["sources"]["mends"] and "swordfish" not in str(change)
+    assert "set by hand: --set web.hooks.preStop.sleep.seconds=5 " in out and why in out
+
+
+def test_a_value_from_the_command_line_is_printed(capfd):
+    run(chart(), "chart --set web.count=1 --fix", "drain")
+    assert "set by hand: --set web.count=2 " in capfd.readouterr().out
+
+
+def test_what_else_a_value_changes_is_told():
+    more = "      {{- if .Values.web.hooks }}\n      hostPID: true\n      {{- end }}\n"
+    found = run(chart(more=HOOK + more), "chart --fix")["change"]["sources"]
+    assert found["also_changes"] == ["spec.template.spec.hostPID of Deployment/default/web"]
+
+
+def test_a_value_that_brings_an_error_is_withdrawn():
+    more = "      {{- if .Values.web.hooks }}\n  strategy: {rollingUpdate: {maxUnavailable: 100%}}\n      {{- end }}\n"
+    change = run(chart(more=HOOK + more), "chart --fix")["change"]
+    assert not change["diff"] and not change["sources"]["found"] and "in your own files" in change["refused"][0]
