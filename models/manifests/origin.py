@@ -69,11 +69,15 @@ class Origin:
         defaults = dict(files).get(inner.release.defaults, Field(ITEM, 0, "", []))
         return FromChart(inner.release, inner.name.removesuffix(RENDERED), layers(inner.release, files), defaults)
 
-    def key(self, node: Any, path: str) -> Key:
-        """Return the key of a chart's values for a field, which may be absent; () if the template does not show one."""
+    def key(self, node: Any, path: str, template: Text | None = None) -> Key:
+        """Return the key of a chart's values for a field, which may be absent; () if the template does not show one.
+
+        ``template`` stands in for one that is packed or fetched, and so is not among the sources.
+        """
         inner, root = self._chain(node)[-1], outline(node)
         release, steps = inner._source.release, [quoted or plain for quoted, plain in STEP.findall(path)]
-        if release is None or not (written := _written(root, inner._sources[:1])):
+        sources = [(template.name, Origin(template))] if template else inner._sources[:1]
+        if release is None or not (written := _written(root, sources)):
             return ()
         trail = root.trail(steps)
         trail += [Field(ITEM if step.isdecimal() else step, 0, "", []) for step in steps[len(trail) - 1 :]]

@@ -19,6 +19,7 @@ from kchaos.models.manifests.chart_keys import Key, subchart_of
 from kchaos.models.manifests.loaded import Manifest, path_text
 from kchaos.models.manifests.origin import FromChart
 from kchaos.models.manifests.overrides import VALUE
+from kchaos.models.manifests.source import Text
 from kchaos.models.manifests.text import decode
 
 MAX_KEYS = 6
@@ -53,7 +54,8 @@ class ChartKeys:
             self._values = (
                 merge(self._values, values_in(layer)) if layer.file != chart.release.defaults else self._values
             )
-        self._near = set(self._named_in(files.get(home + template, b"")))
+        self._template = Text(chart.template, files.get(home + template, b""))
+        self._near = set(self._named_in(self._template.data))
         used = (key for name, data in files.items() if name.startswith(home) for key in self._named_in(data))
         self._keys = dict.fromkeys((*_keys(at(self._values, self._prefix), self._prefix), *used))
         self._words = _words(f"{manifest.obj['metadata'].get('name')} {template}")
@@ -79,7 +81,8 @@ class ChartKeys:
         ranked = sorted(found, key=lambda key: self._rank(key if found[key] is wanted else (*key, "")))
         assert manifest.origin is not None
         for path in (goal.edits[0].path, goal.path) if goal.path else ():
-            key, value = manifest.origin.key(manifest.node, path_text(path)), at(goal.new, path[len(goal.path) :])
+            key = manifest.origin.key(manifest.node, path_text(path), self._template)
+            value = at(goal.new, path[len(goal.path) :])
             if key and (path == goal.path or not isinstance(value, dict | list | None)):
                 found[key] = wanted if path == goal.path else [value]
                 ranked.insert(0, key)
