@@ -6,6 +6,8 @@ from typing import NamedTuple
 
 RENDERED = " (rendered)"
 """Follows the name of a file in the name of what a tool made of it."""
+SNAPSHOT = "the snapshot"
+"""The name of the texts that are made of a real cluster."""
 
 
 class Deployed(NamedTuple):
@@ -60,6 +62,27 @@ class Created(NamedTuple):
     namespace: str = ""
 
 
+class Release(NamedTuple):
+    """The release of a chart that has rendered a text."""
+
+    name: str
+    namespace: str
+    folder: str
+    chart: str
+    """The chart as a deployer names it: in its repository, or the last part of its path."""
+    defaults: str = ""
+    """Its values.yaml, if the chart is among the owner's files."""
+    values: tuple[str, ...] = ()
+    """The owner's values files."""
+    helpers: tuple[Text, ...] = ()
+    """The files with the chart's named templates."""
+
+    @property
+    def id(self) -> tuple[str, str, str]:
+        """Return what tells it from other releases."""
+        return self.name, self.namespace, self.folder
+
+
 class Text(NamedTuple):
     """One input: its display name and bytes, or in ``skipped`` the reason why it was not read."""
 
@@ -105,3 +128,4 @@ class Text(NamedTuple):
     """The defaults in it that an installation is meant to replace."""
     created: tuple[Created, ...] = ()
     """What it names and a script of its repository creates. If it is unknown: what it may hold."""
+    release: Release | None = None

@@ -18,7 +18,7 @@ from kchaos.models.api.selectors import Predicate, compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import pod_template
 from kchaos.models.manifests.loaded import Manifest
-from kchaos.models.manifests.source import Text
+from kchaos.models.manifests.source import SNAPSHOT, Text
 from kchaos.models.needs.graph import OUTSIDE
 from kchaos.models.node.static_pods import is_static
 from kchaos.models.snapshot.copies import Copy
@@ -28,8 +28,7 @@ from kchaos.models.snapshot.owners import STANDS_FOR
 from kchaos.models.snapshot.standing import STANDING
 from kchaos.models.snapshot.words import is_hidden
 
-NAME = "the snapshot"
-"""The name of the texts that are made of it."""
+NAME = SNAPSHOT
 PREFIX = "snapshot:"
 """Before the file of --from."""
 _ARGO = "argocd.argoproj.io"
@@ -43,6 +42,8 @@ class RealCluster(NamedTuple):
     copy: Copy
     unseen: Collection[str]
     sha256: str
+    placed_anew: Collection[str] = ()
+    """The workloads whose pods are scheduled again, and not restored to their nodes."""
 
     def text(self, idents: Iterable[str]) -> Text:
         """Return some of its objects as a text for the loader."""
@@ -50,7 +51,7 @@ class RealCluster(NamedTuple):
 
     def added_to(self, inputs: Mapping[str, Any], manifests: Iterable[Manifest]) -> dict[str, Any]:
         """Return a scenario's inputs with the state of the pods, and with what they show of their programs."""
-        fresh = {one.id: None for one in manifests if one.written.input != NAME}
+        fresh = {one.id: None for one in manifests if one.written.input != NAME or one.id in self.placed_anew}
         standing = self.copy.standing
         there = {
             f"{one['kind']}/{namespace(one)}/{get(one, 'metadata', 'name')}"

@@ -11,22 +11,23 @@ from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from kchaos.engine.inputs.chart_values import hidden_sets, with_variables, without_values
-from kchaos.engine.inputs.deploy import charts, fetch, kept_charts
+from kchaos.engine.inputs.chart_values import hidden_sets, overridden_sets, with_variables, without_values
+from kchaos.engine.inputs.deploy import charts, fetch, kept_charts, what_if
 from kchaos.engine.inputs.deploy.as_upgrade import copy_for_upgrade
-from kchaos.engine.inputs.deploy.bounds import join, within
+from kchaos.engine.inputs.deploy.bounds import is_within, join, within
 from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, documents, is_file, read, syntax_mistakes, word
 from kchaos.engine.inputs.deploy.gaps import depending_on
 from kchaos.engine.inputs.deploy.programs import ProgramFailed, absent, run
 from kchaos.engine.inputs.deploy.units import Chart, HelmOptions, Tree
 from kchaos.errors import InvalidScenario, Location
+from kchaos.harness.system.cache import cache_folder
 from kchaos.installing import how_to_install
 from kchaos.models.api.tree import as_mapping
 from kchaos.models.api.versions import features, nearest
 from kchaos.models.manifests.chart_defaults import placeholder_defaults, used_by
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.notes import Note
-from kchaos.models.manifests.source import RENDERED, Created, Mistake, Text
+from kchaos.models.manifests.source import RENDERED, Created, Mistake, Release, Text
 from kchaos.models.openapi.builtin import builtin_kinds
 
 _SOURCE = b"# Source: "
@@ -132,8 +133,11 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
         sets = [value for _, value in release.sets if value.partition(".")[0] in keys]
         gaps = [depending_on(text, passed_on, sets) for text in gaps]
         gaps = [text._replace(created=(_of_dependencies(release, folder, keys, passed_on),)) for text in gaps]
+    about = _described(release, folder, values)
     texts = [
-        text._replace(commands=commands, sources=tuple(map(read, filter(is_file, template))), overrides=overrides)
+        text._replace(
+            commands=commands, sources=tuple(map(read, filter(is_file, template))), overrides=overrides, release=about
+        )
         for text, template in zip(texts, templates, strict=True)
     ]
     if overrides and not values:  # with the user's values, a placeholder that is left does fail the install
@@ -153,6 +157,16 @@ def _of_dependencies(
     own = word(charts.metadata(folder, release.root if folder == release.chart else folder), "name")
     names.append(rf"(?!.*\b{re.escape(own)}\b){re.escape(release.release)}-.*")
     return Created("|".join(names), "it may come from a dependency of the chart that was not read")
+
+
+def _described(release: Chart, folder: Path, values: Sequence[Text]) -> Release:
+    def owned(*names: str) -> tuple[str, ...]:
+        return tuple(name for name in names if is_file(name) and not is_within(Path(name), cache_folder()))
+
+    defaults, files = "".join(owned((folder / "values.yaml").as_posix())), owned(*(one.name for one in values))
+    helpers = sorted(folder.glob("templates/**/_*")) if isinstance(release.chart, Path) else []
+    texts = tuple(map(read, filter(is_file, helpers)))
+    return Release(release.release, release.namespace, folder.as_posix(), release.chart.name, defaults, files, texts)
 
 
 def _named(name: str) -> Text:
@@ -179,6 +193,11 @@ def _template(
     release: Chart, folder: Path, ready: charts.Ready, values: Sequence[Text], options: HelmOptions, work: Path
 ) -> tuple[bytes, str]:
     """Return what helm prints, and its key in the cache if there is one."""
+    assumed = what_if.CURRENT.get()
+    if assumed and (more := assumed.values.get((release.release, release.namespace, folder.as_posix()))):
+        values = [*values, _values(more, folder, release.root)]
+        again = overridden_sets([value for _, value in release.sets], more)
+        release = release._replace(sets=(*release.sets, *(("--set", one) for one in again)))
     version = ["--kube-version", release.kubernetes or f"{options.kubernetes}.0"]
     command, shown = [*_command(release, ready.folder), *version], [*_command(release, folder), *version]
     for number, text in enumerate(values):
@@ -209,9 +228,13 @@ def _template(
         return without_values(error, sets, [text.data for text in values])
 
     template = partial(run, command, "helm template", shlex.join(shown), hide=hide)
+    words = [word.replace(str(work), "") for word in command[:3] + command[4:]]  # where the chart lies is no matter
+    if assumed:
+        if (key := kept_charts.key(ready.folder, words, values)) not in assumed.rendered:
+            assumed.rendered[key] = template()
+        return assumed.rendered[key], ""
     if options.cache is None or not all(text.data for text in values):  # the others are URLs
         return template(), ""
-    words = [word.replace(str(work), "") for word in command[:3] + command[4:]]  # where the chart lies is no matter
     key = kept_charts.key(ready.folder, words, values)
     return kept_charts.rendered(options.cache, key, template), key
 
