@@ -20,6 +20,8 @@ TOP = 3
 """The first items are told in full, even if their advice is generic."""
 BELOW = 4
 """How many consequences an item lists."""
+_ERRORS = 20
+"""How many more lines an item may have, so that each of its errors has one."""
 
 
 class Entry(NamedTuple):
@@ -60,7 +62,7 @@ class Entry(NamedTuple):
             elif self.others:
                 lines.append(f"other events have the same effect{self.tally}")
         else:
-            most = BELOW + len(self.others) * (self.worst.severity is Severity.ERROR)
+            most = BELOW + min(len(self.others), _ERRORS) * (self.worst.severity is Severity.ERROR)
             lines = consequences(self.worst, self.others, most)
         has_key = self.worst.change_in and self.worst.change_in.key
         return [*lines, *(line for line in self.worst.remarks() if not (has_key and line == self.worst.set_by))]

@@ -116,7 +116,7 @@ def test_only_remote_releases_are_unknown() -> None:
     with console.capture() as shown:
         show(result, console)
     for report in (shown.get(), html(result)):
-        assert "2 remote releases or bases were not read. To fetch: kchaos run . --fetch" in report
+        assert "2 remote charts or bases were not read" in report and "→ kchaos run . --fetch" in report
 
 
 def test_replays_repeat_how_the_repository_was_read() -> None:

@@ -146,9 +146,9 @@ def test_single_pods_are_one_entry_under_the_entrance_and_come_last():
     shop = obj("Service", "shop", spec={"type": "LoadBalancer", "selector": {"app": "shop"}, "ports": [{"port": 80}]})
     objects = [app(name="ads", replicas=1), app(name="shop", replicas=1), shop, app(replicas=1, box={"image": "mysql"})]
     result = answer_for(objects, "node-power-loss", budget=4)
-    data, single = entries(alarms(result))
-    assert (data.worst.id, single.worst.object, len(single.advice)) == ("KC213", "Deployment/default/shop", 2)
-    assert headline(result).startswith("PASS: 2 warnings") and "can be down" not in headline(result)
+    data, single, database = entries(alarms(result))
+    assert (data.worst.id, single.names, database.worst.diagnosis.kind) == ("KC213", ["shop", "ads"], "one database")
+    assert headline(result).startswith("PASS with a risk of data loss: 3 warnings")
 
 
 def test_the_table_does_not_call_ok_what_never_starts():

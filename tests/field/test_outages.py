@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-import json
 import shutil
 import subprocess
 
+import msgspec
 import pytest
 import yaml
 
 from kchaos.cli import run_cli
+from kchaos.engine.results.actions import actionable, by_action
+from kchaos.engine.results.result import Result
 from tests.support import ROOT
 
 FOLDER = ROOT / "fixtures/outages"
@@ -26,11 +28,11 @@ SHOWN = [
 @pytest.fixture
 def check(tmp_path, monkeypatch, capfd):
     def telling(outage, more):
-        """Return the places, among the errors and warnings, of those that name the cause."""
+        """Return the places, among the report's items, of those that name the cause."""
         options = [*outage.get("options", "").split(), *more, "--corpus=none", "-j1", "-ojson", "--json"]
         run_cli(["run", "app", *options])
-        alarms = [one for one in json.loads(capfd.readouterr().out)["findings"] if one["severity"] != "info"]
-        texts = [one["summary"] + one["advice"] if one["id"] == outage["finding"] else "" for one in alarms]
+        items = by_action(actionable(msgspec.json.decode(capfd.readouterr().out, type=Result)))
+        texts = [" ".join(one.summary + one.advice for one in item if one.id == outage["finding"]) for item in items]
         return [place for place, text in enumerate(texts, 1) if outage["says"] in text]
 
     def both(outage, *more):

@@ -61,13 +61,13 @@ def test_sarif_is_one_run_in_which_overlays_of_one_base_stay_apart() -> None:
 
 def test_markdown_fits_into_a_comment() -> None:
     text = render("md", repository(*(failing(f"{number:0200}") for number in range(200))), OUT).decode()
-    assert len(text) < LIMIT and "more applications" in text and "more are in their own reports" in text
+    assert len(text) < LIMIT and "more applications" in text and text.count("| error | KC202 |") == 1
 
 
 def test_the_terminal_has_the_worst_first() -> None:
     stream = io.StringIO()
     show(repository(), Console(file=stream))
     lines = stream.getvalue().splitlines()
-    assert lines[0] == "FAIL: 4 applications: 2 failed, 1 broken, 1 not run" and "Not run: late" in lines
+    assert lines[0].startswith("FAIL: 4 applications: 2 failed, 1 broken, 1 not run; ") and "Not run: late" in lines
     assert [line.split()[0] for line in lines if line.startswith(("FAIL ", "BROKEN"))] == ["FAIL", "FAIL", "BROKEN"]
     assert all(line.isprintable() for line in lines)

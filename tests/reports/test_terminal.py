@@ -49,7 +49,7 @@ def test_it_fits(width: int) -> None:
     text = out.getvalue()
     assert text.startswith("PASS: 500 warnings in application-with-a-long-name-0, ") and "Ran 20000 examples" in text
     assert text.rstrip().endswith("Report: out/report.html")
-    assert "more workloads" in text and "more: see the report" in text
+    assert "more workloads" in text and "and 495 more" in text
     assert len(text.splitlines()) < 250
 
 

@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     from kchaos.engine.results.result import Result
 
 OBJECTS, VALUES, NODES, OPERATED = "assumed objects", "made-up values", "assumed nodes", "pods of operators"
+_KEPT_ELSEWHERE = ("Secret/", "ServiceAccount/")
+"""A missing ConfigMap, claim or Service is a mistake often enough to be among the actions."""
 _NAMES_WIDTH, _SUMMARY_WIDTH, _WIDTH = 36, 70, 230
 
 
@@ -46,7 +48,8 @@ def _kind(finding: Finding, result: Result) -> str:
     """Return the kind of entry that a finding belongs to, or "" if it asks for an action."""
     kind, values = finding.diagnosis.kind, finding.diagnosis.values
     if finding.cause == ASSUMED:  # a real cluster does lack it, and what a change newly needs may well be forgotten
-        return "" if kind == MISSPELT or result.snapshot or result.upgrade else OBJECTS
+        usual = finding.object.startswith(_KEPT_ELSEWHERE) and kind != MISSPELT
+        return OBJECTS if usual and not (result.snapshot or result.upgrade) else ""
     if not finding.figures.get("unknown"):
         return ""
     if finding.severity is not Severity.INFO:
@@ -65,12 +68,10 @@ def _unfetched(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, 
 
 def _objects(result: Result, found: Sequence[Finding]) -> Iterator[tuple[str, str]]:
     missing = dict.fromkeys(
-        ident
-        for one in with_consequences(found)
-        for ident in one.diagnosis.values.get("missing") or [one.diagnosis.values.get("target") or one.object]
+        ident for one in with_consequences(found) for ident in one.diagnosis.values.get("missing") or [one.object]
     )
     if missing:
-        kinds = {ident.partition("/")[0] if ident.count("/") == 2 else "Service" for ident in missing}
+        kinds = {ident.partition("/")[0] for ident in missing}
         what = counted(len(missing), kinds.pop() if len(kinds) == 1 else "object")
         verb, them = ("was", "it") if len(missing) == 1 else ("were", "them")
         names = _few(sorted(ident.rpartition("/")[2] for ident in missing), len(missing))
