@@ -189,7 +189,11 @@ class _DataLoss(UnderFaults):
                 severity=Severity.INFO if partial else Severity.WARNING,
                 root="data of many" if self._many else f"data {workload}",
                 summary=_summary(found, partial),
-                diagnosis=remedy("data in its pod", how=volume_advice(*found) + _or_accept(found.store)),
+                diagnosis=remedy(
+                    "data in its pod",
+                    how=volume_advice(*found) + _or_accept(found.store),
+                    often_harmless=bool(found.store.data.harmless_if),
+                ),
             )
 
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.harm import event_of, generic_advice, risk_of, table
 from kchaos.engine.findings.outages import describe_other_outages
-from kchaos.engine.results.actions import by_action
+from kchaos.engine.results.actions import by_action, names_of
 from kchaos.engine.results.blind_spots import BlindSpot
 from kchaos.harness.words import first_clause
 from kchaos.models.api.ids import named
-from kchaos.properties.recipes import MADE
 from kchaos.reports.headline import consequence, first_few, object_label, plural, with_clusters
 
 TOP = 3
@@ -60,7 +60,7 @@ class Entry(NamedTuple):
             if names := self.names[1:]:
                 lines.append(f"also affected: {first_few(names, 4)}{self.tally}")
             elif self.others:
-                lines.append(f"other events have the same effect{self.tally}")
+                lines.append(f"other events affect it too{self.tally}")
         else:
             most = BELOW + min(len(self.others), _ERRORS) * (self.worst.severity is Severity.ERROR)
             lines = consequences(self.worst, self.others, most)
@@ -70,17 +70,16 @@ class Entry(NamedTuple):
     @property
     def advice(self) -> list[str]:
         """Return what to change: in the first object, and in each other one that has a line of its own."""
+        if self._by_name:
+            # Of another kind of cause, the advice for a known program is the most useful.
+            kind = self.worst.diagnosis.kind
+            others = [each for each in self.others if each.diagnosis.kind != kind and not self.generic]
+            second = sorted(others, key=lambda each: Evidence.CATALOGUE not in each.evidence)[:1]
+            lines = [self.worst.advice, *(f"for {names_of([each])[0]}: {each.advice}" for each in second)]
+            return list(filter(None, lines))
         whom: dict[str, list[Finding]] = {}
         for finding in (self.worst, *self.others):
             whom.setdefault(finding.advice, []).append(finding)
-        if self._by_name:
-            about = (self.worst.application, self.worst.object)
-            own = [
-                advice
-                for advice, some in whom.items()
-                if any((each.application, each.object) == about for each in some)
-            ]
-            return [advice for advice in own if advice][:2]
         if len(whom) == 1 or len(self.names) == 1:
             return [advice for advice in whom if advice]
         return [f"{first_few(names_of(some), 2)}: {advice}" for advice, some in whom.items() if advice][: BELOW + 1]
@@ -103,19 +102,6 @@ class Entry(NamedTuple):
 def entries(findings: Iterable[Finding]) -> list[Entry]:
     """Return one item for each action, the most harmful first."""
     return [Entry(group[0], group[1:], names_of(group)) for group in by_action(findings)]
-
-
-def names_of(findings: Sequence[Finding]) -> list[str]:
-    """Return the names of the affected objects. One that several applications have says where it is."""
-    found: dict[tuple[str, str], None] = {}
-    for finding in findings:
-        for each in (finding, *(other for other in finding.consequences if other.id == finding.id)):
-            changed = each.diagnosis.object if each.object.startswith("Service/") else ""
-            first = each.figures.get(MADE) or changed or each.object
-            for ident in filter(None, (first, *(ident for ident in each.affected if ident != each.object))):
-                found[ident.rpartition("/")[2], finding.application] = None
-    homes = dict(reversed(found))
-    return [name if homes[name] == application else f"{name} ({application})" for name, application in found]
 
 
 def consequences(finding: Finding, others: Sequence[Finding] = (), most: int = BELOW) -> list[str]:

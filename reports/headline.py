@@ -11,12 +11,12 @@ from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, fingerprint, with_consequences
 from kchaos.engine.campaign.examples import NO_FAULT
-from kchaos.engine.findings.harm import Harm, Risk, rank, risk_of, table
-from kchaos.engine.results.actions import actionable
+from kchaos.engine.findings.harm import Harm, Risk, risk_of, table
+from kchaos.engine.results.actions import actionable, by_action, names_of
 from kchaos.engine.results.load import ZONE
 from kchaos.engine.results.result import PropertyResult, Result
 from kchaos.harness.replay_command import WITH, read
-from kchaos.harness.words import first_clause
+from kchaos.harness.words import first_clause, unsaid
 from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
 from kchaos.reports import entrances
 
@@ -101,6 +101,8 @@ def application_name(result: Result) -> str:
         if len(namespaces) == 1 and not namespaces & {"default", ""}:
             return namespaces.pop()
         names = [one.workload.rpartition("/")[2] for one in result.workloads]
+        if len(names) > 2:
+            return plural(len(names), "workload")
     return first_few(list(dict.fromkeys(names))) or "the manifests"
 
 
@@ -124,6 +126,7 @@ def duration(seconds: float) -> str:
 def consequence(risk: Risk) -> str:
     """Return what follows the name of a workload, such as ``can be down for 6 min when a node is lost``; or ""."""
     finding, when = risk.finding, table().events[risk.event].when
+    when += ", right after another" * (risk.event == "drain" and len(finding.steps) > 1)
     if "worst_share" in finding.figures:
         fault = finding.steps[0].do if finding.steps else NO_FAULT
         fails = finding.figures["lost_requests"] >= finding.figures["slow_requests"]
@@ -137,24 +140,22 @@ def consequence(risk: Risk) -> str:
     return _CONSEQUENCES.get(finding.id, "").format(when=when * bool(finding.steps), loses=loses, cannot=cannot).strip()
 
 
-def _open_actions(result: Result) -> list[Finding]:
-    return [finding for finding in actionable(result) if finding.fails(Severity.WARNING)]
-
-
 def worst_risk(result: Result) -> str:
     """Describe the first item of the ranking, if there is one."""
-    if (first := min(_open_actions(result), key=rank, default=None)) is None:
+    if not (items := by_action(finding for finding in actionable(result) if finding.fails(Severity.WARNING))):
         return ""
+    first = items[0][0]
     risk = risk_of(first)
     if not (harm := consequence(risk)):
         clause = textwrap.shorten(first_clause(first.summary), _CLAUSE, placeholder=" …")
-        name = first.object.rpartition("/")[2] if first.examples else ""
+        name = unsaid(first.object.rpartition("/")[2], clause)
         return with_clusters(first, f"{name}: {clause}" if name else clause)
-    where = first_few(first.clusters) or first.application
-    text = f"{risk.finding.object.rpartition('/')[2]}{f' (in {where})' if where else ''} {harm}"
+    name, where = risk.finding.object.rpartition("/")[2], first_few(first.clusters) or first.application
+    text = f"{name}{f' (in {where})' if where else ''} {harm}"
     if risk.seconds and (hit := entrances.hit_by(result, risk.finding.object)) and hit[1].chain[1:]:
-        return f"{text}, and {hit[0].name} {'depends' if hit[1].effect == 'down' else 'seems to depend'} on it"
-    return text
+        text += f", and {hit[0].name} {'depends' if hit[1].effect == 'down' else 'seems to depend'} on it"
+    others = [other for other in names_of(items[0])[1:] if other != name]
+    return text + (f" (also affected: {first_few(others, 2)})" if others else "")
 
 
 def caveat(findings: Iterable[Finding]) -> str:

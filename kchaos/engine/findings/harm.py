@@ -37,6 +37,8 @@ class Harm(StrEnum):
 
 _POINTS = dict(zip(Harm, (1000.0, 400.0, 200.0, 80.0, 15.0, 3.0, 1.0), strict=True))
 _POINTS_OF_A_MINUTE, _MOST_POINTS_OF_AN_OUTAGE = 10.0, 60.0
+_ORDINARY = 0.5
+"""The least weight of an event that every cluster meets."""
 
 
 class Event(msgspec.Struct, frozen=True):
@@ -105,7 +107,8 @@ def risk_of(finding: Finding) -> Risk:
 def rank(finding: Finding) -> tuple[int, float]:
     """Return the sort key: specific findings, then generic ones, then those without a known harm; each by score."""
     risk = risk_of(finding)
-    if generic_advice(finding) or _may_exist(finding):
+    stays_down = risk.harm is Harm.PERSON and table().events[risk.event].weight >= _ORDINARY
+    if (generic_advice(finding) and not stays_down) or _may_exist(finding):
         return GENERIC, -risk.score
     minor = risk.harm is Harm.OTHER and not finding.examples and finding.severity is not Severity.ERROR
     return MINOR if minor else SPECIFIC, -risk.score
@@ -140,11 +143,13 @@ def _unmeasured_harm(finding: Finding) -> tuple[Harm, str]:
         return Harm.DEPLOY, DEPLOY
     if harm is Harm.OTHER and finding.severity is Severity.ERROR:
         return (Harm.OUTAGE, ALWAYS) if finding.examples else (Harm.DEPLOY, DEPLOY)
+    if (harm, event, finding.severity, finding.examples) == (Harm.OUTAGE, ALWAYS, Severity.ERROR, 0):
+        return Harm.PERSON, ALWAYS  # such as a Service that never has an endpoint
     return harm, event
 
 
 def _scored(finding: Finding, harm: Harm, events: list[str], seconds: float) -> Risk:
-    points = _POINTS[harm]
+    points = _POINTS[harm] * (0.1 if finding.diagnosis.values.get("often_harmless") else 1)
     if harm is Harm.OUTAGE and seconds:
         points = min(_MOST_POINTS_OF_AN_OUTAGE, _POINTS_OF_A_MINUTE * math.sqrt(seconds / 60))
     ordinary = math.prod(table().events[event].weight for event in events)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Sequence
 
 from msgspec.structs import replace
 
@@ -12,6 +12,7 @@ from kchaos.engine.findings.harm import generic_advice, rank, table
 from kchaos.engine.results.blind_spots import blind_spots
 from kchaos.engine.results.result import Cell, Result
 from kchaos.engine.upgrade.declared import WEAKENS_CHECK
+from kchaos.properties.recipes import MADE
 
 
 def actionable(result: Result) -> list[Finding]:
@@ -64,3 +65,16 @@ def _action(finding: Finding) -> Hashable:
         return None
     same_kind_is_enough = finding.severity is Severity.WARNING and finding.application and finding.diagnosis
     return finding.id, finding.diagnosis.kind if same_kind_is_enough else finding.advice
+
+
+def names_of(findings: Sequence[Finding]) -> list[str]:
+    """Return the names of the affected objects. One that several applications have says where it is."""
+    found: dict[tuple[str, str], None] = {}
+    for finding in findings:
+        for each in (finding, *(other for other in finding.consequences if other.id == finding.id)):
+            changed = each.diagnosis.object if each.object.startswith("Service/") else ""
+            first = each.figures.get(MADE) or changed or each.object
+            for ident in filter(None, (first, *(ident for ident in each.affected if ident != each.object))):
+                found[ident.rpartition("/")[2], finding.application] = None
+    homes = dict(reversed(found))
+    return [name if homes[name] == application else f"{name} ({application})" for name, application in found]
