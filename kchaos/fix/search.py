@@ -183,7 +183,7 @@ class Search:
                 return self._chosen != before
             self._tried += 1
             prepared = self._lab.boot(draft := self._draft(_edits(picks)))
-            if refused := _refusals(prepared, self._base.prepared, picks):
+            if refused := _refusals(prepared, self._base.prepared, picks) or self._risky_claims(picks, draft, prepared):
                 for pick in refused:
                     self._fail(pick)
                 continue
@@ -199,6 +199,15 @@ class Search:
                 retested, remaining, [pick for pick in picks if pick.weakness.key in self._chosen], scene
             ):
                 open_.pop(one.key)
+
+    def _risky_claims(self, picks: Sequence[Pick], draft: Draft, prepared: Prepared) -> list[Pick]:
+        """Return the picks that add a claim, if one would keep a password that each upgrade draws anew."""
+        claims = [pick for pick in picks if pick.weakness.rule in DATA_LOSS]
+        drawn = [one for one in self._base.findings if one.id == "KC337"]
+        rehearsed = self._lab.rehearsed(draft, prepared) if claims and drawn else []
+        errors = new_errors(drawn, (one for one in rehearsed if one.id == "KC337"))
+        self._refused |= dict.fromkeys(map(would_cause, errors))
+        return claims if errors else []
 
     def _new_errors(self, findings: Sequence[Finding]) -> list[Finding]:
         """Return the errors of the install or the upgrade that the user's own files do not show."""

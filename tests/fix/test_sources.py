@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.fix.owned import BASE, HOOK, LAYOUTS, OVERLAY, RELEASE, VALUES, chart, run
+from kchaos.engine.inputs.deploy import fetch
+from kchaos.harness.system.cache import cache_folder
+from tests.fix.owned import APPLICATION, BASE, HOOK, LAYOUTS, OVERLAY, RELEASE, VALUES, WEB, chart, run
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("helm", "kubectl")]
 
@@ -114,3 +116,52 @@ def test_a_value_that_brings_an_error_is_withdrawn():
     more = "      {{- if .Values.web.hooks }}\n  strategy: {rollingUpdate: {maxUnavailable: 100%}}\n      {{- end }}\n"
     change = run(chart(more=HOOK + more), "chart --fix")["change"]
     assert not change["diff"] and not change["sources"]["found"] and "in your own files" in change["refused"][0]
+
+
+def test_a_fetched_chart_gets_its_values_from_the_application(monkeypatch, tmp_path):
+    monkeypatch.setenv("KCHAOS_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setattr(fetch, "chart", lambda *_: cache_folder() / "shop")
+    files = chart(str(cache_folder() / "shop")) | {"app.yaml": APPLICATION.replace("path: chart", "chart: shop")}
+    assert fixed(files, "app.yaml") == ["app.yaml"]
+
+
+BUDGET = """\
+{{- if .Values.pdb.create }}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  {{- omit .Values.pdb "create" | toYaml | nindent 2 }}
+{{- end }}
+"""
+
+
+def test_a_default_that_is_in_the_way_is_removed():
+    files = chart(values=f"{VALUES}pdb: {{create: true, minAvailable: 2}}\n") | {"chart/templates/pdb.yaml": BUDGET}
+    assert fixed(files | {"own.yaml": "# ours"}, "chart -f own.yaml", "drain") == ["own.yaml"]
+
+
+DATABASE = WEB.replace("replicas: 2", "replicas: 1").replace("example.org/web:1", "postgres:16")
+
+
+def test_a_claim_in_a_base():
+    files = BASE | {"base/web.yaml": DATABASE, "prod/kustomization.yaml": OVERLAY}
+    change = run(files, "prod --fix")["change"]
+    assert change["sources"]["mends"] == ["KC213 of Deployment/default/prod-web"] and "prod" not in change["diff"]
+
+
+def test_no_part_of_a_claim_is_set_without_it():
+    files = chart(values="strategy: {}") | {
+        "chart/templates/web.yaml": DATABASE + "  strategy: {{ toJson .Values.strategy }}"
+    }
+    change = run(files, "chart --fix")["change"]
+    assert not change["diff"] and "Recreate" in change["sources"]["by_hand"][-1]
+
+
+def test_a_claim_that_would_keep_a_drawn_password_holds_up_no_other_edit():
+    secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: a{{ randAlpha 9 }} } }"
+    env = "          env: [{name: POSTGRES_PASSWORD, valueFrom: {secretKeyRef: {name: db, key: password} } }]"
+    files = chart() | {"chart/templates/db.yaml": f"{DATABASE.replace('web', 'db')}{env}\n---\n{secret}"}
+    change = run(files, "chart --fix")["change"]
+    assert "preStop" in change["diff"] and "KC337" in change["refused"][0]

@@ -10,7 +10,7 @@ from kchaos.fix.files import Draft
 from kchaos.fix.weakness import labels_of
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import FieldPath, Obj, at, diff, get, mappings, merge
-from kchaos.models.api.workloads import pod_path, pod_template
+from kchaos.models.api.workloads import containers, pod_path, pod_template
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s
 
 Objects = Mapping[str, Obj]
@@ -41,7 +41,8 @@ class Goal(NamedTuple):
         if not self.path:
             added = [one for ident, one in objects.items() if ident not in before]
             if self.name == STORAGE:
-                return _claims(obj) > _claims(before[self.object])
+                new = tuple(_on_claims(obj) - _on_claims(self.old))
+                return bool(new) and all(one.startswith(new) for one in _on_claims(self.new) - _on_claims(self.old))
             return any(_protects(one, obj) if self.name == BUDGET else one["kind"] == self.name for one in added)
         found = at(obj, self.path)
         if self.name == "lifecycle":
@@ -53,9 +54,12 @@ class Goal(NamedTuple):
         return bool(merge(found, self.patch) == found)
 
 
-def _claims(obj: Obj) -> int:
-    named = sum("persistentVolumeClaim" in one for one in mappings(obj, *pod_path(obj), "volumes"))
-    return named + len(mappings(obj, "spec", "volumeClaimTemplates"))
+def _on_claims(obj: Obj) -> set[str]:
+    """Return the folders at which claims are mounted."""
+    claims = [one.get("name") for one in mappings(obj, *pod_path(obj), "volumes") if "persistentVolumeClaim" in one]
+    claims += [get(one, "metadata", "name") for one in mappings(obj, "spec", "volumeClaimTemplates")]
+    mounts = (one for container in containers(obj) for one in mappings(container, "volumeMounts"))
+    return {str(one.get("mountPath")).rstrip("/") + "/" for one in mounts if one.get("name") in claims}
 
 
 def _protects(budget: Obj, workload: Obj) -> bool:

@@ -12,6 +12,7 @@ from typing import Any
 
 from kchaos.engine.inputs.deploy import charts
 from kchaos.engine.inputs.deploy.documents import documents, read
+from kchaos.fix.recipes.volumes import CLAIM
 from kchaos.fix.sources.goals import BUDGET, SPREAD, STORAGE, Goal, all_but_one
 from kchaos.fix.sources.values_files import block_text, values_in
 from kchaos.models.api.tree import Obj, as_mapping, at, drop, get, merge, put
@@ -36,6 +37,7 @@ _NAMES = {
     SPREAD: "topologyspread",
 }
 """What charts call a field, if their key need not contain its name."""
+_VOLUME = re.compile("^(?!existing).*(data|disk|volume|config|storage)", re.IGNORECASE)
 _SWITCHES = ("enabled", "create", "enable")
 
 
@@ -78,6 +80,10 @@ class ChartKeys:
             for key in self._called(name) if len(above) < 2 and name != "seconds" else ():
                 siblings = drop(at(wanted[0], above), name)
                 found.setdefault(key[:-1], [{**siblings, key[-1]: self._typed(key, at(wanted[0], (*above, name)))}])
+        if goal.name == STORAGE:  # a chart with several volumes has a key for each
+            volumes = [key for key in self._keys if key[:-1] in found and isinstance(at(self._values, key), dict)]
+            size = get(CLAIM, "resources", "requests", "storage")
+            found |= {key: [{}, {"name": key[-1], "size": size}] for key in volumes if _VOLUME.search(key[-1])}
         ranked = sorted(found, key=lambda key: self._rank(key if found[key] is wanted else (*key, "")))
         assert manifest.origin is not None
         for path in (goal.edits[0].path, goal.path) if goal.path else ():

@@ -13,6 +13,7 @@ from kchaos.fix.edits import Edit, Op
 from kchaos.fix.files import edited_text
 from kchaos.fix.yaml_edits import EditRefused
 from kchaos.fix.yaml_style import scalar_text
+from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import FieldPath, Obj, at, get
 from kchaos.models.manifests.origin import Place
 
@@ -23,11 +24,10 @@ def with_edit(original: str, text: str, place: Place, edit: Edit, built: Obj) ->
     written = at([one.value for one in roots(text)], tuple(above[-1:]))
     if get(written, "kind") != built["kind"]:
         return _on_line(text, place, edit, at(built, edit.path))
-    value = _replaced(edit.value, get(built, "spec", "selector"), get(written, "spec", "selector"))
-    if edit.op is Op.ADD:  # kustomize adds the overlay's prefix, namespace and labels again
-        name = value["metadata"]["name"]
-        meta = {key: one for key, one in written["metadata"].items() if key in ("name", "namespace")}
-        value = value | {"metadata": meta if name == built["metadata"]["name"] else meta | {"name": name}}
+    value = _as_written(edit.value, built, written)
+    if edit.op is Op.ADD:
+        space = {key: one for key, one in written["metadata"].items() if key == "namespace"}
+        value = value | {"metadata": {"name": value["metadata"]["name"], **space}}
     edit = replace(edit, path=by_names(edit.path, built, written), value=value)
     return edited_text(Reader(0), place.file, text, above[-1], edit)
 
@@ -45,10 +45,17 @@ def by_names(path: FieldPath, tree: Obj, other: Obj) -> FieldPath:
     return found
 
 
-def _replaced(tree: Any, old: Any, new: Any) -> Any:
-    if not (isinstance(tree, dict) and old and new):
+def _as_written(tree: Any, built: Obj, written: Any) -> Any:
+    """Return a value without the overlay's labels and name prefix, which kustomize adds again."""
+    if not isinstance(tree, dict):
         return tree
-    return new if tree == old else {key: _replaced(one, old, new) for key, one in tree.items()}
+    if tree == get(built, "spec", "selector"):
+        return get(written, "spec", "selector", default=tree)
+    long, short = given_name(built), given_name(written)
+    return {
+        key: one.replace(long, short, 1) if key in ("name", "claimName") else _as_written(one, built, written)
+        for key, one in tree.items()
+    }
 
 
 def _on_line(text: str, place: Place, edit: Edit, old: Any) -> str:

@@ -28,7 +28,7 @@ from kchaos.fix.trial import BudgetSpent, Meter
 from kchaos.fix.yaml_edits import EditRefused
 from kchaos.harness.system.cache import cache_folder
 from kchaos.models.api.ids import label
-from kchaos.models.api.tree import Obj, leaves, put
+from kchaos.models.api.tree import Obj, get, leaves
 from kchaos.models.manifests.chart_keys import Key, layer_for
 from kchaos.models.manifests.loaded import Manifest, path_text
 from kchaos.models.manifests.origin import FromChart
@@ -49,9 +49,7 @@ class Changes(NamedTuple):
 
     def with_values(self, chart: FromChart, values: Obj) -> Changes:
         """Return them with more values."""
-        tree = self.values.get(chart.release.id, {})
-        for key, value in settings(values):
-            tree = put(tree, value, *key)
+        tree = _merged(self.values.get(chart.release.id), values)
         return self._replace(values={**self.values, chart.release.id: tree})
 
     def text(self, file: str) -> str:
@@ -211,6 +209,12 @@ class SourceSearch:
         if any(row in shown for n, row in enumerate(data.split(b"\n")) if n in self.secret_rows[path] and row.strip()):
             raise EditRefused(f"a patch would quote a credential of {layer.file}")
         return changes
+
+
+def _merged(old: Any, new: Any) -> Any:
+    """Merge values. A null stays, since it removes a default of the chart."""
+    both = isinstance(old, dict) and isinstance(new, dict)
+    return old | {key: _merged(get(old, key), one) for key, one in new.items()} if both else new
 
 
 def _differences(old: Objects, new: Objects) -> Iterator[tuple[str, str]]:
