@@ -81,7 +81,7 @@ a surge over quota: ["raise the ResourceQuota {quota} to fit one more pod, or st
 two daemons on a node: ["set maxSurge: 0 and maxUnavailable: 1 (the new pod does not fit beside the old one)",
     spec.updateStrategy.rollingUpdate.maxSurge]
 rollout with ReadWriteOnce: ["use strategy: {{type: Recreate}}, or a StatefulSet with one PVC per pod (a ReadWriteOnce
-    volume can't be on two nodes)", spec.strategy.type]
+    volume can't be on two nodes; on one node, the old and the new pod both write to it)", spec.strategy.type]
 no room for a surge: ["or stop an old pod first: maxUnavailable: 1 and maxSurge: 0",
     spec.strategy.rollingUpdate.maxUnavailable, spec.strategy.rollingUpdate.maxSurge]
 
@@ -127,7 +127,7 @@ one pod with a disk: ["copy its data to a new ReadWriteMany PVC and run two repl
 one database: ["{how}; or set the allowed downtime in kchaos.yaml (outage_s)"]
 held by a dead node: ["add the out-of-service taint to your runbook for dead nodes: once you are sure that the node is
     off, `kubectl taint nodes NODE node.kubernetes.io/out-of-service=nodeshutdown:NoExecute` frees {what} for another
-    node"]
+    node. A local volume can't move, so keep a backup of it"]
 a bare pod: ["run it as a Deployment or StatefulSet"]
 
 # quorum is lost

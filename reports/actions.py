@@ -39,7 +39,12 @@ class Entry(NamedTuple):
     @property
     def tally(self) -> str:
         """Return `` (3 warnings)`` if it stands for several findings."""
-        return f" ({plural(len(self.others) + 1, self.worst.severity.value)})" if self.others else ""
+        alike = all(each.severity is self.worst.severity for each in self.others)
+        return (
+            f" ({plural(len(self.others) + 1, self.worst.severity.value if alike else 'finding')})"
+            if self.others
+            else ""
+        )
 
     @property
     def summary(self) -> str:
@@ -73,7 +78,7 @@ class Entry(NamedTuple):
         if self._by_name:
             # Of another kind of cause, the advice for a known program is the most useful.
             kind = self.worst.diagnosis.kind
-            others = [each for each in self.others if each.diagnosis.kind != kind and not self.generic]
+            others = [each for each in self.others if each.diagnosis.kind != kind]
             second = sorted(others, key=lambda each: Evidence.CATALOGUE not in each.evidence)[:1]
             lines = [self.worst.advice, *(f"for {names_of([each])[0]}: {each.advice}" for each in second)]
             return list(filter(None, lines))
@@ -107,7 +112,8 @@ def entries(findings: Iterable[Finding]) -> list[Entry]:
 def consequences(finding: Finding, others: Sequence[Finding] = (), most: int = BELOW) -> list[str]:
     """Return lines on what else a finding's cause leads to, without saying the cause again."""
     lines = [
-        f"also {one.id}{f' {object_label(one)}' if one.object != finding.object else ''}: "
+        f"also {'warning ' * (index >= len(finding.consequences) and one.severity is not finding.severity)}"
+        f"{one.id}{f' {object_label(one)}' if one.object != finding.object else ''}: "
         + first_clause(one.effect or with_clusters(one))
         + (f"  [{where}]" if index >= len(finding.consequences) and (where := place(one)) else "")
         for index, one in enumerate((*finding.consequences, *others))

@@ -22,7 +22,7 @@ from kchaos.reports import entrances
 
 LONG_OUTAGE_S = 60.0
 """An outage of this length or more makes a pass look like a warning."""
-_CLAUSE = 180
+_CLAUSE = 240
 """Most characters that a headline quotes from a summary."""
 _CONSEQUENCES = {
     "KC201": "has pods that cannot be scheduled {when}",

@@ -109,12 +109,18 @@ def _struct(value: Any, struct: str, path: str) -> Iterator[SchemaError]:
 
 
 def _home(key: str, value: dict[str, Any], known: Mapping[str, Any], path: str) -> str:
-    """Return where to move a field that belongs one level further down."""
+    """Return where to move a field that belongs one level further down, or in the pod template."""
     for name in (name for name in known if name in value):
         shape, arg = shape_of(known[name].type)
         item, struct = shape_of(arg) if shape == "list" else (shape, arg)
         if item == "struct" and key in members(struct):
             return f"move it into {path}.{name}{'[]' * (shape == 'list')}".replace(" .", " ")
+        if (
+            name == "template"
+            and item == "struct"
+            and (hint := _home(key, {"spec": {}}, members(struct), f"{path}.{name}"))
+        ):
+            return hint
     return ""
 
 

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import tempfile
+import time
 from pathlib import Path
 
+from kchaos.reports.repository.formats import render
 from tests.bench.command import python
 from tests.bench.figure import Figure
 from tests.engine.campaign.wide_applications import plain, text_of
-from tests.support import ROOT
+from tests.reports.test_overview import repository
+from tests.support import GUESTBOOK, ROOT, ask
 
 _MEASURED = """
 from kchaos.commands.run.options import run
@@ -26,6 +29,16 @@ def many_applications() -> list[Figure]:
         figures.append(Figure(f"100 applications{name}: the first verdict", first_s, 10, "s"))
         figures.append(Figure(f"memory for 100 applications{name} / for 10", many_mb / few_mb, 1.25, ""))
     return figures
+
+
+def large_report() -> list[Figure]:
+    """The page of 200 applications, each with the findings and stories of the guestbook."""
+    whole, began = repository([ask([GUESTBOOK]).result] * 200), time.perf_counter()
+    size = len(render("html", whole, Path()))
+    return [
+        Figure("the page of 200 applications: rendering", time.perf_counter() - began, 2, "s"),
+        Figure("the page of 200 applications: size", size / 1e6, 2, "MB"),
+    ]
 
 
 def measure(count: int, *options: str) -> tuple[float, float]:

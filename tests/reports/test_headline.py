@@ -191,7 +191,7 @@ def test_faults_with_one_cause_are_one_entry() -> None:
 
 
 @pytest.mark.parametrize(
-    "fields", [{"advice": "add a probe"}, {"severity": Severity.ERROR}, {"id": "KC201"}, {"known": True}]
+    "fields", [{"advice": "add a probe"}, {"accepted": "it is a cache"}, {"id": "KC201"}, {"known": True}]
 )
 def test_different_causes_stay_apart(fields: dict[str, Any]) -> None:
     assert len(entries([OUTAGE, replace(OUTAGE, **fields)])) == 2

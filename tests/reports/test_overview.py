@@ -121,9 +121,20 @@ def test_the_headline_of_a_repository_names_the_worst_application():
 
 
 def test_a_single_pod_with_a_disk_is_one_item():
-    database = found("KC202", "drain", "one database", outage_s=16.0)
-    other = replace(database, object="Deployment/default/cache")
-    assert by_action([database, other, STUCK]) == [[STUCK, database], [other]]
+    alone = found("KC202", "drain", "meant to run alone", outage_s=16.0)
+    other = replace(alone, object="Deployment/default/cache")
+    assert by_action([alone, other, STUCK]) == [[STUCK, alone], [other]]
+
+
+def test_a_warning_is_told_below_an_error_with_the_same_advice():
+    error = replace(BLOCKED, severity=Severity.ERROR, object="Deployment/default/db")
+    text = printed(shop(BLOCKED, error))
+    assert text.count(BLOCKED.advice) == 1 and text.index("error   KC203") < text.index("also warning KC203")
+
+
+def test_lost_metrics_come_after_a_database_that_stays_down():
+    metrics = replace(DATA, diagnosis=DATA.diagnosis.having(often_harmless=True))
+    assert by_action([metrics, stuck := replace(STUCK, weight=501)]) == [[stuck], [metrics]]
 
 
 @pytest.mark.parametrize("as_all", [False, True])

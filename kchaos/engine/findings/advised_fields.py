@@ -20,7 +20,9 @@ _SWITCHED = {
     "no PDB": ("podDisruptionBudget", "pdb", "disruptionBudget"),
     "data in its pod": ("persistence", "persistentVolume"),
 }
-"""By kind of cause, the keys that charts have beside that of the replicas for an object that is not rendered."""
+"""By kind of cause, the keys that charts have for an object that is not rendered."""
+_ALWAYS_SET = (REPLICAS, f"{POD}.containers[0].resources")
+"""Those keys lie beside the ones that set these fields."""
 
 
 def located(diagnosis: Diagnosis, about: str, rule: str, manifests: Mapping[str, Manifest]) -> Diagnosis:
@@ -83,8 +85,9 @@ def _change_in(manifest: Manifest, diagnosis: Diagnosis) -> Place:
         key = origin.key(manifest.node, path) if path else ()
         if not key and ", " in place.value:  # a file has the rendered value
             key = tuple(place.value.partition(",")[0].partition("[")[0].split("."))
-        if diagnosis.kind in _SWITCHED and (count := origin.key(manifest.node, REPLICAS)):
-            beside = ((*count[:-1], name) for name in _SWITCHED[diagnosis.kind])
+        if diagnosis.kind in _SWITCHED:
+            near = filter(None, (origin.key(manifest.node, field) for field in _ALWAYS_SET))
+            beside = ((*other[:-1], name) for other in near for name in _SWITCHED[diagnosis.kind])
             key = next((one for one in beside if chart.defaults.get(*one).line), ())
         if key:
             layer = layer_for(key, chart.layers)

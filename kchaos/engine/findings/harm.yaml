@@ -50,7 +50,7 @@ rules:
 # Advice that is true of most applications, with the kinds of cause, or the causes, that it stands for.
 generic:
   "run two replicas of {names}, if they can run side by side": [one pod]
-  "set up replication for {names}, or accept the downtime": [one database, one pod with a disk]
+  "set up replication for {names}, or accept the downtime": [one database, one pod with a disk, held by a dead node]
   "check whether two pods of {names} may run at once": [meant to run alone, Recreate with one pod]
   "use disks that span zones for {names}, or accept the risk": [a disk in a lost zone]
   "add a readinessProbe to {names}": [ready too early]
@@ -63,5 +63,4 @@ generic:
 
 # Kinds of cause that are one decision for the owner: a workload's other findings are told with the first.
 told_with:
-  held by a dead node: [one database, one pod with a disk, meant to run alone, Recreate with one pod,
-    a disk in a lost zone]
+  held by a dead node: [meant to run alone, Recreate with one pod, a disk in a lost zone]

@@ -41,7 +41,7 @@ def _with_outage(finding: Finding, cells: dict[str, Cell]) -> Finding:
 def by_action(findings: Iterable[Finding]) -> list[list[Finding]]:
     """Rank findings, and group those that ask for the same action.
 
-    A new finding is never grouped with a known or accepted one, nor an error with a warning, which would hide it.
+    A new finding is never grouped with a known or accepted one, nor an error put below a warning, which would hide it.
     """
     groups: dict[Hashable, list[Finding]] = {}
     covered: dict[Hashable, Hashable] = {}
@@ -50,6 +50,10 @@ def by_action(findings: Iterable[Finding]) -> list[list[Finding]]:
         objects = [(finding.application, ident, standing) for ident in finding.affected or [finding.object]]
         earlier = {covered.get((finding.diagnosis.kind, *each)) for each in objects}
         key = (earlier.pop() if len(earlier) == 1 else None) or (_action(finding) or index, standing)
+        if (of_errors := ((finding.id, finding.advice), (Severity.ERROR, *standing[1:]))) in groups and _action(
+            finding
+        ):
+            key = of_errors
         groups.setdefault(key, []).append(finding)
         covered |= {
             (kind, *each): key for kind in table().told_with.get(finding.diagnosis.kind, ()) for each in objects
