@@ -143,6 +143,11 @@ KINDS = {
         pods(box="securityContext: {fsGroup: 1}"),
         pods(pod="securityContext: {fsGroup: 1}"),
     ),
+    "a field of the pod beside the template": (
+        ("KC304", "move it into spec.template.spec"),
+        pods(spec="hostname: web"),
+        pods(pod="hostname: web"),
+    ),
     "a field one level too high": (
         ("KC304", "move it into spec.template.spec.containers[]"),
         pods(pod="imagePullPolicy: Always"),
