@@ -97,7 +97,7 @@ def volume_advice(obj: Obj, store: Store) -> str:
         alone = get(obj, "spec", "replicas", default=1) == 1
         claim = "a PersistentVolumeClaim" + (" with a subPath" if store.needs_empty else "")
         return (
-            f"check that its data is in {paths} (a guess; set the path under programs in kchaos.yaml) and "
+            f"check that its data is in {paths} (this is a guess; set it under programs in kchaos.yaml) and "
             f"that the image ships no data there. Then copy it out, and mount {claim} there"
             + (_single_writer_advice(obj) if alone else ", one for each pod")
         )

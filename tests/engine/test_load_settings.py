@@ -123,7 +123,9 @@ def test_wrong_calls(tmp_path, lines, words):
     assert caught.value.location.line == 4 and words in f"{caught.value.message} {caught.value.hint}"
 
 
-@pytest.mark.parametrize(("service", "words"), [("default/wbe", "did you mean default/web"), ("default/web", "ring")])
+@pytest.mark.parametrize(
+    ("service", "words"), [("default/wbe", "did you mean default/web"), ("default/web", "form a cycle")]
+)
 def test_calls_that_are_left_out_prevent_a_pass(tmp_path, service, words):
     text = f"load:\n  default/web:\n    requests_per_s: 5\n    passes_to:\n      {service}: {{}}\n"
     (tmp_path / "k.yaml").write_text(text, encoding="utf-8")

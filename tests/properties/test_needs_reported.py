@@ -51,7 +51,7 @@ def health_that_asks_the_database(fixed):
     """https://github.com/super-productivity/super-productivity/issues/9599"""
     web = workload(livenessProbe={"httpGet": {"path": "/health", "port": 80}, "periodSeconds": 30})
     needs = {"default/web": {"default/db": "ready" if fixed else "alive"}}
-    return [web, *DATABASE], {"needs": needs}, "KC339", "away for 90 s, all pods of Deployment web are restarted"
+    return [web, *DATABASE], {"needs": needs}, "KC339", "down for 90 s, all pods of Deployment web are restarted"
 
 
 @pytest.mark.parametrize("fixed", [False, True], ids=["report", "twin"])
