@@ -165,3 +165,13 @@ def test_a_claim_that_would_keep_a_drawn_password_holds_up_no_other_edit():
     files = chart() | {"chart/templates/db.yaml": f"{DATABASE.replace('web', 'db')}{env}\n---\n{secret}"}
     change = run(files, "chart --fix")["change"]
     assert "preStop" in change["diff"] and "KC337" in change["refused"][0]
+
+
+@pytest.mark.parametrize(("action", "name"), [("toJson .", "release"), ("tpl (toJson .) $", "{{ .Release.Name }}")])
+def test_a_selector_in_values_fits_any_release_or_says_so(action, name):
+    spread = "      topologySpreadConstraints: {{ with .Values.spread }}{{ " + action + " }}{{ end }}\n"
+    rule = "{maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule}"
+    template = WEB.replace("{app: web}", "{app: {{ .Release.Name }} }") + spread
+    change = run(chart(values=f"spread: [{rule}]\n") | {"chart/templates/web.yaml": template}, "chart --fix")["change"]
+    assert change["sources"]["values"][0]["value"][0]["labelSelector"] == {"matchLabels": {"app": name}}
+    assert ("--release-name" in str(change["needs"])) == (name == "release")

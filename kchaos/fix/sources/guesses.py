@@ -82,8 +82,8 @@ class ChartKeys:
                 found.setdefault(key[:-1], [{**siblings, key[-1]: self._typed(key, at(wanted[0], (*above, name)))}])
         if goal.name == STORAGE:  # a chart with several volumes has a key for each
             volumes = [key for key in self._keys if key[:-1] in found and isinstance(at(self._values, key), dict)]
-            size = get(CLAIM, "resources", "requests", "storage")
-            found |= {key: [{}, {"name": key[-1], "size": size}] for key in volumes if _VOLUME.search(key[-1])}
+            claim = {"size": get(CLAIM, "resources", "requests", "storage"), "accessMode": "ReadWriteOnce"}
+            found |= {key: [{}, {"name": key[-1], **claim}] for key in volumes if _VOLUME.search(key[-1])}
         ranked = sorted(found, key=lambda key: self._rank(key if found[key] is wanted else (*key, "")))
         assert manifest.origin is not None
         for path in (goal.edits[0].path, goal.path) if goal.path else ():
