@@ -34,7 +34,7 @@ _NAMES = {
     "startupProbe": "startup",
     BUDGET: "pdb|disruptionbudget",
     STORAGE: "persist|storage$|^pvc$",
-    SPREAD: "topologyspread",
+    SPREAD: "spread",
 }
 """What charts call a field, if their key need not contain its name."""
 _VOLUME = re.compile("^(?!existing).*(data|disk|volume|config|storage)", re.IGNORECASE)
