@@ -28,6 +28,8 @@ its disk is on a drained node: ["keep pods with local volumes on different nodes
     (the volume of PVC {claim} exists only on {node}, so its pod waits for that node)"]
 a disk in a lost zone: ["copy the data to a new claim of a StorageClass that replicates across zones{more}, or accept in
     kchaos.yaml that it goes down with its zone", spec.storageClassName]
+a disk on a lost node: ["back up PVC {claim} to another machine, since its data exists only on that node. To let the pod
+    move, copy the data to a new claim on network storage{more}", spec.storageClassName]
 no provisioner: ["use a StorageClass that exists, or add a PersistentVolume (--context): nothing provisions its volume",
     spec.storageClassName]
 missing PVC: ["add the PVC that it refers to: it is not in these files (--context)", POD.volumes]
@@ -111,7 +113,7 @@ kept in one place: ["let it run on more nodes (its nodeName, nodeSelector or aff
 one disk for all: ["use a ReadWriteMany volume or, if no pod needs the files of another, a StatefulSet with one PVC per
     pod. Both need a new PVC: keep {claim} until its data is copied. If it is a database, run one pod instead",
     POD.volumes]
-a database twice on one disk: ["run one replica, with strategy: {{type: Recreate}} (two pods of {program} must never
+a database twice on one disk: ["run one replica{recreate} (two pods of {program} must never
     write to the same files)", spec.replicas, spec.strategy.type]
 one pod: ["spread over nodes and zones, if two can run side by side; otherwise set the allowed downtime in kchaos.yaml
     (outage_s)", spec.replicas]
@@ -189,8 +191,8 @@ out of tries: ["raise backoffLimit, if retries are safe; with restartPolicy: Nev
 an index out of tries: ["raise backoffLimitPerIndex, if an index is safe to retry", spec.backoffLimitPerIndex]
 a policy that fails killed pods: ["remove exit codes 137 and 143 from the FailJob rule: killed containers exit with
     them, and a retry may succeed", spec.podFailurePolicy]
-a disk on another node: ["give the other pods a required podAffinity on kubernetes.io/hostname to {holder}",
-    POD.affinity.podAffinity]
+a disk on another node: ["give the other users of the PVC a required podAffinity on kubernetes.io/hostname to
+    {holder}", POD.affinity.podAffinity]
 a disk of one pod: ["let the other pods get the data over the network: mount it only in {holder}", POD.volumes]
 
 # pitfalls of drains, rollbacks and deletion

@@ -144,7 +144,8 @@ def _shared_claim(context: Context, space: str, claim: str) -> Obstacle | None:
     strategy, name = get(holder, "spec", "strategy", "type"), f"{holder['kind']} {given_name(holder)}"
     recreate = ", and give that `strategy: {type: Recreate}`" if strategy == "RollingUpdate" else ""
     if program and several:
-        advice = remedy("a database twice on one disk", program=program).at(object_id(holder))
+        stop_first = ", with strategy: {type: Recreate}" * (holder["kind"] == "Deployment")
+        advice = remedy("a database twice on one disk", program=program, recreate=stop_first).at(object_id(holder))
     elif several:
         advice = (
             remedy("one disk for all", claim=claim)

@@ -193,6 +193,7 @@ class _DataLoss(UnderFaults):
                     "data in its pod",
                     how=volume_advice(*found) + _or_accept(found.store),
                     often_harmless=bool(found.store.data.harmless_if),
+                    main_data=found.store.has_main_data,
                 ),
             )
 

@@ -94,7 +94,9 @@ def single_pod_cause(
         and not claim
         and not all("readinessProbe" in one for one in containers(obj))
     ):
-        return Cause(TOO_EARLY, remedy("ready too early"), "")  # with a probe, a rollout would keep the old pod
+        return Cause(
+            TOO_EARLY, remedy("ready too early"), "", ": a rollout stops the old pod before the new one serves"
+        )
     if held and names & faults_with(Trait.SILENCES_NODE) and _tolerates_dead_node(obj):
         detail = ": it tolerates an unreachable node, so it stays there"
         return Cause("stays on a dead node", remedy("stays on a dead node"), earlier, detail)
@@ -110,7 +112,7 @@ def single_pod_cause(
         before = (plain,) if kept.program is UNKNOWN else ("one database", plain)
         return Cause(
             f"one pod of {kept.program.name}",
-            remedy("one database", how=_second_pod(kept)),
+            remedy("one database", how=_second_pod(kept), main_data=kept.has_main_data),
             earlier,
             "",
             before,

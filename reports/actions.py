@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.harm import event_of, generic_advice, risk_of, table
@@ -20,6 +19,7 @@ TOP = 3
 """The first items are told in full, even if their advice is generic."""
 BELOW = 4
 """How many consequences an item lists."""
+_KINDS = 3
 _ERRORS = 20
 """How many more lines an item may have, so that each of its errors has one."""
 
@@ -63,7 +63,9 @@ class Entry(NamedTuple):
         if self._by_name:
             lines = [] if self.generic else consequences(self.worst)
             if names := self.names[1:]:
-                lines.append(f"also affected: {first_few(names, 4)}{self.tally}")
+                lines.append(
+                    f"{'also affected' if self._one_cause else 'also at risk'}: {first_few(names, 4)}{self.tally}"
+                )
             elif self.others:
                 lines.append(f"other events affect it too{self.tally}")
         else:
@@ -75,13 +77,12 @@ class Entry(NamedTuple):
     @property
     def advice(self) -> list[str]:
         """Return what to change: in the first object, and in each other one that has a line of its own."""
-        if self._by_name:
-            # Of another kind of cause, the advice for a known program is the most useful.
-            kind = self.worst.diagnosis.kind
-            others = [each for each in self.others if each.diagnosis.kind != kind]
-            second = sorted(others, key=lambda each: Evidence.CATALOGUE not in each.evidence)[:1]
-            lines = [self.worst.advice, *(f"for {names_of([each])[0]}: {each.advice}" for each in second)]
-            return list(filter(None, lines))
+        if self._by_name:  # one line for each of the first kinds of cause
+            kinds = {self.worst.diagnosis.kind: self.worst.advice}
+            for each in sorted(self.others, key=lambda each: each.id != self.worst.id):
+                whose = first_few(names_of([each]), 2)
+                kinds.setdefault(each.diagnosis.kind, f"for {whose}: " * bool(self.names[1:]) + each.advice)
+            return list(filter(None, kinds.values()))[:_KINDS]
         whom: dict[str, list[Finding]] = {}
         for finding in (self.worst, *self.others):
             whom.setdefault(finding.advice, []).append(finding)
@@ -96,6 +97,10 @@ class Entry(NamedTuple):
             return generic_advice(self.worst).format(names=names) + (f": {harm}" if harm and with_harm else "")
         summary = harm or first_clause(self.worst.summary)
         return f"{names}: {summary}" if names and self.worst.examples else with_clusters(self.worst, summary)
+
+    @property
+    def _one_cause(self) -> bool:
+        return all(each.diagnosis.kind == self.worst.diagnosis.kind for each in self.others)
 
     @property
     def _by_name(self) -> bool:

@@ -11,7 +11,7 @@ from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, fingerprint, with_consequences
 from kchaos.engine.campaign.examples import NO_FAULT
-from kchaos.engine.findings.harm import Harm, Risk, risk_of, table
+from kchaos.engine.findings.harm import LOCAL_DISK, Harm, Risk, risk_of, table
 from kchaos.engine.results.actions import actionable, by_action, names_of
 from kchaos.engine.results.load import ZONE
 from kchaos.engine.results.result import PropertyResult, Result
@@ -36,6 +36,10 @@ _CONSEQUENCES = {
     "KC218": "loses requests {when}",
 }
 """For the rules whose findings all mean the same to an owner."""
+_OF_CAUSES = {
+    "rollout with ReadWriteOnce": "hangs in a rollout, or runs two pods on the same data",
+    LOCAL_DISK: "keeps its data on one node, and is lost with that node",
+}
 _UNDER_LOAD = {
     NO_FAULT: "at its peak load",
     SPIKE: "in a spike",
@@ -131,6 +135,8 @@ def consequence(risk: Risk) -> str:
         fault = finding.steps[0].do if finding.steps else NO_FAULT
         fails = finding.figures["lost_requests"] >= finding.figures["slow_requests"]
         return f"{'fails requests' if fails else 'is too slow'} {_UNDER_LOAD.get(fault, f'during {fault} at the peak')}"
+    if finding.diagnosis.kind in _OF_CAUSES:
+        return _OF_CAUSES[finding.diagnosis.kind]
     if math.isinf(risk.seconds):
         return f"stays down {when}".strip() + ", until someone intervenes"
     if risk.seconds:
@@ -154,7 +160,10 @@ def worst_risk(result: Result) -> str:
     text = f"{name}{f' (in {where})' if where else ''} {harm}"
     if risk.seconds and (hit := entrances.hit_by(result, risk.finding.object)) and hit[1].chain[1:]:
         text += f", and {hit[0].name} {'depends' if hit[1].effect == 'down' else 'seems to depend'} on it"
-    others = [other for other in names_of(items[0])[1:] if other != name]
+    alike = [
+        each for each in items[0] if each.diagnosis.kind == first.diagnosis.kind and risk_of(each).harm is risk.harm
+    ]
+    others = [other for other in names_of(alike)[first is risk.finding :] if other != name]
     return text + (f" (also affected: {first_few(others, 2)})" if others else "")
 
 

@@ -18,8 +18,10 @@ MAX_PAGE_BYTES = 1_000_000
 """Maximum bytes of a page. A larger one is rendered again with shorter lists and fewer diagrams."""
 _INVALID_CHARACTERS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """Characters that are invalid in HTML or cannot be encoded as UTF-8."""
-_BACKTICKS = re.compile(r"(?s)<(script|style|title|pre|code|svg|option)\b.*?</\1>|<[^>`]*`[^>]*>|`([^`<>]+)`")
-"""Text in backticks, after the elements and tags in which it must stay as it is."""
+_BACKTICKS = re.compile(
+    r"(?s)<(script|style|title|pre|code|svg|option)\b.*?</\1>|<[^>`]*`[^>]*>|(?<![\w/])`([^`<>]+)`(?![\w/])"
+)
+"""Text in backticks, after the elements and tags in which it must stay as it is. So must a part of a path."""
 _OPTIONS: dict[str, Any] = {"autoescape": True, "trim_blocks": True, "lstrip_blocks": True}
 _COMPILED = CompiledTemplates(_OPTIONS)
 

@@ -12,9 +12,9 @@ from rich.console import Console
 from rich.markup import escape
 from rich.text import Text
 
-from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.grouping import unknowns
+from kchaos.engine.results.blind_spots import blind_spots
 from kchaos.engine.results.repository import overview_only
 from kchaos.engine.results.result import NO_REQUESTS, Result
 from kchaos.engine.results.upgrade import UpgradeResult
@@ -51,9 +51,9 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     if quiet:
         return
     below = partial(_applications if result.applications else _known, result, verbose)
-    always = (partial(_head, result, quiet, verbose), below, partial(_baseline, result), partial(_left_out, result))
+    always = (partial(_head, result, quiet, verbose), below, partial(show_fixed, result), partial(_left_out, result))
     room = show_overview(result, console, LINES - _AFTER - sum(map(height, always)), verbose)
-    _baseline(result, console)
+    show_fixed(result, console)
     if result.applications:
         show_matrix(result, console, None if verbose else room)
     below(console)
@@ -97,15 +97,21 @@ def _head(result: Result, quiet: bool, verbose: bool, console: Console) -> None:
     _say(console, snapshots.lines(result), most=2 * ROWS)
     if result.upgrade is not None:
         show_upgrade(result.upgrade, result.findings, console)
-    _say(console, [f"  {reason}" for reason in other_reasons(result)], "magenta", None if verbose else 4)
+    _say(
+        console,
+        [f"  {reason}" for reason in other_reasons(result)],
+        "magenta",
+        None if verbose else 1 if result.applications else 4,
+    )
 
 
 def other_reasons(result: Result) -> list[str]:
-    """Return the reasons against a pass that neither the headline nor a finding gives."""
+    """Return the reasons against a pass that neither the headline nor the list of what is not known gives."""
+    listed = [one for spot in blind_spots(result) for one in spot.findings if one.figures.get("unknown")]
     if result.applications:
-        told = {one.application for one in result.findings if one.figures.get("unknown") and one.fails(Severity.INFO)}
+        told = {one.application for one in listed}
         return [reason for reason in result.reasons if reason.partition(": ")[0] not in told]
-    told = set(unknowns(result.findings))
+    told = set(unknowns(listed))
     return [
         one for one in result.reasons[result.verdict == "unknown" :] if one not in told and result.verdict != "pass"
     ]
@@ -154,6 +160,7 @@ def _applications(result: Result, verbose: bool, console: Console) -> None:
     for part in result.applications:
         if part.change is not None and (part.change.edits or part.verdict == "fail"):
             _say(console, [f"What to change in {part.name}: {change.headline(part.change)}"])
+            _say(console, [f"  {label}: {fact}" for label, fact in change.facts(part.change)], "dim", LISTED)
     shown = result.applications if verbose else [one for one in result.applications if one.verdict == "fail"][:1]
     _say(console, [f"To run {one.name} ({one.verdict}) alone: {one.command}" for one in shown])
 
@@ -270,12 +277,16 @@ def _user_properties(result: Result, console: Console) -> None:
         console.print(f"  … and {len(result.properties) - ROWS} more in the report", style="dim")
 
 
-def _baseline(result: Result, console: Console) -> None:
+def show_fixed(result: Result, console: Console) -> None:
     """Print what is gone since the baseline."""
     if result.baseline is not None:
         for finding in result.baseline.mended[:LISTED]:
             console.print(
-                Text(f"fixed   {finding.id} {finding.object}: {finding.summary}", style="green"), soft_wrap=True
+                Text(
+                    replace_controls(f"fixed   {finding.id} {finding.object}: {summary.with_clusters(finding)}"),
+                    style="green",
+                ),
+                soft_wrap=True,
             )
         if len(result.baseline.mended) > LISTED:
             console.print(f"  … {len(result.baseline.mended) - LISTED} more are fixed", style="dim")

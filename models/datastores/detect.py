@@ -78,6 +78,15 @@ class Store(NamedTuple):
     refused: bool = False
 
     @property
+    def has_main_data(self) -> bool:
+        """Return whether it is a known database, and no program that usually holds a cache, a queue or metrics."""
+        return (
+            self.program is not UNKNOWN
+            and self.worth is Importance.DATA
+            and not (self.data.cache or self.data.harmless_if)
+        )
+
+    @property
     def plain_files(self) -> bool:
         """Return whether nothing but a persistent volume suggests data. Pods that all mount it would share that."""
         return self.program is UNKNOWN and self.worth is Importance.AGAIN and self.lasts is Lifetime.PERSISTENT

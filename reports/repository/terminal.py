@@ -13,7 +13,7 @@ from kchaos.harness.words import listed
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.reports.headline import first_few, tone
 from kchaos.reports.repository.words import headline, left_out, outcome, tone_of, what_ran
-from kchaos.reports.terminal import other_reasons, show_upgrade
+from kchaos.reports.terminal import other_reasons, show_fixed, show_upgrade
 from kchaos.reports.terminal_overview import LINES, height, show_matrix, show_overview
 from kchaos.reports.terminal_table import STYLE
 
@@ -60,6 +60,7 @@ def _head(result: RepositoryResult, whole: Result, quiet: bool, console: Console
 
 
 def _foot(result: RepositoryResult, whole: Result, where: str, console: Console) -> None:
+    show_fixed(whole, console)
     if reasons := other_reasons(whole):
         _say(console, f"Unknown: {listed(reasons, 1, '; ')}", STYLE["unknown"])
     if waiting := [one.name for one in result.applications if one.status == NOT_RUN]:

@@ -142,12 +142,12 @@ def test_a_refused_budget_is_not_repaired_into_one_that_blocks_drains():
     assert found.advice.endswith("maxUnavailable: 1, as minAvailable: 67% would block every drain")
 
 
-def test_single_pods_are_one_entry_under_the_entrance_and_come_last():
+def test_single_pods_are_one_entry_under_the_database_and_come_last():
     shop = obj("Service", "shop", spec={"type": "LoadBalancer", "selector": {"app": "shop"}, "ports": [{"port": 80}]})
     objects = [app(name="ads", replicas=1), app(name="shop", replicas=1), shop, app(replicas=1, box={"image": "mysql"})]
     result = answer_for(objects, "node-power-loss", budget=4)
-    data, single, database = entries(alarms(result))
-    assert (data.worst.id, single.names, database.worst.diagnosis.kind) == ("KC213", ["shop", "ads"], "one database")
+    data, single = entries(alarms(result))
+    assert (data.worst.id, single.names, len(single.advice)) == ("KC213", ["web", "shop", "ads"], 2)
     assert headline(result).startswith("PASS with a risk of data loss: 3 warnings")
 
 

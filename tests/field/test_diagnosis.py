@@ -203,7 +203,7 @@ def test_a_result_without_the_new_fields_gives_the_same_report(run):
         Path("saved.json").write_text(json.dumps(result | {"findings": findings}), encoding="utf-8")
         run_cli(["report", "saved.json", "-omd"])
         reports.append(Path("report.md").read_text(encoding="utf-8"))
-    assert reports[0] == reports[1] and "Also with one pod" in reports[0]
+    assert reports[0] == reports[1] and "also affected: web" in reports[0]
 
 
 @pytest.mark.parametrize(("policy", "kinds"), [("PreemptLowerPriority", ["preempted"]), ("Never", [])])

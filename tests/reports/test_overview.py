@@ -28,6 +28,8 @@ from kchaos.reports.markdown import markdown
 from kchaos.reports.repository import formats, terminal
 from kchaos.reports.resilience import outcome_text
 from kchaos.reports.terminal import show
+from tests.field.answers import answer_for
+from tests.properties.advice_setups import app
 from tests.reports.browser import Browser
 from tests.reports.test_browser import OUTPUT_ELEMENT, script_output, violations
 from tests.reports.test_headline import OUTAGE, WEB, page, shop
@@ -74,7 +76,7 @@ def test_the_table_names_only_what_exists():
     assert faults - {kind.name for kind in catalog()} == {"cluster-loss", "region-loss"}
     listed = [(rule, event) for events in table().rules.values() for event in events for rule in events[event]]
     assert all(rule_of(rule) and event in table().events for rule, event in listed) and len(dict(listed)) == len(listed)
-    kinds = {kind for some in (*table().generic.values(), *table().told_with.values()) for kind in some}
+    kinds = {kind for some in table().generic.values() for kind in some}
     assert kinds - set(remedies()) == {UNBOUNDED, UNGUARDED}
 
 
@@ -120,10 +122,26 @@ def test_the_headline_of_a_repository_names_the_worst_application():
     assert "down for 6 min" in terminal.line(both.applications[0]).plain
 
 
-def test_a_single_pod_with_a_disk_is_one_item():
-    alone = found("KC202", "drain", "meant to run alone", outage_s=16.0)
-    other = replace(alone, object="Deployment/default/cache")
-    assert by_action([alone, other, STUCK]) == [[STUCK, alone], [other]]
+def test_single_pods_are_one_item_with_the_advice_for_each_cause():
+    text = printed(shop(replace(SINGLE, object="Deployment/default/cache"), STUCK))
+    assert text.count("warning KC202") == 1 and "cache" not in text.splitlines()[0]
+    assert f"→ {STUCK.advice}" in text and f"→ for cache: {SINGLE.advice}" in text
+
+
+def test_a_database_comes_before_a_cache_with_the_same_problem():
+    stores = [app(name=name, replicas=1, box={"image": name}) for name in ("redis", "mysql")]
+    assert "; mysql loses its data" in headline(answer_for(stores, "pod-kill", budget=4))
+
+
+def test_a_failing_probe_passes_without_a_person():
+    slow = app(
+        replicas=1,
+        box={
+            "livenessProbe": {"tcpSocket": {"port": 80}},
+            "readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 120},
+        },
+    )
+    assert "web can be down for" in headline(answer_for([slow], "probe-flap", budget=2))
 
 
 def test_a_warning_is_told_below_an_error_with_the_same_advice():
@@ -216,3 +234,18 @@ def test_the_matrix_in_a_browser(guestbook, tmp_path):
     seen = script_output(Browser(tmp_path).document(file, OUTPUT_ELEMENT + script, width=400))
     assert seen == ["102", "012", "1", "012", "2", True, True]
     assert violations(file, tmp_path) == violations(file, tmp_path, width=400, dark=True) == []
+
+
+def test_a_baseline_changes_the_verdict_of_each_application():
+    failing = as_folder(repository([shop(replace(BLOCKED, severity=Severity.ERROR), verdict="fail")]))
+    assert "(1 pass)" in headline(apply_baseline(failing, failing, "old.json"))
+
+
+def test_a_finding_in_a_file_that_no_longer_parses_is_not_fixed(guestbook):
+    first = guestbook.findings[0]
+    broken = replace(guestbook, findings=(replace(OUTAGE, id="KC301", severity=Severity.ERROR, file=first.file),))
+    assert first in apply_baseline(broken, guestbook, "old.json").baseline.untried
+
+
+def test_backticks_in_a_path_stay():
+    assert "t`i`ck/web.yaml" in page(shop(replace(OUTAGE, file="t`i`ck/web.yaml"))).partition("Findings")[0]

@@ -20,6 +20,7 @@ from kchaos.engine.findings.weights import BEHIND_ONE, ENTRANCE
 from kchaos.models.manifests.notes import ASSUMED, MISSPELT
 
 ALWAYS, DEPLOY, RARE = "always", "deploy", "rare"
+LOCAL_DISK = "a disk on a lost node"
 SPECIFIC, GENERIC, MINOR = range(3)
 
 
@@ -55,7 +56,6 @@ class Table(msgspec.Struct, frozen=True):
     events: dict[str, Event]
     rules: dict[Harm, dict[str, tuple[str, ...]]]
     generic: dict[str, tuple[str, ...]]
-    told_with: dict[str, tuple[str, ...]]
 
 
 class Risk(NamedTuple):
@@ -94,7 +94,7 @@ def generic_advice(finding: Finding) -> str:
         return ""
     kind = finding.diagnosis.kind
     if kind == finding.property and Effect.ONLY_POD_DOWN in finding.diagnosis.consequences:
-        kind = "one pod with a disk"  # an old result does not say whether a second replica is safe
+        kind = "one pod"  # from a result without diagnoses
     return next((text for text, kinds in table().generic.items() if kind in kinds or finding.cause in kinds), "")
 
 
@@ -140,16 +140,18 @@ def _unmeasured_harm(finding: Finding) -> tuple[Harm, str]:
     if _may_exist(finding):
         return Harm.OUTAGE, DEPLOY
     if finding.id == "KC201" and not finding.steps:
-        return Harm.DEPLOY, DEPLOY
+        return Harm.DEPLOY, ALWAYS
     if harm is Harm.OTHER and finding.severity is Severity.ERROR:
-        return (Harm.OUTAGE, ALWAYS) if finding.examples else (Harm.DEPLOY, DEPLOY)
-    if (harm, event, finding.severity, finding.examples) == (Harm.OUTAGE, ALWAYS, Severity.ERROR, 0):
-        return Harm.PERSON, ALWAYS  # such as a Service that never has an endpoint
+        return Harm.OUTAGE if finding.examples else Harm.DEPLOY, ALWAYS
+    if finding.id == "KC310" and finding.object.startswith("Service/"):
+        return Harm.PERSON, ALWAYS  # it never has an endpoint
     return harm, event
 
 
 def _scored(finding: Finding, harm: Harm, events: list[str], seconds: float) -> Risk:
     points = _POINTS[harm] * (0.1 if finding.diagnosis.values.get("often_harmless") else 1)
+    if finding.diagnosis.kind == LOCAL_DISK:  # the data is gone too, unless the node comes back
+        points *= 2
     if harm is Harm.OUTAGE and seconds:
         points = min(_MOST_POINTS_OF_AN_OUTAGE, _POINTS_OF_A_MINUTE * math.sqrt(seconds / 60))
     ordinary = math.prod(table().events[event].weight for event in events)
@@ -158,7 +160,9 @@ def _scored(finding: Finding, harm: Harm, events: list[str], seconds: float) -> 
 
 
 def _audience(finding: Finding) -> float:
-    """Return how likely users notice. A check of the input has no weight, so it gets a middle value."""
+    """Return how much users are affected. A check of the input has no weight, so it gets a middle value."""
+    if finding.diagnosis.values.get("main_data"):
+        return 1.2
     if finding.weight >= BEHIND_ONE:
         return 1.0 if finding.weight >= ENTRANCE else 0.9
     return 0.6 if finding.examples else 0.8

@@ -2,7 +2,7 @@
 
 # Each event has its weight (how ordinary it is), the words for it, and its faults. A fault of no event is rare.
 events:
-  always: {weight: 1.0, when: ""}
+  always: {weight: 2.5, when: ""}
   deploy: {weight: 1.0, when: in a rollout, faults: [rollout, upgrade, reapply, apply, patch, run-job]}
   drain: {weight: 0.9, when: when a node is drained, faults: [drain, node-upgrade, evict]}
   load: {weight: 0.7, when: when the load changes, faults: [load-spike, load-day]}
@@ -29,10 +29,10 @@ rules:
     drain: [KC356]
     cluster loss: [KC233, KC234]
   cannot deploy:
-    deploy: [KC204, KC206, KC250, KC251, KC252, KC257, KC258, KC303, KC309, KC316, KC321, KC328, KC333, KC336, KC338,
-      KC343, KC344, KC350, KC358, KC359, KC363]
+    always: [KC206, KC303, KC309, KC316, KC343, KC344, KC350, KC363]
+    deploy: [KC204, KC250, KC251, KC252, KC257, KC258, KC321, KC328, KC333, KC336, KC358, KC359]
   needs a person:
-    always: [KC069, KC207, KC208, KC229, KC317, KC318, KC319, KC326, KC330, KC365, KC366]
+    always: [KC069, KC207, KC208, KC229, KC317, KC318, KC319, KC326, KC330, KC338, KC365, KC366]
     deploy: [KC255, KC334, KC337]
   blocks maintenance:
     drain: [KC203, KC226, KC354]
@@ -49,10 +49,8 @@ rules:
 
 # Advice that is true of most applications, with the kinds of cause, or the causes, that it stands for.
 generic:
-  "run two replicas of {names}, if they can run side by side": [one pod]
-  "set up replication for {names}, or accept the downtime": [one database, one pod with a disk, held by a dead node]
-  "check whether two pods of {names} may run at once": [meant to run alone, Recreate with one pod]
-  "use disks that span zones for {names}, or accept the risk": [a disk in a lost zone]
+  "replicate the single pod or disk of {names}, or accept it": [one pod, one database, one pod with a disk,
+    meant to run alone, Recreate with one pod, held by a dead node, a disk in a lost zone, a disk on a lost node]
   "add a readinessProbe to {names}": [ready too early]
   "add a preStop hook to {names}": [ends at SIGTERM]
   "allow a slow start of {names} with a startupProbe": [killed while it starts, too little time to start]
@@ -60,7 +58,3 @@ generic:
   "raise backoffLimit of {names}, if retries are safe": [out of tries]
   "spread the pods of {names} over nodes, and add a PodDisruptionBudget": [replicas with no budget and no spread]
   "set activeDeadlineSeconds on the Jobs of {names}": [CronJobs without a deadline]
-
-# Kinds of cause that are one decision for the owner: a workload's other findings are told with the first.
-told_with:
-  held by a dead node: [meant to run alone, Recreate with one pod, a disk in a lost zone]

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.findings.harm import generic_advice, rank, table
+from kchaos.engine.findings.harm import generic_advice, rank
 from kchaos.engine.results.blind_spots import blind_spots
 from kchaos.engine.results.result import Cell, Result
 from kchaos.engine.upgrade.declared import WEAKENS_CHECK
@@ -19,8 +19,15 @@ def actionable(result: Result) -> list[Finding]:
     """Return the errors and warnings about the application, without those that only say what kchaos could not know."""
     unknown = {id(finding) for spot in blind_spots(result) for finding in spot.findings}
     cells = {(row.application, row.workload): row.faults for row in result.workloads}
+    databases = {(one.application, one.object) for one in result.findings if one.diagnosis.values.get("main_data")}
+
+    def weighed(finding: Finding) -> Finding:
+        if (finding.application, finding.object) not in databases:
+            return finding
+        return replace(finding, diagnosis=finding.diagnosis.having(main_data=True))
+
     return [
-        _with_outage(finding, cells.get((finding.application, finding.object), {}))
+        _with_outage(weighed(finding), cells.get((finding.application, finding.object), {}))
         for finding in result.findings
         if not finding.please_report and id(finding) not in unknown
         if finding.severity is not Severity.INFO or finding.accepted
@@ -44,20 +51,13 @@ def by_action(findings: Iterable[Finding]) -> list[list[Finding]]:
     A new finding is never grouped with a known or accepted one, nor an error put below a warning, which would hide it.
     """
     groups: dict[Hashable, list[Finding]] = {}
-    covered: dict[Hashable, Hashable] = {}
     for index, finding in enumerate(sorted(findings, key=lambda each: (bool(each.accepted), each.known, rank(each)))):
         standing = (finding.severity, finding.known, finding.triggered, finding.accepted, finding.sets)
-        objects = [(finding.application, ident, standing) for ident in finding.affected or [finding.object]]
-        earlier = {covered.get((finding.diagnosis.kind, *each)) for each in objects}
-        key = (earlier.pop() if len(earlier) == 1 else None) or (_action(finding) or index, standing)
-        if (of_errors := ((finding.id, finding.advice), (Severity.ERROR, *standing[1:]))) in groups and _action(
+        action = _action(finding)
+        of_errors = ((finding.id, finding.advice), (Severity.ERROR, *standing[1:]))
+        groups.setdefault(of_errors if action and of_errors in groups else (action or index, standing), []).append(
             finding
-        ):
-            key = of_errors
-        groups.setdefault(key, []).append(finding)
-        covered |= {
-            (kind, *each): key for kind in table().told_with.get(finding.diagnosis.kind, ()) for each in objects
-        }
+        )
     return list(groups.values())
 
 

@@ -8,7 +8,7 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict, covered_by, known_from
-from kchaos.engine.results.result import BaselineResult, Counts, Result
+from kchaos.engine.results.result import BaselineResult, Counts, PartResult, Result
 from kchaos.models.faults.catalog import catalog_with
 
 
@@ -36,8 +36,19 @@ def apply_baseline(result: Result, before: Result, file: str, only: str = "") ->
         untried=tuple(one for one in gone if one not in fixed),
     )
     return msgspec.structs.replace(
-        result, findings=findings, verdict=verdict.value, exit_code=int(verdict.exit_code), baseline=baseline
+        result,
+        applications=tuple(_judged_again(part, findings, result) for part in result.applications),
+        findings=findings,
+        verdict=verdict.value,
+        exit_code=int(verdict.exit_code),
+        baseline=baseline,
     )
+
+
+def _judged_again(part: PartResult, findings: Iterable[Finding], result: Result) -> PartResult:
+    unknown = not part.judged or any(reason.startswith(f"{part.name}: ") for reason in result.reasons)
+    own = (finding for finding in findings if finding.application == part.name)
+    return msgspec.structs.replace(part, verdict=decide_verdict(own, Severity(result.fail_on), unknown).value)
 
 
 def baseline_for(name: str, names: Collection[str], before: Result) -> Result:
@@ -77,6 +88,8 @@ def was_retried(one: Finding, before: Result, now: Result) -> bool:
     unfinished = counts.interrupted or counts.stopped_early or counts.level1_done < counts.level1
     unfinished |= any(not part.judged for part in now.applications if one.application in ("", part.name))
     unfinished |= bool(now.upgrade and (now.upgrade.faults_left_out or one.application in now.upgrade.unchanged))
+    unreadable = (each for each in now.findings if each.id == "KC301" and each.severity is Severity.ERROR)
+    unfinished |= one.id != "KC301" and any(each.file == one.file for each in unreadable)
     if now.shard or unfinished or now.seed != before.seed:
         return False
     if one.fingerprint in now.corpus.get("passed", ()):

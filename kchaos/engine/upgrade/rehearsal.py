@@ -145,7 +145,7 @@ _NOT_OURS = (("KC319", "info"), ("KC303", "error"), ("KC305", "error"))
 def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provided: Collection[str]) -> Rehearsed:
     """Install into an empty cluster in the deployer's order, if it has one."""
     version = version_of_files(whole, request.upgrade, provided, prunes=False)
-    in_templates = {one.id for one in whole.manifests if "/templates/" in one.input}
+    in_templates = {one.id for one in whole.manifests if "/templates/" in f"/{one.input}"}
     defines = any(definition_of(obj, version) in in_templates for obj in version.objects.values())
     if not defines and all(len(phases(one, "install")) == 1 and not one.after for one in version.releases):
         return Rehearsed()

@@ -104,7 +104,7 @@ def with_hooks(request: RunRequest, texts: Sequence[Text], loaded: Loaded) -> Lo
 
 def charts_in(texts: Sequence[Text]) -> list[Text]:
     """Return the texts that a chart's templates gave."""
-    return [text for text in texts if text.data and "/templates/" in text.name and text.commands]
+    return [text for text in texts if text.data and "/templates/" in f"/{text.name}" and text.commands]
 
 
 def as_upgrade(

@@ -71,14 +71,16 @@ def chains(result):
 def test_each_failure_has_its_chain():
     assert chains(shop()) == dict.fromkeys(("web cart", "web cart store", "web pay.example.org"), "impaired")
     assert 5 < shop().needs.entrances[0].cold_start_s < 30
-    assert "shop.example.com can be impaired for 6 min, as it seems to need " in headline(shop())
+    assert "6 min when a node is lost, and shop.example.com seems to depend on it" in headline(shop())
     assert (shop().verdict, shop().findings[0].id) == ("pass", "KC240")
 
 
 def test_a_chain_is_down_only_if_all_of_it_is_stated():
     result = campaign(settings=Settings(needs={"default/web": {"default/cart": "answer"}})).result
     assert (chains(result)["web cart"], chains(result)["web cart store"]) == ("down", "impaired")
-    assert headline(result).startswith("FAIL") and "can be down for 6 min, as it needs cart" in headline(result)
+    assert headline(result).startswith(
+        "FAIL"
+    ) and "cart can be down for 6 min when a node is lost, and shop.example.com depends on it" in headline(result)
     web = next(row for row in result.workloads if row.workload.endswith("/web"))
     assert web.faults["pod-kill"].outage_s > 0
 
@@ -89,7 +91,7 @@ def test_the_reports_tell_it():
     shown = console.file.getvalue()
     assert "shop.example.com: 2 single points of failure; depends on 1 other service" in shown
     assert "impaired web → cart → store: for" in shown
-    assert "~ impaired" in shown
+    assert "~ may be affected" in shown
     page = html(shop())
     assert "What users see" in page and "Whom an outage of" in page and page.count('<svg class="needs"') > 1
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 from pathlib import Path
 
 import pytest
 import yaml
 
+from kchaos.cli import run_cli
 from tests.commands.test_cli import cli
 from tests.engine.upgrade.support import (
     CHART,
@@ -361,11 +363,14 @@ def test_lookup_keeps_a_drawn_value_only_under_helm(cli, value, deployer, drawn)
 
 
 @pytest.mark.needs("helm")
-def test_a_chart_is_upgraded_to_its_next_version(cli):
+def test_a_chart_is_upgraded_to_its_next_version(cli, capfd):
     version = {"v": "v{{ .Chart.Version }}"}
     (found,) = of_the_way(run(cli, None, chart(web(spec={"selector": {"matchLabels": version}}, labels=version))))
     assert found["summary"].startswith("at the next version") and "from v1.0.0 to v1.0.1" in found["summary"]
     assert found["file"] == "new/templates/app.yaml"
+    with contextlib.chdir("new"):
+        assert run_cli(["run", ".", "--faults=none", "--corpus=none", "--out=../inside", "-q"]) == 1
+    capfd.readouterr()
     numbered = job("migrate-{{ .Release.Revision }}", image="migrate:{{ .Chart.AppVersion }}")
     assert of_the_way(run(cli, None, chart(web(labels=version), numbered))) == []
 
