@@ -12,6 +12,7 @@ from rich.console import Console
 from rich.markup import escape
 from rich.text import Text
 
+from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.grouping import unknowns
 from kchaos.engine.results.blind_spots import blind_spots
@@ -101,17 +102,16 @@ def _head(result: Result, quiet: bool, verbose: bool, console: Console) -> None:
         console,
         [f"  {reason}" for reason in other_reasons(result)],
         "magenta",
-        None if verbose else 1 if result.applications else 4,
+        None if verbose else 3,
     )
 
 
 def other_reasons(result: Result) -> list[str]:
-    """Return the reasons against a pass that neither the headline nor the list of what is not known gives."""
-    listed = [one for spot in blind_spots(result) for one in spot.findings if one.figures.get("unknown")]
+    """Return the reasons against a pass that neither the headline nor a later line gives."""
     if result.applications:
-        told = {one.application for one in listed}
+        told = {one.application for one in result.findings if one.figures.get("unknown") and one.fails(Severity.INFO)}
         return [reason for reason in result.reasons if reason.partition(": ")[0] not in told]
-    told = set(unknowns(listed))
+    told = set(unknowns(one for spot in blind_spots(result) for one in spot.findings))
     return [
         one for one in result.reasons[result.verdict == "unknown" :] if one not in told and result.verdict != "pass"
     ]

@@ -288,7 +288,7 @@ def large() -> Result:
             file=f"charts/shop/templates/{n}.yaml",
             line=n,
             affected=names,
-            advice="run two or more " * 5,
+            advice=f"run {n} or more " * 5,
             faults=tuple(f"node-power-loss of node-{k}" for k in range(200)),
             story=tuple(f"{k}. {name}" for k in range(40 if n < 25 else 0)),
         )

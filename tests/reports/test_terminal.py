@@ -49,7 +49,7 @@ def test_it_fits(width: int) -> None:
     text = out.getvalue()
     assert text.startswith("PASS: 500 warnings in 1000 workloads; ") and "Ran 20000 examples" in text
     assert text.rstrip().endswith("Report: out/report.html")
-    assert "more workloads" in text and "and 495 more" in text
+    assert "more workloads" in text and "and 475 more warnings" in text
     assert len(text.splitlines()) < 250
 
 
