@@ -103,6 +103,7 @@ nav:
       - trust/etcd-model.md
       - trust/real-cluster.md
       - trust/outages.md
+      - trust/first-items.md
       - trust/healthy.md
       - trust/laws.md
       - trust/sample-answers.md

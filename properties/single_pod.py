@@ -12,6 +12,7 @@ from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Evidence
 from kchaos.check.property import Context
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import containers, pod_spec
+from kchaos.models.controllers.deployment_rolling import bounds
 from kchaos.models.controllers.tainteviction import stay_s
 from kchaos.models.datastores.detect import UNKNOWN, Importance, Store
 from kchaos.models.faults.catalog import faults_with
@@ -91,6 +92,8 @@ def single_pod_cause(
         obj["kind"] == "Deployment"
         and names & faults_with(Trait.ROLLS)
         and surges
+        and get(obj, "spec", "strategy", "type") != "Recreate"
+        and not bounds(obj)[1]  # otherwise the old pod stops first, with or without a probe
         and not claim
         and not all("readinessProbe" in one for one in containers(obj))
     ):

@@ -40,11 +40,8 @@ class Entry(NamedTuple):
     def tally(self) -> str:
         """Return `` (3 warnings)`` if it stands for several findings."""
         alike = all(each.severity is self.worst.severity for each in self.others)
-        return (
-            f" ({plural(len(self.others) + 1, self.worst.severity.value if alike else 'finding')})"
-            if self.others
-            else ""
-        )
+        count = plural(len(self.others) + 1, self.worst.severity.value if alike else "finding")
+        return f" ({count})" if self.others else ""
 
     @property
     def summary(self) -> str:
@@ -78,11 +75,12 @@ class Entry(NamedTuple):
     def advice(self) -> list[str]:
         """Return what to change: in the first object, and in each other one that has a line of its own."""
         if self._by_name:  # one line for each of the first kinds of cause
-            kinds = {self.worst.diagnosis.kind: self.worst.advice}
-            for each in sorted(self.others, key=lambda each: each.id != self.worst.id):
-                whose = first_few(names_of([each]), 2)
-                kinds.setdefault(each.diagnosis.kind, f"for {whose}: " * bool(self.names[1:]) + each.advice)
-            return list(filter(None, kinds.values()))[:_KINDS]
+            kinds: dict[str, Finding] = {}
+            for each in sorted((self.worst, *self.others), key=lambda each: each.id != self.worst.id):
+                kinds.setdefault(each.diagnosis.kind, each)
+            differs = bool(self.names[1:]) and any(each.advice != self.worst.advice for each in self.others)
+            shown = [each for each in kinds.values() if each.advice][:_KINDS]
+            return [f"for {first_few(names_of([each]), 2)}: " * differs + each.advice for each in shown]
         whom: dict[str, list[Finding]] = {}
         for finding in (self.worst, *self.others):
             whom.setdefault(finding.advice, []).append(finding)

@@ -154,6 +154,7 @@ def worst_risk(result: Result) -> str:
     risk = risk_of(first)
     if not (harm := consequence(risk)):
         clause = textwrap.shorten(first_clause(first.summary), _CLAUSE, placeholder=" …")
+        clause += " (a guess)" * (Evidence.GUESS in first.evidence and len(clause) < len(first.summary))
         name = unsaid(first.object.rpartition("/")[2], clause)
         return with_clusters(first, f"{name}: {clause}" if name else clause)
     name, where = risk.finding.object.rpartition("/")[2], first_few(first.clusters) or first.application

@@ -43,7 +43,9 @@ def show_overview(result: Result, console: Console, room: int, verbose: bool = F
     findings = [one for one in actionable(result) if verbose or one.triggered or not (one.known and result.upgrade)]
     items, unknown = entries(findings), _blind_spots(result, verbose)
     room -= _height(unknown) + 1
-    most = len(items) if verbose and result.applications else ROWS
+    most = ROWS
+    if verbose and result.applications:
+        items, most = [Entry(one, []) for item in items for one in (item.worst, *item.others)], len(findings)
     texts = dict(enumerate(map(paragraph, items[:most]))) if verbose else _fitted(items, result, room)
     lines = [texts[index] for index in sorted(texts)]
     if hidden := [one for index, item in enumerate(items) if index not in texts for one in (item.worst, *item.others)]:

@@ -51,7 +51,7 @@ SUITE = "docs/applications/example"
 SHOTS = (
     Shot("report-pass", "guestbook", 960, 500),
     Shot("report-fail", "wordpress", 960, 500),
-    Shot("repository", "applications/", 1200, 760, options=("--all",)),
+    Shot("repository", "applications/", 1000, 290, ".resilience", ("--all",)),
     Shot("machine", SUITE, 1040, 540),
     Shot("diagram", "guestbook", 1000, 470, "article .scroll"),
     Shot("moments", "guestbook", 1000, 676, "article details:nth-of-type(3)"),

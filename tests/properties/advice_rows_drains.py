@@ -73,12 +73,7 @@ DRAIN_ROWS = (
         node_spec={"cpu": "4"},
     ),
     setup_row("no other node in its disk's zone", "KC203", shared(disk("zone-0")), {}, {"nodes": 4}, FIRST),
-    row(
-        "a disk on a lost node",
-        "KC201",
-        shared(LOCAL),
-        shared(disk()),
-        step("node-power-loss", "node-1"),
-    ),
     row("its disk is on a drained node", "KC203", shared(LOCAL), shared(disk()), FIRST),
 )
+
+LOST_NODE = row("a disk on a lost node", "KC201", shared(LOCAL), shared(disk()), step("node-power-loss", "node-1"))

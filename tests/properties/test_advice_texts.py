@@ -8,7 +8,7 @@ from kchaos.check.diagnosis import Effect
 from kchaos.check.property import Severity, Violation
 from kchaos.properties.advice_texts import remedies
 from tests.properties.advice_rows_availability import AVAILABILITY_ROWS
-from tests.properties.advice_rows_drains import DRAIN_ROWS
+from tests.properties.advice_rows_drains import DRAIN_ROWS, LOST_NODE
 from tests.properties.advice_rows_needs import NEEDS_ROWS
 from tests.properties.advice_rows_progress import PROGRESS_ROWS
 from tests.properties.advice_setups import (
@@ -29,7 +29,7 @@ from tests.properties.advice_setups import (
 )
 from tests.support import step
 
-ROWS = (*PROGRESS_ROWS, *AVAILABILITY_ROWS, *NEEDS_ROWS, *DRAIN_ROWS)
+ROWS = (*PROGRESS_ROWS, *AVAILABILITY_ROWS, *NEEDS_ROWS, *DRAIN_ROWS, LOST_NODE)
 
 
 @pytest.mark.slow

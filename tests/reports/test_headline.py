@@ -170,7 +170,7 @@ def test_the_outage_of_an_unschedulable_pod_counts() -> None:
     """The finding has no duration, but the workload's table does."""
     web = replace(WEB, faults={"zone-power-loss": Cell(outage_s=571.0, examples=1, severity="warning", rule="KC201")})
     pending = replace(OUTAGE, id="KC201", figures={}, steps=(FaultStep("zone-power-loss"),))
-    assert headline(shop(pending, workloads=(web,))).endswith("down for 10 min when a zone is lost")
+    assert headline(shop(pending, workloads=(web,))).endswith("when a zone is lost, until someone intervenes")
 
 
 def test_a_real_outage_keeps_verdict_and_exit_code(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:

@@ -28,7 +28,7 @@ from kchaos.reports.markdown import markdown
 from kchaos.reports.repository import formats, terminal
 from kchaos.reports.resilience import outcome_text
 from kchaos.reports.terminal import show
-from tests.field.answers import answer_for
+from tests.field.test_causes import answer_for
 from tests.properties.advice_setups import app
 from tests.reports.browser import Browser
 from tests.reports.test_browser import OUTPUT_ELEMENT, script_output, violations
@@ -81,7 +81,8 @@ def test_the_table_names_only_what_exists():
 
 
 def test_harm_decides_the_order_and_generic_advice_comes_below():
-    ordered = [DATA, found("KC204", "rollout"), STUCK, BLOCKED, MINUTES, found("KC216", "drain"), SINGLE]
+    ordered = [DATA, found("KC204", "rollout"), STUCK, BLOCKED, MINUTES, found("KC216", "drain")]
+    ordered.append(found("KC202", "rollout", "ready too early", outage_s=600.0))
     ordered.append(replace(found("KC306", ""), steps=(), examples=0))
     assert by_action(reversed(ordered)) == [[finding] for finding in ordered]
 
@@ -125,7 +126,7 @@ def test_the_headline_of_a_repository_names_the_worst_application():
 def test_single_pods_are_one_item_with_the_advice_for_each_cause():
     text = printed(shop(replace(SINGLE, object="Deployment/default/cache"), STUCK))
     assert text.count("warning KC202") == 1 and "cache" not in text.splitlines()[0]
-    assert f"→ {STUCK.advice}" in text and f"→ for cache: {SINGLE.advice}" in text
+    assert f"→ for web: {STUCK.advice}" in text and f"→ for cache: {SINGLE.advice}" in text
 
 
 def test_a_database_comes_before_a_cache_with_the_same_problem():
@@ -249,3 +250,9 @@ def test_a_finding_in_a_file_that_no_longer_parses_is_not_fixed(guestbook):
 
 def test_backticks_in_a_path_stay():
     assert "t`i`ck/web.yaml" in page(shop(replace(OUTAGE, file="t`i`ck/web.yaml"))).partition("Findings")[0]
+
+
+def test_no_probe_is_advised_where_a_rollout_stops_the_old_pod_first():
+    database = app(replicas=1, box={"image": "mysql", "readinessProbe": None}, strategy={"type": "Recreate"})
+    outages = [one for one in answer_for([database], "slow-start", budget=2).findings if one.id == "KC202"]
+    assert [one.diagnosis.kind for one in outages] == ["one database"]

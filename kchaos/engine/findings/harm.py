@@ -90,7 +90,7 @@ def harm_of_rule(rule: str) -> tuple[Harm, str]:
 
 def generic_advice(finding: Finding) -> str:
     """Return the advice, with ``{names}``, if most applications would get this finding; otherwise ""."""
-    if finding.severity is Severity.ERROR:
+    if finding.severity is Severity.ERROR or finding.id == "KC240":  # that single pod defeats the replicas of others
         return ""
     kind = finding.diagnosis.kind
     if kind == finding.property and Effect.ONLY_POD_DOWN in finding.diagnosis.consequences:

@@ -14,6 +14,9 @@ from kchaos.engine.results.result import Cell, Result
 from kchaos.engine.upgrade.declared import WEAKENS_CHECK
 from kchaos.properties.recipes import MADE
 
+_EVICTION_S = 300.0
+"""Pods stay on a lost node for this long, so only a longer outage can be due to their replacements."""
+
 
 def actionable(result: Result) -> list[Finding]:
     """Return the errors and warnings about the application, without those that only say what kchaos could not know."""
@@ -42,7 +45,12 @@ def _with_outage(finding: Finding, cells: dict[str, Cell]) -> Finding:
     worst = max(own, key=lambda cell: (cell.unbounded, cell.outage_s), default=Cell())
     if not (worst.outage_s and finding.examples) or "outage_s" in finding.figures:
         return finding
-    return replace(finding, figures=finding.figures | {"outage_s": worst.outage_s, "unbounded": worst.unbounded})
+    return replace(finding, figures=finding.figures | {"outage_s": worst.outage_s, "unbounded": is_endless(worst)})
+
+
+def is_endless(cell: Cell) -> bool:
+    """Return whether an outage lasted as long as its fault, as it does while no node fits the replacement."""
+    return cell.unbounded or (cell.rule == "KC201" and cell.severity != "info" and cell.outage_s >= _EVICTION_S)
 
 
 def by_action(findings: Iterable[Finding]) -> list[list[Finding]]:
@@ -55,9 +63,8 @@ def by_action(findings: Iterable[Finding]) -> list[list[Finding]]:
         standing = (finding.severity, finding.known, finding.triggered, finding.accepted, finding.sets)
         action = _action(finding)
         of_errors = ((finding.id, finding.advice), (Severity.ERROR, *standing[1:]))
-        groups.setdefault(of_errors if action and of_errors in groups else (action or index, standing), []).append(
-            finding
-        )
+        key = of_errors if action and of_errors in groups else (action or index, standing)
+        groups.setdefault(key, []).append(finding)
     return list(groups.values())
 
 

@@ -13,7 +13,7 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, with_consequences
 from kchaos.engine.campaign.examples import OF, THEN
 from kchaos.engine.findings.harm import ALWAYS, DEPLOY, Harm, event_of, harm_of_rule, rank, risk_of
-from kchaos.engine.results.actions import actionable
+from kchaos.engine.results.actions import actionable, is_endless
 from kchaos.engine.results.result import Cell, Result, WorkloadResult
 
 DEPENDENCY = "dependency down"
@@ -150,7 +150,7 @@ def _of_finding(finding: Finding, event: str) -> Outcome | None:
 def _of_cell(cell: Cell, event: str, causes: Sequence[_Cause]) -> Iterator[Outcome]:
     same_rule = (cause.finding for cause in causes if cell.rule in cause.rules)
     finding = next(same_rule, causes[0].finding if causes else None)
-    if cell.unbounded:
+    if is_endless(cell):
         yield Outcome(Harm.PERSON, finding=finding)
     elif cell.outage_s >= _LEAST_OUTAGE_S:  # the outage of a dependency has a made-up length
         yield Outcome(Harm.OUTAGE, 0.0 if event == DEPENDENCY else cell.outage_s, finding=finding)

@@ -380,7 +380,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     workloads: tuple[WorkloadResult, ...] = ()
     """Each workload and how the faults affected it."""
     findings: tuple[Finding, ...] = ()
-    """All findings, the worst first."""
+    """All findings: errors first, and within a severity the most harmful first."""
     faults: tuple[FaultResult, ...] = ()
     """The kinds of fault that were tried."""
     notes: tuple[NoteResult, ...] = ()

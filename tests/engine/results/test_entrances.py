@@ -93,7 +93,7 @@ def test_the_reports_tell_it():
     assert "impaired web → cart → store: for" in shown
     assert "~ may be affected" in shown
     page = html(shop())
-    assert "What users see" in page and "Whom an outage of" in page and page.count('<svg class="needs"') > 1
+    assert "What users see" in page and "What else an outage of" in page and page.count('<svg class="needs"') > 1
 
 
 def test_who_accepts_the_single_pod_accepts_what_follows():
