@@ -11,7 +11,6 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.findings.harm import generic_advice, rank
 from kchaos.engine.results.blind_spots import blind_spots
 from kchaos.engine.results.result import Cell, Result
-from kchaos.engine.upgrade.declared import WEAKENS_CHECK
 from kchaos.properties.recipes import MADE
 
 _EVICTION_S = 300.0
@@ -72,7 +71,7 @@ def _action(finding: Finding) -> Hashable:
     """Return a key that is equal for findings with the same action, or None if it must stand alone."""
     if advice := generic_advice(finding):
         return advice
-    if not (finding.advice and finding.object) or finding.id == WEAKENS_CHECK or finding.changed_at:
+    if not (finding.advice and finding.object) or finding.id == "KC362" or finding.changed_at:  # for a reviewer
         return None
     same_kind_is_enough = finding.severity is Severity.WARNING and finding.application and finding.diagnosis
     return finding.id, finding.diagnosis.kind if same_kind_is_enough else finding.advice
