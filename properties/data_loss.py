@@ -248,6 +248,6 @@ PROPERTIES = (
         "A database keeps its data when its pods are replaced.",
         K8S + "concepts/storage/volumes/#background",
         _DataLoss,
-        traits=Traits(permanent=True, at_restart=True),
+        traits=Traits(at_restart=True),
     ),
 )

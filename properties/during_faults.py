@@ -173,7 +173,7 @@ PROPERTIES = (
         _Starts,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
-        traits=Traits(permanent=True, symptom_of=("KC241",), at_new_image=True),
+        traits=Traits(symptom_of=("KC241",), at_new_image=True),
     ),
     declare(
         "KC211",
@@ -184,6 +184,5 @@ PROPERTIES = (
         _Daemons,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
-        traits=Traits(permanent=True),
     ),
 )

@@ -413,7 +413,7 @@ PROPERTIES = (
         _Placed,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
-        traits=Traits(distance=42, permanent=True, symptom_of=("KC212",)),
+        traits=Traits(distance=42, symptom_of=("KC212",)),
     ),
     declare(
         "KC203",
@@ -424,7 +424,7 @@ PROPERTIES = (
         Drains,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
-        traits=Traits(distance=57, permanent=True, disruption=True),
+        traits=Traits(distance=57, disruption=True),
     ),
     declare(
         "KC204",
@@ -435,7 +435,7 @@ PROPERTIES = (
         _Rollouts,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
-        traits=Traits(distance=48, permanent=True, symptom_of=("KC212", "KC241")),
+        traits=Traits(distance=48, symptom_of=("KC212", "KC241")),
     ),
     declare(
         "KC206",
@@ -446,7 +446,7 @@ PROPERTIES = (
         _ComesUp,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
-        traits=Traits(distance=45, permanent=True, symptom_of=("KC241",)),
+        traits=Traits(distance=45, symptom_of=("KC241",)),
     ),
     declare(
         "KC069",
@@ -457,6 +457,6 @@ PROPERTIES = (
         _Recovers,
         Guarantee.ALWAYS,
         liveness=True,
-        traits=Traits(distance=54, permanent=True, symptom_of=("KC212", "KC241")),
+        traits=Traits(distance=54, symptom_of=("KC212", "KC241")),
     ),
 )

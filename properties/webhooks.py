@@ -187,6 +187,6 @@ PROPERTIES = (
         _FailClosed,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
-        traits=Traits(distance=39, permanent=True),
+        traits=Traits(distance=39),
     ),
 )

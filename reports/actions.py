@@ -114,15 +114,19 @@ def entries(findings: Iterable[Finding]) -> list[Entry]:
 
 def consequences(finding: Finding, others: Sequence[Finding] = (), most: int = BELOW) -> list[str]:
     """Return lines on what else a finding's cause leads to, without saying the cause again."""
-    lines = [
-        f"also {'warning ' * (index >= len(finding.consequences) and one.severity is not finding.severity)}"
-        f"{one.id}{f' {object_label(one)}' if one.object != finding.object else ''}: "
-        + first_clause(one.effect or with_clusters(one))
-        + (f"  [{where}]" if index >= len(finding.consequences) and (where := place(one)) else "")
-        for index, one in enumerate((*finding.consequences, *others))
-        if one.severity is not Severity.INFO or finding.severity is Severity.INFO
-        if one.id != "KC327" or index >= len(finding.consequences)  # it would only say what the run has shown
-    ]
+
+    def is_told(one: Finding) -> bool:
+        return one.severity is not Severity.INFO or finding.severity is Severity.INFO
+
+    def effect(one: Finding) -> str:
+        about = f" {object_label(one)}" if one.object != finding.object else ""
+        return f"{one.id}{about}: {first_clause(one.effect or with_clusters(one))}"
+
+    # KC327 would only say what the run has shown.
+    lines = [f"also {effect(one)}" for one in finding.consequences if is_told(one) and one.id != "KC327"]
+    for one in filter(is_told, others):
+        level = "" if one.severity is finding.severity else "warning "
+        lines.append(f"also {level}{effect(one)}" + (f"  [{where}]" if (where := place(one)) else ""))
     return [*lines[:most], f"… and {len(lines) - most} more"] if len(lines) > most + 1 else lines
 
 

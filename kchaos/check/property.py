@@ -42,8 +42,6 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     """What all of its findings rest on, besides the objects."""
     distance: int = 100
     """How far from a cause its findings are. Of several with one cause, the nearest is shown first."""
-    permanent: bool = False
-    """Its problems do not end by themselves, so they have no duration."""
     outage: bool = False
     """It is broken while too few pods serve."""
     disruption: bool = False

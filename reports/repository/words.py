@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections import Counter
 
 from kchaos.check.property import Severity
-from kchaos.engine.results.actions import actionable
 from kchaos.engine.results.repository import BROKEN, NOT_RUN, STATUSES, ApplicationResult, RepositoryResult, as_folder
-from kchaos.reports.headline import caveat, first_few, plural, tone, worst_risk
+from kchaos.reports.headline import first_few, plural, tone, verdict_label, worst_risk
 
 _COUNTED = {"fail": "failed", BROKEN: "broken", "unknown": "unknown", NOT_RUN: "not run", "pass": "passed"}
 
@@ -18,8 +17,7 @@ def headline(result: RepositoryResult) -> str:
     parts = ", ".join(f"{counts[status]} {_COUNTED[status]}" for status in STATUSES if counts[status])
     noun = "application" if result.upgrade is None else "changed application"
     whole = as_folder(result)
-    label = result.verdict.upper() + (caveat(actionable(whole)) if result.verdict == "pass" else "")
-    text = f"{label}: {plural(len(result.applications), noun)}" + (f": {parts}" if parts else "")
+    text = f"{verdict_label(whole)}: {plural(len(result.applications), noun)}" + (f": {parts}" if parts else "")
     return "; ".join(filter(None, (text, result.stopped, worst_risk(whole))))
 
 

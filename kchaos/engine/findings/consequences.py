@@ -7,15 +7,18 @@ from collections.abc import Hashable, Sequence
 from msgspec.structs import replace
 
 from kchaos.check.property import NO_TRAITS, Severity
-from kchaos.check.verdict import Finding
+from kchaos.check.verdict import Finding, fingerprint
 from kchaos.engine.findings.grouping import FindingWithExample
-from kchaos.engine.findings.order import OF_A_ROLLOUT
 from kchaos.engine.rules import traits_of
+from kchaos.properties.disruption import TOO_EARLY
 from kchaos.properties.load import FAILURE, GROWTH, OPERATION, PEAK
 from kchaos.properties.load_causes import Cause
 from kchaos.properties.messages import Reason
+from kchaos.properties.single_pod import TAKES_ALL
 
 DRIFT = ("KC352", "KC353")
+OF_A_ROLLOUT = (fingerprint("KC202", TOO_EARLY), fingerprint("KC202", TAKES_ALL))
+"""The outages that every rollout causes."""
 
 
 def by_cause(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:

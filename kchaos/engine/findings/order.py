@@ -5,17 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from kchaos.check.property import Severity
-from kchaos.check.verdict import Finding, fingerprint
+from kchaos.check.verdict import Finding
 from kchaos.engine.findings.grouping import FindingWithExample
 from kchaos.engine.findings.harm import rank
 from kchaos.engine.rules import traits_of
-from kchaos.properties.disruption import TOO_EARLY
 from kchaos.properties.messages import Reason
 from kchaos.properties.preemption import RULE as PREEMPTED
-from kchaos.properties.single_pod import TAKES_ALL
-
-OF_A_ROLLOUT = (fingerprint("KC202", TOO_EARLY), fingerprint("KC202", TAKES_ALL))
-"""The outages that every rollout causes."""
 
 
 def order(shown: Sequence[FindingWithExample], known: Collection[str] = ()) -> list[FindingWithExample]:

@@ -22,7 +22,6 @@ _NAMES_WIDTH, _SUMMARY_WIDTH, _WIDTH = 36, 70, 230
 class BlindSpot(NamedTuple):
     """One kind of missing knowledge, how to supply it, and the findings that say no more than this."""
 
-    kind: str
     text: str
     remedy: str
     findings: tuple[Finding, ...]
@@ -38,7 +37,7 @@ def blind_spots(result: Result) -> list[BlindSpot]:
                 groups.setdefault(kinds[0], []).append(one)
     described = {UNFETCHED: _unfetched, OBJECTS: _objects, VALUES: _values, NODES: _nodes, OPERATED: _operated}
     return [
-        BlindSpot(kind, text, remedy, tuple(found))
+        BlindSpot(text, remedy, tuple(found))
         for kind, found in groups.items()
         for text, remedy in described.get(kind, _other)(result, found)
     ]
