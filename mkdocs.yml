@@ -35,6 +35,7 @@ nav:
       - applications/properties.md
       - applications/campaigns.md
       - applications/upgrades.md
+      - applications/deployers.md
       - applications/versions.md
       - applications/reports.md
       - applications/findings.md
@@ -94,6 +95,7 @@ nav:
       - reference/etcd-run.md
       - reference/operator.md
       - reference/outages.md
+      - reference/deployers.md
       - reference/combinations.md
       - reference/clients.md
   - "How it works, and how far to trust it":
@@ -147,3 +149,4 @@ nav:
           - adr/0033-drawn-applications.md
           - adr/0034-pull-requests.md
           - adr/0035-one-ranking.md
+          - adr/0036-deployers.md

@@ -55,6 +55,7 @@ class Reason(StrEnum):
     LIMIT_RANGE = "outside LimitRange", r"(?:usage|ratio) per (?:Container|Pod|PersistentVolumeClaim)"
     LONG_NAME = "too long a name", r"\b(?:63|253) (?:characters|bytes)"
     # updates
+    LARGE_COPY = "too large to apply", r"a client-side apply keeps a copy"
     NOT_OWNED = "not owned by the release", r"invalid ownership metadata"
     NO_DEFINITION = "kind not defined", r"ensure CRDs are installed first"
     EXISTS = "exists already", r"already exists"

@@ -31,6 +31,7 @@ from kchaos.history.operator.steps import KINDS
 from kchaos.history.record import Header, encode_entries
 from kchaos.models.api.changes import Change, changes
 from kchaos.models.clusters.faults import KINDS as LOSSES
+from kchaos.models.deploy.options import schemas
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd import own_kinds
 from kchaos.models.node.topology import Topology
@@ -62,6 +63,10 @@ def pages() -> dict[str, str]:
             list(_outages()),
             "real outages by their symptom, each with a sample and the finding that shows it",
         ),
+        "deployers": (
+            list(_deployers()),
+            "every option of Flux, Argo CD, helm and helmfile, and whether it is modelled",
+        ),
         "combinations": (list(_combinations()), "which inputs work in the command, in pytest and in state machines"),
         "clients": (list(_clients()), "the kubectl and helm commands that are known to work with `kchaos up`"),
     }
@@ -80,6 +85,28 @@ def command_tree(command: click.Command = cli, name: str = "kchaos") -> dict[str
     for word, inner in sorted(command.commands.items()) if isinstance(command, click.Group) else ():
         found |= command_tree(inner, f"{name} {word}")
     return found
+
+
+def _deployers() -> Iterator[str]:
+    def names(entries: Iterable[str]) -> str:
+        return ", ".join(f"`{entry}`" for entry in sorted(entries))
+
+    yield "# Options of deployers"
+    yield (
+        "An entry covers all fields below it, and `*` is `install`, `upgrade` or `rollback`. A harmless option does "
+        "not change what is applied, refused, deleted or waited for. An option that is not modelled "
+        "[is named in the result](../applications/deployers.md#options-that-are-not-modelled)."
+    )
+    for lists in schemas().values():
+        yield f"## {lists.title}"
+        yield f"Modelled: {names([*lists.modelled.split(), *lists.settings])}."
+        yield f"Harmless: {names(lists.harmless.split())}."
+        yield from ["Not modelled:"] * bool(lists.not_modelled)
+        for entry, (instead, *events) in lists.not_modelled.items():
+            yield (
+                f"- `{entry}`: {_escaped(instead)}."
+                + f" Events that make the verdict unknown: {', '.join(events)}." * bool(events)
+            )
 
 
 def _outages() -> Iterator[str]:

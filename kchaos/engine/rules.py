@@ -20,6 +20,7 @@ _OF_EVERY_RUN = (
     "models.manifests.notes",
     "engine.upgrade.drawn",
     "engine.upgrade.declared",
+    "engine.upgrade.deployer_options",
     *(name for name in _LINT if name not in _OF_SOME_RUNS),
 )
 GROUPS = {

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
+
+import msgspec
 
 from kchaos.models.api.defaults import default_object
 from kchaos.models.api.gotypes import Field, members, struct_of
@@ -11,6 +14,37 @@ from kchaos.models.api.wire import normalise
 from kchaos.models.openapi.builtin import builtin_kinds
 
 _NEVER = "1970-01-01T00:00:00Z"
+MAX_ANNOTATIONS = 256 << 10
+
+
+def size_of_copy(obj: Obj) -> int:
+    """Return the bytes of the copy that a client-side apply keeps in an annotation. Go escapes <, > and &."""
+    text = msgspec.json.encode(obj)
+    noted = get(obj, "spec", "bytes") if get(obj, "spec", "digest") else None  # for a custom resource or a CRD
+    return noted if isinstance(noted, int) else len(text) + 5 * sum(map(text.count, b"<>&"))
+
+
+def replacing(new: Obj, live: Obj) -> Obj:
+    """Return what `kubectl replace` sends. The API server keeps the addresses of a Service, and nothing else."""
+    spec = three_way(new, new, live).get("spec", {}) if new["kind"] == "Service" else {}
+    kept = {name: spec[name] for name in ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy") if name in spec}
+    whole = {**without_nulls(new), "metadata": {**live["metadata"], **without_nulls(new["metadata"])}}
+    whole |= {"status": live["status"]} if "status" in live else {}
+    return _as_stored(put(whole, kept | whole["spec"], "spec") if kept else whole, live)
+
+
+def with_live_value(wanted: Any, live: Any, path: Sequence[str]) -> Any:
+    """Return ``wanted`` with the value that ``live`` has at a path, in which ``*`` is each item of a list."""
+    if live is None or not path:
+        return wanted if live is None else live
+    key, rest = path[0], path[1:]
+    if isinstance(wanted, list) and isinstance(live, list):
+        return [
+            with_live_value(item, live[index], rest) if key in ("*", str(index)) and index < len(live) else item
+            for index, item in enumerate(wanted)
+        ]
+    value = with_live_value(get(wanted, key), get(live, key), rest)
+    return wanted if value is None else {**as_mapping(wanted), key: value}
 
 
 def three_way(old: Obj, new: Obj, live: Obj) -> Obj:

@@ -10,9 +10,11 @@ import re
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.tree import Obj
-from kchaos.models.deploy.release import Release, Way, annotation, flux_setting, listed
+from kchaos.models.deploy.release import DEFINITION, REMOVED, Release, Way, annotation, listed
 from kchaos.models.manifests.hooks import install_order
 
 HELM_HOOK, ARGO_HOOK = "helm.sh/hook", "argocd.argoproj.io/hook"
@@ -47,6 +49,8 @@ def hooks_of(release: Release, obj: Obj) -> list[str]:
 
 def delete_policies(release: Release, hook: Obj) -> list[str]:
     """Return when a hook is deleted, in helm's words."""
+    if release.tool.helm and hook["kind"] == DEFINITION:
+        return []
     of_argo = listed(hook, "argocd.argoproj.io/hook-delete-policy") if release.deployer == "argo-cd" else []
     stated = [*(_ARGO_POLICIES.get(policy, policy) for policy in of_argo), *listed(hook, "helm.sh/hook-delete-policy")]
     return stated or [BEFORE_CREATION]
@@ -74,12 +78,29 @@ def phases(release: Release, way: Way, pruned: Sequence[Obj] = ()) -> list[Phase
     """Return the phases of a release, which deletes ``pruned``."""
     if release.deployer == "argo-cd":
         return _waves(release, pruned)
-    objects = install_order(ordinary(release))
-    if release.deployer == "flux":
-        objects = [obj for obj in objects if flux_setting(obj, "ssa") != "ignore"]
-    awaited = [obj for obj in objects if release.wait and (obj["kind"] != "Job" or release.deployer.startswith("flux"))]
-    main = Phase("the ordinary objects", apply=objects, prune=pruned, awaited=awaited)
+    release, objects = release.for_way(way), install_order(ordinary(release))
+    main = Phase("the ordinary objects", apply=objects, prune=pruned, awaited=_awaited(release, objects))
+    if not release.is_on("Hooks", True):
+        return [main]
     return [*_hooks(release, f"pre-{way}"), main, *_hooks(release, f"post-{way}")]
+
+
+def uninstall(release: Release) -> Phase:
+    """Return the phase that deletes a whole release."""
+    gone = replace(release, objects=(), options=(*release.options, REMOVED))
+    return Phase("the uninstall", prune=install_order(dropped(release, gone, ()))[::-1])
+
+
+def is_checked(options: Sequence[str], obj: Obj) -> bool:
+    """Return whether the ``healthChecks`` of a Kustomization name an object."""
+    return f"HealthCheck={obj['kind']}/{given_name(obj)}" in options
+
+
+def _awaited(release: Release, objects: Sequence[Obj]) -> list[Obj]:
+    if not (release.is_on("Wait", release.wait) or release.is_on("Atomic")):
+        return [obj for obj in objects if is_checked(release.options, obj)]
+    jobs = release.is_on("WaitForJobs", release.deployer.startswith("flux"))
+    return [obj for obj in objects if jobs or obj["kind"] != "Job"]
 
 
 def _hooks(release: Release, event: str) -> list[Phase]:

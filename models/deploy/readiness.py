@@ -9,9 +9,10 @@ from kchaos.models.api.pods import is_true, namespace, phase, ready
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED, unfinished_rollout
-from kchaos.models.deploy.release import Version
+from kchaos.models.deploy.release import Release, Version
 from kchaos.models.manifests.pod_templates import CLAIM, Need, needs_of, pods_of
 
+SUSPENDED = "it is Suspended, and a wave ends only when its objects are Healthy"
 Lookup = Callable[[str, str], Obj | None]
 """Finds a stored object by resource and key."""
 
@@ -53,6 +54,36 @@ def lacking(obj: Obj, before: Version, after: Version, lookup: Lookup) -> Iterat
             yield need._replace(key="")
         elif need.key and need.key not in keys_of(found) and any(need.key in keys_of(one) for one in declared):
             yield need
+
+
+def awaited_in(release: Release, live: Obj | None, hook: bool, missing: Callable[[str], bool]) -> str:
+    """Return what this deployer still waits for in an object. ``missing`` tells that an id is not applied yet.
+
+    Sources: gitops-engine's pkg/health, and helm 3's pkg/kube/ready.go.
+    """
+    if live is None:
+        return ""
+    kind, spec = live["kind"], live.get("spec", {})
+    if release.deployer == "argo-cd":
+        if (kind == "Job" and spec.get("suspend")) or (kind == "Deployment" and spec.get("paused")):
+            return SUSPENDED
+        if kind == "HorizontalPodAutoscaler" and missing(scaled_id(live)):
+            return "it is Degraded without its target"
+    elif kind == "Deployment" and "helm3" in (release.deployer, release.setting("Health")):
+        status, replicas = live.get("status", {}), spec.get("replicas", 1)
+        allowed = str(get(spec, "strategy", "rollingUpdate", "maxUnavailable", default=0))
+        spare = int(allowed[:-1]) * replicas // 100 if allowed.endswith("%") else int(allowed)
+        old = status.get("replicas", 0) - status.get("updatedReplicas", 0)
+        current = status.get("observedGeneration") == live["metadata"].get("generation")
+        if current and max(0, status.get("readyReplicas", 0) - old) >= replicas - spare:
+            return ""
+    return unhealthy(live, hook)
+
+
+def scaled_id(autoscaler: Obj) -> str:
+    """Return the id of the workload that an autoscaler scales."""
+    target = get(autoscaler, "spec", "scaleTargetRef")
+    return f"{get(target, 'kind')}/{namespace(autoscaler)}/{get(target, 'name')}"
 
 
 def unhealthy(live: Obj | None, hook: bool = False) -> str:

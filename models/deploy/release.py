@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import Any, Literal, NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import given_name, given_namespace, object_id
@@ -19,6 +20,9 @@ from kchaos.scenario import wrong
 
 Way = Literal["install", "upgrade", "rollback"]
 DEFINITION = "CustomResourceDefinition"
+REMOVED, RESUMED = "Removed=true", "Resumed=true"
+"""Options of a release: the files no longer declare it; a person has resumed it, and has confirmed its pruning."""
+SYNC_OPTIONS = "argocd.argoproj.io/sync-options"
 _CREATES = re.compile(r"kubectl create (configmap|cm|secret (?:generic|tls|docker-registry)) ([a-z0-9.-]+)([^;|&]*)")
 
 
@@ -56,7 +60,7 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     prune: bool = False
     wait: bool = False
     options: tuple[str, ...] = ()
-    """For all objects: Argo CD's sync options, or ``Force=true`` for Flux's ``force``."""
+    """Argo CD's sync options, and the ``settings`` of options.yaml. ``install.Wait=false`` is only for that way."""
     guessed: bool = False
     """Whether the files do not say which deployer it is, or which version of helm."""
 
@@ -65,11 +69,55 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         """Return how its deployer writes."""
         return DEPLOYERS[self.deployer]
 
+    @property
+    def family(self) -> str:
+        """Return what is equal for the deployers that mark their objects in the same way."""
+        return "helm" if self.tool.helm else self.deployer
+
+    @property
+    def identity(self) -> str:
+        """Return the name with which it marks its objects; empty if the files do not declare the release."""
+        return self.setting("Release")
+
+    @property
+    def object(self) -> str:
+        """Return the id of its Kustomization, HelmRelease or Application."""
+        return self.name.replace(" ", "/", 1)
+
+    @property
+    def adopts(self) -> bool:
+        """Return whether it takes over an object that exists and is not its own."""
+        return not self.tool.helm or self.is_on("TakeOwnership", self.deployer == "flux-helm")
+
+    def for_way(self, way: Way) -> Release:
+        """Return it with the options of one way in force."""
+        return replace(self, options=(*(one for one in self.options if not one.startswith("Way=")), f"Way={way}"))
+
+    def setting(self, name: str, obj: Obj | None = None) -> str:
+        """Return the value of an option, or "". The last one wins, and under Argo CD that of an object."""
+        own = listed(obj, SYNC_OPTIONS) if obj and self.deployer == "argo-cd" else ()
+        values: dict[str, str] = dict(option.partition("=")[::2] for option in (*self.options, *own))
+        return values.get(f"{values.get('Way')}.{name}") or values.get(name, "")
+
+    def is_on(self, name: str, default: bool = False, obj: Obj | None = None) -> bool:
+        """Return whether an option is true."""
+        return {"true": True, "false": False}.get(self.setting(name, obj), default)
+
     def has_option(self, obj: Obj, option: str) -> bool:
-        """Return whether a sync option such as ``Force=true`` holds for an object."""
+        """Return whether an option such as ``Force=true`` is set for the release or on an object."""
         if self.deployer == "flux" and option == "Force=true":
             return option in self.options or flux_setting(obj, "force") == "enabled"
-        return self.deployer == "argo-cd" and option in (*self.options, *listed(obj, "argocd.argoproj.io/sync-options"))
+        for_all = option in self.options and option != "Force=true"  # Argo CD takes that only from an annotation
+        return self.deployer == "argo-cd" and (for_all or option in listed(obj, SYNC_OPTIONS))
+
+    def method(self, obj: Obj, old: Obj | None = None) -> Literal["merge", "server", "replace"]:
+        """Return how it writes an object over its ``old`` manifest."""
+        if any(self.has_option(one, "Replace=true") for one in (obj, old or obj)):
+            return "replace"
+        replaces = self.tool.helm and self.is_on("Replace")
+        # helm 4 does not take --force with a server-side apply, and Flux then leaves it out.
+        usual = self.tool.server_side and not (replaces and self.deployer == "helm4")
+        return "server" if self.is_on("ServerSideApply", usual, obj) else "replace" if replaces else "merge"
 
     def ignored(self, obj: Obj) -> list[list[str]]:
         """Return the paths of the fields that a sync leaves as they are."""
@@ -77,11 +125,14 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
 
     def keeps(self, obj: Obj) -> bool:
         """Return whether an object is exempt from pruning. To Argo CD, helm's ``keep`` is only about uninstalling."""
+        kept_by_helm = annotation(obj, "helm.sh/resource-policy").lower() == "keep"
         if self.tool.helm:
-            return annotation(obj, "helm.sh/resource-policy").lower() == "keep"
+            return kept_by_helm
         if self.deployer == "flux":
             return "disabled" in (flux_setting(obj, "prune"), flux_setting(obj, "reconcile"))
-        return self.has_option(obj, "Prune=false") or self.has_option(obj, "Prune=confirm")
+        if self.deployer == "argo-cd" and REMOVED in self.options:
+            return kept_by_helm or obj["kind"] == DEFINITION or self.setting("Delete", obj) == "false"
+        return self.setting("Prune", obj) == "false"
 
 
 class Version(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True, dict=True):

@@ -30,8 +30,8 @@ class Upgrade:
         applied = cluster.holds.shared("applied", lambda: installed(cluster, before))
         self._runs: list[Deployment] = cluster.holds.shared("deployments", lambda: _hold_pods(cluster))
         self._first = len(self._runs)
-        way: Way = "upgrade" if before.releases else "install"
-        self._runs.append(Deployment(cluster, before, after, way, applied))
+        self._way: Way = "upgrade" if before.releases else "install"
+        self._runs.append(Deployment(cluster, before, after, self._way, applied))
         self.changed = tuple(ident for ident, obj in before.objects.items() if after.objects.get(ident) != obj)
         """The objects that it changes or leaves out."""
         self.answered = False
@@ -45,6 +45,10 @@ class Upgrade:
             await self._rt.sleep(NOTICE_S)
             self._runs.append(first.again() if self._then == "again" else first.back())
             await self._runs[-1].run()
+        elif self._way == "upgrade":
+            for run in first.recoveries():
+                self._runs.append(run)
+                await run.run()
         self.answered = True
 
     def undo(self) -> None:
@@ -82,7 +86,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
             Argument("after", {}, tree=True, required=True),
             Argument("stop_after_s", 0.0, usual=(0.0, 30.0)),
             Argument("then", "nothing", choices=("nothing", "again", "rollback")),
-            Argument("supposed", "nothing", choices=("nothing", "prune", "wait")),
+            Argument("supposed", "nothing", choices=("nothing", "prune", "wait", "resume")),
         ),
         traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH,
         weakness="rollout",

@@ -10,6 +10,19 @@ SNAPSHOT = "the snapshot"
 """The name of the texts that are made of a real cluster."""
 
 
+class Unmodelled(NamedTuple):
+    """An option of a deployer that kchaos does not model, and what it does ``instead``."""
+
+    path: str
+    instead: str
+    events: tuple[str, ...]
+    """Those of an upgrade whose outcome it could change."""
+    name: str = ""
+    """Empty if the path is its name."""
+    file: str = ""
+    line: int = 0
+
+
 class Deployed(NamedTuple):
     """Who applies some objects, and when. ``file`` and ``line`` are where that is declared."""
 
@@ -26,7 +39,14 @@ class Deployed(NamedTuple):
     parent: str = ""
     """The name of the one that applies its object."""
     options: tuple[str, ...] = ()
-    """Argo CD's sync options, and in the same form whether it prunes, waits and forces: ``Prune=true``."""
+    """Argo CD's sync options, and in the same form those of the other deployers, as a Release has them."""
+    unmodelled: tuple[Unmodelled, ...] = ()
+
+    @property
+    def identity(self) -> tuple[str, ...]:
+        """Return what can make a deployer delete or refuse objects when it changes, although those stay the same."""
+        names = (option for option in self.options if option.startswith(("Release=", "Storage=", "Chart=", "Replace=")))
+        return (self.object, *names, *(one.name or one.path for one in self.unmodelled if "switch" in one.events))
 
     @property
     def managed(self) -> bool:
@@ -129,3 +149,8 @@ class Text(NamedTuple):
     created: tuple[Created, ...] = ()
     """What it names and a script of its repository creates. If it is unknown: what it may hold."""
     release: Release | None = None
+
+    @property
+    def owner(self) -> tuple[str, ...]:
+        """Return the identity of the release that deploys it."""
+        return self.deployed.identity if self.deployed and self.data and self.only is None else ("",)

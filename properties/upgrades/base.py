@@ -10,14 +10,20 @@ from kchaos.check.property import Context, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.pods import ended, terminating
 from kchaos.models.api.tree import Obj
+from kchaos.models.deploy.plans import Plan, Plans, remedy
 from kchaos.models.deploy.readiness import stored
 from kchaos.models.deploy.release import Release, Version, version_of
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.properties.common import workload_of
 from kchaos.properties.disruption import Handlers
 from kchaos.properties.preemption import WithPreemptions
+from kchaos.properties.upgrades.deletions import shared_cause
 
-_SUPPOSED = {"prune": "if the deployer prunes (--prune), ", "wait": "if helm waits (--wait), "}
+_SUPPOSED = {
+    "prune": "if the deployer prunes (--prune), ",
+    "wait": "if helm waits (--wait), ",
+    "resume": "once a person lets the deployer go on, ",
+}
 
 
 class DuringUpgrade(WithPreemptions):
@@ -74,6 +80,18 @@ class DuringUpgrade(WithPreemptions):
         """Return the release that a mark is about."""
         return next(one for one in (*self.after.releases, *self.before.releases) if one.name == mark.data["release"])
 
+    def plan(self, mark: Mark) -> Plan:
+        """Return the plan of that release on the way forward."""
+        return Plans(self.before, self.after, "upgrade" if self.before.releases else "install").by_name[
+            mark.data["release"]
+        ]
+
+    def aftermath(self, mark: Mark) -> str:
+        """Return a further sentence on what the release of a mark does after its failure, or nothing."""
+        release, way, *_ = self.plan(mark)
+        does = {"rollback": "rolls the release back", "uninstall": "uninstalls the release"}.get(remedy(release, way))
+        return f". {release.tool.name} then {does}" if does else ""
+
     def did(self, *states: str) -> dict[str, Mark]:
         """Return the marks with one of these states, by object."""
         return {mark.data["object"]: mark for mark in self.done if mark.data["state"] in states}
@@ -88,8 +106,12 @@ class DuringUpgrade(WithPreemptions):
         root: str = "",
         **figures: Any,
     ) -> Violation:
-        """Return an error, or a warning if it is not certain. A figure ``field`` says which line to show."""
+        """Return an error, or a warning if it is not certain or follows from a race.
+
+        A figure ``field`` says which line to show.
+        """
         supposed = _SUPPOSED.get(self.args.get("supposed", ""), "")
+        certain = certain and not any(mark.data.get("race") and _follows(ident, figures, mark) for mark in self.done)
         return Violation(
             t=t,
             object=ident,
@@ -101,6 +123,13 @@ class DuringUpgrade(WithPreemptions):
             cause=figures.pop("cause", ""),
             figures={name: value for name, value in figures.items() if value},
         )
+
+
+def _follows(ident: str, figures: dict[str, Any], mark: Mark) -> bool:
+    """Return whether a violation may follow from what a mark has done to an object."""
+    about = mark.data["object"]
+    inside = about == f"Namespace//{ident.partition('/')[2].partition('/')[0]}"
+    return about == ident or inside or figures.get("cause") in (f"lacks {about}", shared_cause(mark) or about)
 
 
 def some(names: Iterable[str]) -> str:

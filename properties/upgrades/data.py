@@ -9,16 +9,13 @@ from kchaos.check.property import Context, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import given_name, given_namespace, named
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.deploy.release import DEFINITION, Release, Version, definition_of
+from kchaos.models.deploy.release import DEFINITION, Version, definition_of
 from kchaos.models.manifests.operated import operated
 from kchaos.models.manifests.pod_templates import CLAIM, pods_of
 from kchaos.properties.upgrades.base import DuringUpgrade, some
+from kchaos.properties.upgrades.deletions import deletion, shared_cause
 
-_KEEP = {
-    "argo-cd": "argocd.argoproj.io/sync-options: Prune=false",
-    "flux": "kustomize.toolkit.fluxcd.io/prune: disabled",
-    "kubectl": "what exempts it from your deployer's pruning",
-}
+_DEPLOYERS = ("HelmRelease", "Kustomization", "Application", "ApplicationSet")
 
 
 class Data(DuringUpgrade):
@@ -43,6 +40,12 @@ class Data(DuringUpgrade):
                 yield found
             for ident in (ident for ident in deleted if ident not in moved and ident in self.before.objects):
                 yield from self._deleted(deleted[ident], self.before.objects[ident])
+
+    def other(self, mark: Mark) -> Iterable[Violation]:
+        """Judge what a deployer deletes in order to recover from a failure."""
+        obj = self.before.objects.get(mark.data.get("object", ""))
+        if obj and mark.data["state"] == "pruned" and self.done[0].data.get("recovery") and not self.disturbed:
+            yield from self._deleted(mark, obj)
 
     def _moved(self, t: float, deleted: dict[str, Mark]) -> Iterator[tuple[str, Violation]]:
         """Yield each claim in whose place a workload, or its successor under another name, mounts a new one."""
@@ -76,8 +79,7 @@ class Data(DuringUpgrade):
                     )
 
     def _deleted(self, mark: Mark, obj: Obj) -> Iterator[Violation]:
-        ident, kind, release = mark.data["object"], obj["kind"], self.release(mark)
-        how = f"{mark.data['by']} " + ("prunes" if mark.data["state"] == "pruned" else "deletes and recreates")
+        ident, kind = mark.data["object"], obj["kind"]
         policy = get(obj, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
         if kind == CLAIM:
             users = [user for user, one in self.before.objects.items() if ident in dict(_claims_by_path(one).values())]
@@ -93,21 +95,29 @@ class Data(DuringUpgrade):
         elif kind == DEFINITION:
             users = [user for user, one in self.after.objects.items() if _uses(one, ident, self.before)]
             lost = f"every {get(obj, 'spec', 'names', 'kind')} in the cluster is deleted"
+        elif kind in _DEPLOYERS and mark.data.get("to") and all(one.object != ident for one in self.before.releases):
+            users, lost = [], "what it deploys may be deleted with it, claims too"
         elif kind == "PersistentVolume" or (policy == "Delete" and get(obj, "spec", "volumeClaimTemplates")):
             users, lost = [], "its claims lose their data"
         elif (
             (made := operated(obj))
             and get(obj, "spec", "volumeClaimTemplates")
-            and made.resource not in self.after.objects
+            and (made.resource not in self.after.objects or shared_cause(mark))
         ):
             ident, users, lost = made.resource, [], "its operator may delete its volumes with the data"
         else:
             return
         stays = f". The new version still has {some(map(named, users))}" if users else ""
-        certain = bool(users) and ident not in self._retained
-        summary, about = f"{how} {named(ident)}: {lost}{stays}", ident if ident in self.after.objects else ""
-        advice = advised("deleted with its data", _advice(release, mark.data["state"]))
-        yield self.violation(mark.t, about or next(iter(users), ident), summary, advice, certain, ident, unbounded=True)
+        wanted = users or (
+            shared_cause(mark) and ident in self.after.objects and kind in (CLAIM, "Namespace", DEFINITION)
+        )
+        certain = bool(wanted) and ident not in self._retained and self.runs == 1
+        how, advice = deletion(mark, self.release(mark), ident)
+        about = ident if ident in self.after.objects else next(iter(users), ident)
+        summary, diagnosis = f"{how}: {lost}{stays}", advised("deleted with its data", advice)
+        yield self.violation(
+            mark.t, about, summary, diagnosis, certain, ident, unbounded=True, cause=shared_cause(mark)
+        )
 
 
 def _uses(obj: Obj, definition: str, before: Version) -> bool:
@@ -118,13 +128,6 @@ def _uses(obj: Obj, definition: str, before: Version) -> bool:
         group in get(rule, "apiGroups", default=()) and plural in get(rule, "resources", default=()) for rule in rules
     )
     return grants or definition_of(obj, before) == definition
-
-
-def _advice(release: Release, state: str) -> str:
-    if state == "replaced":
-        return "make it an ordinary object, without a hook or force"
-    keep = _KEEP.get(release.deployer, "helm.sh/resource-policy: keep")
-    return f"keep it among the deployed objects; or first ship a release that annotates it with {keep}"
 
 
 def _successor(ident: str, before: Version, after: Version) -> str:

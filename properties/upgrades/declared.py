@@ -5,13 +5,14 @@ from __future__ import annotations
 from kchaos.check.property import NO_TRAITS, Guarantee, Property, Traits
 from kchaos.properties.common import declare
 from kchaos.properties.upgrades.data import Data
-from kchaos.properties.upgrades.progress import Interruptions, Order, Progress, Rollback
+from kchaos.properties.upgrades.progress import Interruptions, Order, Progress, Rollback, Waiting
 from kchaos.properties.upgrades.refusals import Refusals
 from kchaos.properties.upgrades.requests import Requests
 from kchaos.properties.upgrades.settings import Restarts, Settings
 
 K8S = "https://kubernetes.io/docs/"
 REFUSED, ORDER, ENDS, DATA, REQUESTS, RESTARTS, SETTINGS, ROLLBACK, INTERRUPTED = (f"KC{n}" for n in range(250, 259))
+IN_TIME = "KC259"
 _CLAIMS = (
     (
         REFUSED,
@@ -83,6 +84,14 @@ _CLAIMS = (
         "An upgrade survives a drain, a lost node and a killed deployer.",
         K8S + "concepts/workloads/pods/disruptions/#pod-disruption-budgets",
         Interruptions,
+        NO_TRAITS,
+    ),
+    (
+        IN_TIME,
+        "deploys-in-time",
+        "A deployer finishes within its timeout, and without waiting for a person.",
+        "https://fluxcd.io/flux/components/helm/helmreleases/#timeout",
+        Waiting,
         NO_TRAITS,
     ),
 )

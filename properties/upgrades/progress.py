@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -16,7 +17,7 @@ from kchaos.models.api.pods import ready
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED, pod_template, starts_in_order
 from kchaos.models.deploy import phases
-from kchaos.models.deploy.readiness import keys_of, lacking, needed_id, unhealthy
+from kchaos.models.deploy.readiness import SUSPENDED, keys_of, lacking, needed_id, unhealthy
 from kchaos.models.deploy.release import Release, Version, made_by_jobs
 from kchaos.models.manifests.pod_templates import CLAIM, needs_of, pods_of
 from kchaos.properties.causes import because, obstacle, rollout_advice
@@ -24,6 +25,7 @@ from kchaos.properties.common import workload_of
 from kchaos.properties.disruption import Handlers, describe_faults
 from kchaos.properties.pending_reasons import CreateFailures, failing_command
 from kchaos.properties.upgrades.base import DuringUpgrade
+from kchaos.properties.upgrades.deletions import deletion, shared_cause
 from kchaos.properties.upgrades.refusals import explained
 
 _DELETES = re.compile(r"delete\W+pods?\b")
@@ -94,6 +96,31 @@ class Order(DuringUpgrade):
         return f"give {what} a sync-wave of {weight} or less, in the same phase"
 
 
+class Waiting(DuringUpgrade):
+    """Reports a deployer whose timeout is too short, or that waits for a person."""
+
+    def step(self, mark: Mark) -> Iterable[Violation]:
+        """Judge each wait."""
+        data, ident = mark.data, mark.data.get("object", "")
+        if data["state"] == "timed-out":
+            helm = self.release(mark).tool.helm
+            summary = (
+                f"it takes {data['took_s']} s to become ready (simulated), but {data['release']} has a timeout of "
+                f"{data['timeout_s']:.0f} s, so {f'the {self.plan(mark).way}' if helm else 'its health check'} fails"
+            )
+            summary += self.aftermath(mark) if helm else ", and what depends on it waits for Flux's next attempt"
+            advice = f"raise the timeout of {data['release']} to {math.ceil(data['took_s'] * 1.5 / 60)} minutes or more"
+            yield self.violation(mark.t, ident, summary, advised("short timeout", advice), False)
+        elif data["state"] == "paused" and ident:
+            summary = "it has Prune=confirm, so the sync stops before this wave until a person confirms its deletion"
+            advice = "confirm it with `argocd app confirm-deletion`, or remove it in a change of its own"
+            yield self.violation(mark.t, ident, summary, advised("waits for a person", advice), False)
+        elif data["state"] == "stuck" and data["why"] == SUSPENDED:
+            summary = f"the sync stops in {data['phase']} until a person resumes {named(ident)}: {SUSPENDED}"
+            advice = "do not suspend or pause it, or move it to a last wave that no hook follows"
+            yield self.violation(mark.t, ident, summary, advised("waits for a person", advice), False, unbounded=True)
+
+
 @dataclass
 class _Stall:
     """Why a workload or a hook does not get on."""
@@ -137,7 +164,13 @@ class _Stalls(DuringUpgrade):
         for ident in dict.fromkeys((*written, *filter(None, stuck))):
             why = stuck[ident].data["why"] if ident in stuck else unhealthy(self.live(ident))
             ordered = any(mark.data["comes"] for mark in stuck.values())
-            if why and not ordered and ident not in self._unhealthy and (found := self._why(ident, why, before, after)):
+            if (
+                why
+                and why != SUSPENDED
+                and not ordered
+                and ident not in self._unhealthy
+                and (found := self._why(ident, why, before, after))
+            ):
                 yield ident, found
 
     def _why(self, ident: str, why: str, before: Version, after: Version) -> _Stall | None:
@@ -176,6 +209,10 @@ def missing(ident: str, key: str, after: Version, deleted: Mapping[str, Mark]) -
         return f"the key {key} of {what}, which is gone", advised(
             "key removed", "keep that key for one more release, or give it a new name"
         )
+    if ident in deleted and shared_cause(mark := deleted[ident]):
+        release = next(one for one in after.releases if one.name == mark.data["release"])
+        how, advice = deletion(mark, release)
+        return f"{what} ({how})", advised("recreated", advice)
     if ident in deleted and deleted[ident].data["state"] == "pruned":
         return f"{what}, which is pruned", advised(
             "object removed", f"keep {what}, or write its new name wherever it is used"
@@ -194,6 +231,7 @@ class Progress(_Stalls):
         if mark.data["state"] == "settled" and not self.did("refused"):
             for ident, stall in self.stalls(self.before, self.after):
                 summary = f"the {mark.data['way']} {stall.outcome}: {stall.words}"
+                summary += self.aftermath(stuck) if (stuck := self.did("stuck").get(ident)) else ""
                 figures = {"cause": stall.cause, "field": stall.field, "unbounded": True}
                 yield self.violation(mark.t, ident, summary, stall.diagnosis, True, "", **figures).resting_on(
                     *stall.evidence
@@ -256,6 +294,8 @@ class Rollback(_Stalls):
         when = (
             "a rollback of the half-finished upgrade"
             if self.args.get("stop_after_s")
+            else "the deployer's own rollback"
+            if self.done[0].data.get("recovery")
             else "a rollback after this upgrade"
         )
         for ident, refused in self.did("refused").items():
@@ -303,7 +343,9 @@ class Interruptions(_Stalls):
         if mark.data["state"] == "settled" and self.args.get("then") == "again" and self.runs == 2:
             for ident, refused in self.did("refused").items():
                 words, advice, *_ = explained(refused, None, self.after.objects[ident])
-                summary = f"after {refused.data['by']} was killed, the next run fails: {words}"
+                locked = self.release(refused).deployer in ("helm3", "helm4")  # Flux unlocks a release by itself
+                unlocked = ' and its release is unlocked ("another operation is in progress")' * locked
+                summary = f"after {refused.data['by']} was killed{unlocked}, the next run fails: {words}"
                 found = self.violation(refused.t, ident, summary, advice, False, f"again {ident}")
                 policy = ("metadata", "annotations", "helm.sh/hook-delete-policy")
                 as_ever = get(self.before.objects.get(ident), *policy) == get(self.after.objects[ident], *policy)

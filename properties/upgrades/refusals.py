@@ -10,12 +10,14 @@ from kchaos.check.property import Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import given_name, named
 from kchaos.models.api.tree import Obj, get, leaves
+from kchaos.models.deploy.release import Release
 from kchaos.properties.messages import Message, Reason, read_message, trim_refusal
 from kchaos.properties.refusal_advice import holder_of, refusal_advice
 from kchaos.properties.upgrades.base import DuringUpgrade, some
 
 _BY_REASON = {
     Reason.NOT_OWNED: "give it a new name, or upgrade once with --take-ownership: a hook or Job made it, not helm",
+    Reason.LARGE_COPY: "apply it on the server's side: ServerSideApply=true in Argo CD, or kubectl's --server-side",
     Reason.NO_DEFINITION: "move the CRD to crds/ or to a chart of its own, or make the resource a post-install hook",
     Reason.EXISTS: "add before-hook-creation to its helm.sh/hook-delete-policy",
     Reason.FIELD_CONFLICT: "leave `replicas` out: the autoscaler owns it. Or upgrade with --force-conflicts",
@@ -39,6 +41,12 @@ _SELECTOR = (
     "keep the selector as it was, and put new labels into the pod template only, under other keys. "
     "Else give the {kind} a new name"
 )
+_TAKE_OVER = (
+    "first ship a change that keeps {owner} from deleting it (for helm, helm.sh/resource-policy: keep), "
+    "then move it with --take-ownership (takeOwnership in a helmfile)"
+)
+_NO_FORCE = "turn `force` off for this release"
+_NO_REPLACE = "take Replace=true off it and off its Application; for large objects use ServerSideApply=true"
 _ANY_FIELD = "keep {field} as it was, or delete the {kind} just before the upgrade"
 _OF_SERVER_SIDE = (Reason.FIELD_CONFLICT, Reason.UNTYPED, Reason.STALE_STRATEGY)
 _MUTABLE = ("replicas", "ordinals", "template", "updateStrategy", "revisionHistoryLimit", "minReadySeconds")
@@ -106,13 +114,25 @@ def _change(old: Obj | None, new: Obj, path: str) -> tuple[str, str]:
     return "", ""
 
 
+def _doubt(release: Release, said: Message) -> str:
+    """Return a further sentence if the refusal depends on a way of applying that the files do not state."""
+    if said.first(Reason.LARGE_COPY):
+        return ". A server-side apply would accept it (--deployer)" * release.guessed
+    if not said.first(*_OF_SERVER_SIDE) or release.setting("ServerSideApply"):
+        return ""
+    if release.deployer == "flux-helm":
+        return ". A release that Flux has installed with a client-side apply would accept it"
+    guessed = release.guessed and release.deployer == "helm4"
+    return ". helm 3, and helm 4 on a release installed by helm 3, would accept it (--deployer)" * guessed
+
+
 class Refusals(DuringUpgrade):
     """Reports each refusal when the deployers have ended, with what was applied and what was not."""
 
     def step(self, mark: Mark) -> Iterable[Violation]:
         """Judge the end."""
         for ident, refused in self.did("refused").items() if mark.data["state"] == "settled" else ():
-            release, said = self.release(refused), read_message(refused.data["why"])
+            release, said = self.plan(refused).release, read_message(refused.data["why"])
             words, advice, field, cause = explained(refused, self.before.objects.get(ident), self.after.objects[ident])
             if holder := self._holder(ident, said):
                 words += f" (the old {named(holder)} still holds it)"
@@ -124,18 +144,26 @@ class Refusals(DuringUpgrade):
                 advice = advised(
                     advice.kind, f"{named(holder)} is still in place when this is applied: {how}", holder=holder
                 )
-            only_helm4 = release.guessed and release.deployer == "helm4" and said.first(*_OF_SERVER_SIDE)
+            old, new = self.before.objects.get(ident), self.after.objects[ident]
+            if owner := refused.data.get("owner"):
+                words += f" (it belongs to {owner}{', unless that happens to go first' * refused.data['race']})"
+                advice = advised(advice.kind, _TAKE_OVER.format(owner=owner))
+            elif (
+                old
+                and release.method(new, old) == "replace"
+                and old.get("spec") == new.get("spec")
+                and said.field.startswith("spec")
+            ):
+                words += " (it is replaced as a whole, which clears the fields that the cluster has filled in)"
+                advice = advised("replaced as a whole", _NO_FORCE if release.tool.helm else _NO_REPLACE)
+            doubt = _doubt(release, said)
             summary = f"{refused.data['by']} can't apply it: {words}. {self._left(ident)}"
-            summary += (
-                ". helm 3, and helm 4 on a release installed by helm 3, would accept it (--deployer)"
-                if only_helm4
-                else ""
-            )
+            summary += ("" if said.first(Reason.NOT_OWNED, Reason.NO_DEFINITION) else self.aftermath(refused)) + doubt
             root = f"{ident} {'spec' if cause else field.partition('[')[0]}" if refused.data.get("reason") else ident
             found = self.violation(
                 refused.t, ident, summary, advice, True, root, field=field, cause=cause, unbounded=True
             )
-            yield found.resting_on(Evidence.GUESS) if only_helm4 or said.first(Reason.WEBHOOK_FAILS) else found
+            yield found.resting_on(Evidence.GUESS) if doubt or said.first(Reason.WEBHOOK_FAILS) else found
 
     def _holder(self, ident: str, said: Message) -> str:
         """Return the old object that has what only one may have, if the new version would have freed that."""

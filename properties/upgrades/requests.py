@@ -23,6 +23,7 @@ from kchaos.models.network.traffic import RATE
 from kchaos.properties.causes import because
 from kchaos.properties.disruption import Handlers
 from kchaos.properties.upgrades.base import DuringUpgrade, some
+from kchaos.properties.upgrades.deletions import deletion, shared_cause
 
 NEW_SELECTOR = "selector changes first"
 
@@ -116,6 +117,7 @@ class Requests(DuringUpgrade):
             self._measure(mark.t)
             yield from (self._lost(ident, gap) for ident, gap in self._gaps.items() if gap.share or gap.lost_s >= 1)
             yield from self._names(mark.t)
+            yield from self._recreated()
             self._gaps = {}
 
     def _lost(self, ident: str, gap: _Gap) -> Violation:
@@ -130,13 +132,30 @@ class Requests(DuringUpgrade):
             gap.first_s, ident, summary, advised(cause.kind, cause.advice), bool(gap.share) or not minor, "", **figures
         )
 
+    def _recreated(self) -> Iterator[Violation]:
+        """Report the workloads that are deleted although the new version has them, and Services that stay deleted."""
+        for ident, mark in self.did("pruned", "replaced").items():
+            if ident not in self.after.objects or not (shared_cause(mark) or mark.data.get("each_time")):
+                continue
+            lasting = ident.partition("/")[0] in (*ROLLED, "Service") and self.live(ident) is None
+            if lasting or (ident.partition("/")[0] in ROLLED and self.ready_before(ident)):
+                how, advice = deletion(mark, self.release(mark))
+                several = self.ready_before(ident) > 1 and not self.settings_of(ident).get("outage_s")
+                certain = (lasting or several) and not mark.data.get("each_time")
+                summary = f"{how}: " + (
+                    "this upgrade does not bring it back" if lasting else "all its pods stop at once"
+                )
+                yield self.violation(
+                    mark.t, ident, summary, advised("recreated", advice), certain, cause=shared_cause(mark)
+                )
+
     def _names(self, t: float) -> Iterator[Violation]:
         """Report the Services that are pruned while pods call them."""
         for ident, mark in self.did("pruned").items():
             old = [caller for caller, services in self.before.calls.items() if ident in services]
             old = [caller for caller in old if self.ready_before(caller) and caller in self.after.objects]
             still = [caller for caller in old if ident in self.after.calls.get(caller, ())]
-            if old:
+            if old and self.live(ident) is None:
                 callers, when = still or old, "from then on" if still else "until its old pods are replaced"
                 summary = f"{named(ident)} is pruned, but the settings of {some(map(named, callers))} name it"
                 advice = f"keep {named(ident)} beside the new one for one more release"

@@ -23,6 +23,7 @@ from kchaos.models.deploy.release import Version
 from kchaos.models.manifests.pod_templates import CLAIM, Need, Pods, needs_of, pods_of
 from kchaos.properties.advice import data_store
 from kchaos.properties.upgrades.base import DuringUpgrade, some
+from kchaos.properties.upgrades.deletions import shared_cause
 from kchaos.properties.upgrades.progress import missing
 
 _RESTARTS = re.compile(rb"reloader\.stakater\.com|wave\.pusher\.com")
@@ -84,10 +85,15 @@ class Restarts(DuringUpgrade):
         for (ident, needs), need in for_good.items():
             words, advice = missing(needs, need.key, self.after, deleted)
             summary, root = f"no pod of it can start again: they need {words}", f"{ident} {needs}"
-            figures = {"cause": f"lacks {needs}", "field": need.path, "unbounded": True}
+            gone = deleted.get(needs)
+            figures = {
+                "cause": (gone and shared_cause(gone)) or f"lacks {needs}",
+                "field": need.path,
+                "unbounded": True,
+            }
             yield self.violation(t, ident, summary, advice, ident in lasting, root, **figures)
         for (ident, needs), (need, mark) in self._exposed.items():
-            if (ident, needs) not in for_good and ident in lasting:
+            if (ident, needs) not in for_good and ident in lasting and not shared_cause(deleted.get(needs, mark)):
                 words, advice = missing(needs, need.key, self.after, deleted)
                 later = _LATER.get(self.release(mark).deployer, "annotate it with helm.sh/resource-policy: keep first")
                 summary = (

@@ -232,10 +232,18 @@ class Counterparts:
             gained = set(side.only_here) if others else set()
             for old in sorted(others, key=lambda old: -SequenceMatcher(None, str(old.keys), str(side.keys)).ratio()):
                 shared = old.only_here & gained
-                if any(kind in (*WORKLOADS, "Chart") for kind, _, _ in shared) or (shared and not old.part.workloads):
+                runs = any(kind in (*WORKLOADS, "Chart") for kind, _, _ in shared)
+                if runs or (shared and (not old.part.workloads or _changes_owner(old, side))):
                     origins[side].append(old)
                     gained -= shared
         return origins
+
+    def _with_givers(self, sides: list[_Side]) -> list[_Side]:
+        """Add the releases from which objects move to these, since it is they that may delete the objects."""
+        for side in sides:
+            givers = (old.match for old in self._origins[side] if _changes_owner(old, side))
+            sides += [giver for giver in givers if giver and giver not in sides]
+        return sides
 
     def applications(self, narrow: bool) -> Iterator[Counterpart]:
         """Yield the applications of both versions. With ``narrow``, the changed files are all that has changed."""
@@ -252,7 +260,7 @@ class Counterparts:
             applications.append(Application(REST, given, (given.as_posix(),), REST, 0))
         for application in applications:
             sides = [by_unit[id(unit)] for unit in application.units]
-            chosen = [side for side in sides if side in touched]
+            chosen = self._with_givers([side for side in sides if side in touched])
             olds = [old for side in chosen for old in self._origins[side]] + idle * (application.name == REST)
             yield self._pair(application, chosen, list(dict.fromkeys(olds)), any(side.variant for side in sides))
         names = [each.name for each in applications]
@@ -273,7 +281,10 @@ class Counterparts:
         if not pair.touched or self.old is None:
             return pair.touched
         was, now = (
-            sorted((_documents(text), text.namespace, text.home, text.depends_on) for text in found.texts(application))
+            sorted(
+                (_documents(text), text.namespace, text.home, text.depends_on, text.owner)
+                for text in found.texts(application)
+            )
             for found, application in ((self.old, pair.old), (self.new, pair.new))
         )
         return was != now
@@ -290,6 +301,13 @@ class Counterparts:
         return Counterpart(
             new, new._replace(units=units, folder=folder), bool(sides or olds), variant, frozenset(moved)
         )
+
+
+def _changes_owner(old: _Side, new: _Side) -> bool:
+    """Return whether two parts are different releases in one cluster."""
+    was, now = old.part.unit, new.part.unit
+    same_cluster = (was.cluster, was.variant, old.variant) == (now.cluster, now.variant, new.variant)
+    return old.part.managed and new.part.managed and same_cluster and was.deployed.identity != now.deployed.identity
 
 
 def _sides(found: Found, place: Callable[[Path], Path]) -> list[_Side]:

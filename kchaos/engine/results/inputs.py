@@ -30,4 +30,4 @@ def about_inputs(texts: Sequence[Text], context: Sequence[Text], settings: Setti
 
 def _deployed(one: Deployed) -> DeployedResult:
     paths = {key: getattr(one, key).encode("utf-8", "replace").decode() for key in ("name", "file", "parent")}
-    return DeployedResult(**one._asdict() | paths)
+    return DeployedResult(**{key: getattr(one, key) for key in DeployedResult.__struct_fields__} | paths)

@@ -303,7 +303,7 @@ class DeployedResult(msgspec.Struct, frozen=True, kw_only=True):
     parent: str = ""
     """Name of the one that applies its object."""
     options: tuple[str, ...] = ()
-    """Argo CD's sync options, and in the same form whether it prunes, waits and forces: ``Prune=true``."""
+    """Argo CD's sync options, and in the same form those of other deployers: ``Prune=true``, ``Timeout=5m``."""
 
 
 class PartResult(msgspec.Struct, frozen=True, kw_only=True):

@@ -186,7 +186,7 @@ class _TimelineBuilder:
     def _deploy(self, data: dict[str, Any], t: float) -> None:
         """Add a step of the deployer, and let the band of its upgrade reach that far."""
         self._lanes.deploying, self._last = True, max(self._last, t)
-        failed = data["state"] in ("refused", "kept", "stuck", "stopped")
+        failed = data["state"] in ("refused", "kept", "stuck", "stopped", "timed-out")
         texts = (text.replace("|", " ", 1)[:MAX_TEXT] for text in deployment(data))
         self._deployer += [Tick(t=round(t, 3), text=text, refused=failed) for text in texts]
         for step in [step for step, band in self._faults.items() if band.label.startswith(UPGRADE)][-1:]:

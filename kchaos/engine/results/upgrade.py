@@ -19,7 +19,7 @@ class UpgradeResult(msgspec.Struct, frozen=True, kw_only=True):
     added: tuple[str, ...] = ()
     """New objects, as ``Kind/namespace/name``."""
     changed: tuple[str, ...] = ()
-    """Objects whose manifests differ."""
+    """Objects whose manifests differ, or that move to another release."""
     removed: tuple[str, ...] = ()
     """Objects that only the old version has."""
     pruned: tuple[str, ...] = ()

@@ -41,13 +41,16 @@ from kchaos.engine.upgrade.sides import (
     with_hooks,
 )
 from kchaos.engine.upgrade.trials import STATED, Trials
+from kchaos.engine.upgrade.unmodelled import deployers_of, with_doubts
 from kchaos.engine.upgrade.versions import version_of_files
 from kchaos.errors import InvalidScenario
 from kchaos.harness.words import listed
 from kchaos.models.api.ids import label, named, object_id
 from kchaos.models.api.tree import get
 from kchaos.models.deploy.phases import phases
+from kchaos.models.deploy.plans import Plans, with_removed
 from kchaos.models.deploy.release import DEFINITION, Version, definition_of, is_served
+from kchaos.models.deploy.writer import is_too_large
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.notes import MADE_ELSEWHERE, Note
 from kchaos.models.manifests.source import Text
@@ -55,7 +58,8 @@ from kchaos.properties.messages import Reason
 from kchaos.properties.upgrades import declared as rules
 from kchaos.properties.upgrades.progress import UNUSED_CLAIM
 
-_OF_AN_INSTALL = (rules.ORDER, rules.RESTARTS, rules.REFUSED)
+_OF_AN_INSTALL = (rules.ORDER, rules.RESTARTS, rules.REFUSED, rules.IN_TIME)
+_OF_THE_DEPLOYER = (Reason.NO_DEFINITION, Reason.LARGE_COPY)
 _OF_A_NEW_NUMBER = (rules.REFUSED, rules.ORDER, rules.DATA, rules.REQUESTS)
 """What else such runs find, the campaign finds too."""
 _OF_ANY_ROLLOUT = (rules.ENDS, rules.ROLLBACK, rules.INTERRUPTED)
@@ -147,7 +151,8 @@ def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provid
     version = version_of_files(whole, request.upgrade, provided, prunes=False)
     in_templates = {one.id for one in whole.manifests if "/templates/" in f"/{one.input}"}
     defines = any(definition_of(obj, version) in in_templates for obj in version.objects.values())
-    if not defines and all(len(phases(one, "install")) == 1 and not one.after for one in version.releases):
+    large = any(is_too_large(one, obj) for one in version.releases if not one.guessed for obj in one.objects)
+    if not (defines or large) and all(len(phases(one, "install")) == 1 and not one.after for one in version.releases):
         return Rehearsed()
     # A rendered chart does not show whether a definition came from crds/, which helm installs first.
     first = [one.id for one in whole.manifests if one.obj["kind"] == DEFINITION and one.id not in in_templates]
@@ -165,9 +170,7 @@ def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provid
     found = _explained(request, trials, whole, _OF_AN_INSTALL)
     # The campaign's own install has shown the other refusals.
     return found._replace(
-        findings=[
-            one for one in found.findings if one.id != rules.REFUSED or one.diagnosis.kind == Reason.NO_DEFINITION
-        ]
+        findings=[one for one in found.findings if one.id != rules.REFUSED or one.diagnosis.kind in _OF_THE_DEPLOYER]
     )
 
 
@@ -242,9 +245,10 @@ def _from_old(
     services = [one.id for one in loaded.manifests if one.obj["kind"] == "Service"]
     gone = [ident for ident in services if all(one.id != ident for one in rendered.loaded.manifests)]
     before = version_of_files(old_whole, request.upgrade, {*absent, *(provided & _ids(whole, new.context))})
-    after = version_of_files(as_its_operator_would(old_whole, rendered.loaded), request.upgrade, provided, gone)
+    operated = as_its_operator_would(old_whole, rendered.loaded)
+    after = version_of_files(operated, request.upgrade, provided, gone, declared=deployers_of(request.texts))
     after = replace(after, needs=needs_of(request, rendered.loaded, new.context))
-    after = after if after.releases else _removal(before, after, request.upgrade.prune)
+    after = with_removed(before, after, request.upgrade.prune)
     if unloaded := [named(ident) for ident in new.system.load.targets if ident not in system.load.targets]:
         remarks.append(f"the load on {listed(unloaded, 3)} begins only after the upgrade")
     trials = Trials(
@@ -260,6 +264,7 @@ def _from_old(
     files = {one.id: _as_old(given, one.file) for one in old_whole.manifests}  # for what is gone
     findings = [one if one.file else replace(one, file=files.get(one.object, "")) for one in found.findings]
     findings = [one for one in findings if not _is_void(one, after, request.texts)]
+    findings, undecided = with_doubts(findings, old_whole, rendered.loaded, trials)
     result = _result(given.label, before, after, trials, remarks)
     usual, lost = _usual(request, trials, findings, reach)
     usual |= _stuck_before(findings, result)
@@ -267,7 +272,7 @@ def _from_old(
     tried = len(trials.examples)
     unfinished = f"only {tried} of {tried + trials.left_out} examples of the upgrade ran: give a larger --budget"
     found = found._replace(unfinished=[unfinished] if trials.left_out else [])
-    notes = [*rendered.notes, *unsupported_changes(old_whole, rendered.loaded), *errors.notes]
+    notes = [*rendered.notes, *unsupported_changes(old_whole, rendered.loaded), *errors.notes, *undecided]
     if request.cluster is None:
         notes += unparsable_files(loaded, new.loaded)
         notes += (
@@ -308,12 +313,6 @@ def _moved_away(given: OldVersion, old: Loaded) -> set[str]:
     names = {*given.moved}
     parts = ((ident, *ident.split("/", 2)) for ident in _ids(old))
     return {ident for ident, kind, space, name in parts if {(kind, space, name), (kind, "", name)} & names}
-
-
-def _removal(before: Version, after: Version, prune: bool) -> Version:
-    """Return the version without the application. Only Flux is sure to delete what is no longer in the files."""
-    prunes = prune or all(release.prune and release.deployer.startswith("flux") for release in before.releases)
-    return replace(after, releases=tuple(replace(release, objects=(), prune=prunes) for release in before.releases))
 
 
 def _is_void(finding: Finding, after: Version, texts: Sequence[Text]) -> bool:
@@ -386,11 +385,13 @@ def _result(old: str, before: Version, after: Version, trials: Trials, remarks: 
     was, now, cost = before.objects, after.objects, trials.cost()
     guessed = dict.fromkeys(release.tool.name for release in after.releases if release.guessed)
     guesses = [f"the files do not say who deploys them: {name} is assumed (--deployer)" for name in guessed]
+    guesses += [f"{one.name} is suspended, so it applies nothing yet" for one in after.releases if one.is_on("Suspend")]
+    moves = Plans(before, after, "upgrade").moves
     return UpgradeResult(
         old=old,
         deployers=tuple(dict.fromkeys(release.tool.name for release in after.releases)),
         added=tuple(ident for ident in now if ident not in was),
-        changed=tuple(ident for ident in now if was.get(ident, now[ident]) != now[ident]),
+        changed=tuple(ident for ident in now if was.get(ident, now[ident]) != now[ident] or ident in moves),
         removed=tuple(ident for ident in was if ident not in now and ident not in after.provided),
         pruned=tuple(trials.objects("pruned")),
         refused=tuple(trials.objects("refused")),

@@ -158,12 +158,22 @@ def is_unchanged(request: RunRequest) -> bool:
     if any(map(_ONLY_IN_UPGRADES.search, edited)):
         return False
     sides = [
-        sorted((text.data, text.unknown, text.namespace, text.home) for text in side)
+        sorted((text.data, text.unknown, text.namespace, text.home, text.owner) for text in side)
         for side in (old.texts, request.texts)
     ]
     if sides[0] == sides[1]:
         return True
     before, after = (loaded_with(request, texts, stand_ins) for texts in (old.texts, request.texts))
+    owners = [
+        {
+            one.id: one.deployed.identity
+            for one in (*side.manifests, *side.custom)
+            if one.deployed and one.deployed.managed
+        }
+        for side in (before, after)
+    ]
+    if any(owners[1].get(ident, owner) != owner for ident, owner in owners[0].items()):
+        return False
     refused = [
         sorted((note.rule, note.object) for note in side.notes if note.level != "info") for side in (before, after)
     ]

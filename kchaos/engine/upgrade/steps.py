@@ -29,7 +29,8 @@ from kchaos.engine.upgrade.versions import version_of_files
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, as_mapping
-from kchaos.models.deploy.release import Version, is_served, version_of
+from kchaos.models.deploy.plans import with_removed
+from kchaos.models.deploy.release import REMOVED, Version, is_served, version_of
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
 from kchaos.models.manifests.redact import redact
@@ -56,7 +57,7 @@ def next_step(so_far: Scenario, request: RunRequest, stand_ins: StandIns) -> Ste
     elif foreign := sorted(objects.keys() & after.objects.keys() - before.objects.keys()):
         message = f"{foreign[0]} was applied after an upgrade, so the deployer does not own it"
         raise InvalidScenario(message, hint="apply it before the first upgrade, or leave it out of the new version")
-    return upgrade_step(before, after)
+    return upgrade_step(before, with_removed(before, after, request.upgrade.prune))
 
 
 def wait_for(session: Session, index: int) -> None:
@@ -93,6 +94,7 @@ def to_current_files(scenario: Scenario, request: RunRequest) -> Scenario:
     else:
         after = _new_version(request, stand_ins, _texts(before.objects.values(), stand_ins), saved.provided)
         _keep_secret_values(saved, after)
+        after = with_removed(before, after, request.upgrade.prune)
     step = replace(step, args={**step.args, **upgrade_step(before, after).args})
     context = [*context, *objects_to_assume([*objects, *filter(is_served, after.objects.values())], context)]
     steps = (*scenario.steps[:index], step, *scenario.steps[index + 1 :])
@@ -168,7 +170,7 @@ def _new_version(
 
 def _options(version: Version, guesses: bool = False) -> UpgradeOptions:
     """Return the options that a version was made with, as far as its files do not explain it."""
-    releases = version.releases
+    releases = [one for one in version.releases if REMOVED not in one.options] or version.releases
     names = {one.deployer.removesuffix("-helm") if guesses or not one.guessed else "" for one in releases}
     return UpgradeOptions(
         deployer=names.pop() if len(names) == 1 else "",

@@ -18,7 +18,8 @@ from kchaos.models.api.pods import ready, terminating, uid
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.api.workloads import ROLLED, workload_id
 from kchaos.models.deploy.phases import hooks_of
-from kchaos.models.deploy.release import Version
+from kchaos.models.deploy.plans import Plans
+from kchaos.models.deploy.release import RESUMED, Version
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.properties import load
 from kchaos.properties.needs import HANGS, HELD
@@ -64,7 +65,7 @@ class Trials:
         self.left_out = 0
         """How many examples there was no time for."""
         self.variants, self._seed, self._masters = variants, seed, masters
-        self._before, self._after = before, after
+        self.before, self.after = before, after
         self.examples: list[Example] = []
         self.run = self._run(upgrade_step(before, after))
         """The undisturbed run."""
@@ -97,7 +98,7 @@ class Trials:
                 summary = f"{found.summary}; {wait.summary}"
                 found = replace(found, summary=summary, severity=severity, cause=wait.cause, diagnosis=wait.diagnosis)
             sure = found.severity is not Severity.INFO and Evidence.GUESS not in found.evidence
-            stays = found.object in self._after.objects or found.object not in self._before.objects
+            stays = found.object in self.after.objects or found.object not in self.before.objects
             if ident not in STATED:
                 yield ident, found
             elif one is self.examples[0] and sure and stays and (ident, found.object) not in stalled:
@@ -109,12 +110,20 @@ class Trials:
         return list(dict.fromkeys(mark.data["object"] for mark in self._marks if mark.data["state"] in states))
 
     def suppose(self) -> None:
-        """Try what the files leave open, if it can matter: that the deployer prunes, and that helm waits."""
-        before, after = self._before, self._after
+        """Try what the files leave open, if it can matter: that the deployer prunes, and that helm waits.
+
+        Where the deployer waits for a person, it also tries what happens afterwards.
+        """
+        before, after = self.before, self.after
+        if self.objects("paused"):
+            resumed = tuple(replace(release, options=(*release.options, RESUMED)) for release in after.releases)
+            self._try(upgrade_step(before, replace(after, releases=resumed), supposed="resume"))
         dropped = before.objects.keys() - after.objects.keys() - {*after.provided, *self.objects("pruned")}
         if dropped and not all(release.prune for release in after.releases):
             pruning = tuple(replace(release, prune=True) for release in after.releases)
-            self._try(upgrade_step(before, replace(after, releases=pruning), supposed="prune"))
+            moved = Plans(before, after, "upgrade").moves  # pruning is often turned off for just this move
+            kept = (*after.provided, *moved)
+            self._try(upgrade_step(before, replace(after, releases=pruning, provided=kept), supposed="prune"))
         event = "post-upgrade" if before.releases else "post-install"
         waiting = tuple(
             replace(release, wait=True)
@@ -131,7 +140,7 @@ class Trials:
         writes = [mark for mark in self._marks if mark.data["state"] in WRITES]
         if any(failed) or not writes or not self._marks[-1].data.get("succeeded"):
             return
-        before, after = self._before, self._after
+        before, after = self.before, self.after
         self._try(upgrade_step(before, after, then="rollback"))
         if hook := next((mark for mark in writes if mark.data["hook"] and mark.data["state"] == "created"), None):
             self._try(upgrade_step(before, after, stop_after_s=self._since(hook.t + 0.1), then="again"))
@@ -161,9 +170,9 @@ class Trials:
             )
 
         releases = tuple(
-            replace(release, objects=tuple(map(restarted, release.objects))) for release in self._before.releases
+            replace(release, objects=tuple(map(restarted, release.objects))) for release in self.before.releases
         )
-        return Trials(self.variants, self._seed, self._masters, self._before, replace(self._before, releases=releases))
+        return Trials(self.variants, self._seed, self._masters, self.before, replace(self.before, releases=releases))
 
     def _since(self, t: float) -> float:
         return max(0.001, round(t - self._began_s, 3))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import get_args
 
@@ -13,8 +13,18 @@ from kchaos.engine.request import UpgradeOptions
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
-from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK, phases
-from kchaos.models.deploy.release import DEFINITION, DEPLOYERS, Release, Version, Way, annotation, is_served
+from kchaos.models.deploy.merge import MAX_ANNOTATIONS, size_of_copy
+from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK, is_checked, phases
+from kchaos.models.deploy.release import (
+    DEFINITION,
+    DEPLOYERS,
+    Release,
+    Version,
+    Way,
+    annotation,
+    flux_setting,
+    is_served,
+)
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.pod_templates import pods_of
 from kchaos.models.manifests.source import Deployed
@@ -29,17 +39,22 @@ def version_of_files(
     provided: Collection[str] = (),
     services: Sequence[str] = (),
     prunes: bool = True,
+    declared: Iterable[Deployed] = (),
 ) -> Version:
     """Return what was loaded with all hooks, but for ``provided``. ``services`` are those of the other version.
 
-    Who calls which Service matters only if the step ``prunes`` something.
+    Who calls which Service matters only if the step ``prunes`` something. Each of ``declared`` is a release even if
+    it has no objects.
     """
     groups: dict[Deployed | None, list[Manifest]] = {}
+    provided = {*provided, *(one.id for one in (*loaded.manifests, *loaded.custom) if _is_skipped(one, options))}
     manifests = [one for one in (*loaded.manifests, *loaded.custom) if one.id not in provided]
     for one in manifests:
         groups.setdefault(one.deployed if one.deployed and one.deployed.tool in _OWN_RELEASE else None, []).append(one)
-    releases = [_release(by, some, options, list(filter(None, groups))) for by, some in groups.items()]
-    if len(releases) == 1:
+    names = set(map(release_name, groups))
+    groups |= {by: [] for by in declared if release_name(by) not in names}
+    releases = [_release(by, groups, options) for by in groups]
+    if len(releases) == 1 and not releases[0].identity:
         releases = [replace(releases[0], name="", after=())]  # whatever its folder is called
     known = {one.id for one in manifests if one.obj["kind"] in ("Service", "Job")}
     workloads = {object_id(pods.owner): pods for pods in pods_of((one.obj, one) for one in manifests)}
@@ -49,11 +64,13 @@ def version_of_files(
         edges = [edge for pods in workloads.values() for edge in reader.waits(pods)]
         edges += reader.suggested([(pods, {}) for pods in workloads.values()])
         calls = [*waits, *((edge.source, edge.target) for edge in (*edges, *reader.peers))]
+    # Only one copy of such an object is loaded, so the other release would seem to have dropped it.
+    twice = (note.object for note in loaded.notes if note.rule == "KC306" and len(releases) > 1)
     return Version(
         releases=tuple(releases),
         calls=_by_workload(calls, {*known, *services}),
         waits=_by_workload(waits, known),
-        provided=tuple(sorted(provided)),
+        provided=tuple(sorted({*provided, *twice})),
     )
 
 
@@ -61,21 +78,31 @@ _OWN_RELEASE = ("helm", "helmfile", "flux", "argo-cd")
 """Plain files and kustomizations together are one release."""
 
 
+def _is_skipped(one: Manifest, options: UpgradeOptions) -> bool:
+    """Return whether a Kustomization is told to leave an object to others."""
+    by = one.deployed.object if one.deployed else ""
+    told = flux_setting(one.obj, "ssa") == "ignore" or flux_setting(one.obj, "reconcile") == "disabled"
+    return told and (by.startswith("Kustomization/") or (options.deployer == "flux" and not by))
+
+
 def _release(
-    by: Deployed | None, manifests: Sequence[Manifest], options: UpgradeOptions, others: Sequence[Deployed]
+    by: Deployed | None, groups: Mapping[Deployed | None, Sequence[Manifest]], options: UpgradeOptions
 ) -> Release:
+    manifests = groups[by]
     deployer, guessed = (options.deployer, False) if options.deployer else _recognised(by, manifests)
     if deployer == "flux" and (by is not None and (by.tool == "helm" or by.object.startswith("HelmRelease"))):
         deployer = "flux-helm"
     stated = by.options if by is not None else ()
+    stated += ("Wait=true",) * (options.wait and "Wait=false" in stated)
+    empty = deployer == "argo-cd" and not manifests and "AllowEmpty=true" not in stated  # then it does not sync
     waits = "Wait=true" in stated or (deployer == "flux-helm" and not (by and by.managed))
     objects = [_without_bulk(one.obj) for one in manifests]
     release = Release(
         deployer=deployer,  # type: ignore[arg-type]  # a key of DEPLOYERS
-        name=_name(by),
+        name=release_name(by),
         objects=(*objects, *keda_autoscalers(one.obj for one in manifests)),
-        after=tuple(dict.fromkeys(_awaited(by, others))),
-        prune=options.prune or DEPLOYERS[deployer].helm or "Prune=true" in stated,
+        after=tuple(dict.fromkeys(_awaited(by, groups))),
+        prune=options.prune or DEPLOYERS[deployer].helm or ("Prune=true" in stated and not empty),
         wait=options.wait or waits,
         options=stated,
         guessed=guessed,
@@ -96,24 +123,36 @@ def _recognised(by: Deployed | None, manifests: Sequence[Manifest]) -> tuple[str
     return "helm4" if by is not None or (hooked and rendered) else "kubectl", True
 
 
-def _name(by: Deployed | None) -> str:
+def release_name(by: Deployed | None) -> str:
+    """Return the name of the Release of a deployer."""
     if by is None:
         return "the plain files"
     kind, _, key = by.object.partition("/")
     space = key.partition("/")[0]
-    return f"{kind} {space}/{by.name}" if kind else f"release {Path(by.name).name}"
+    stated = (option.partition("=")[2] for option in by.options if option.startswith("Release="))
+    return f"{kind} {space}/{by.name}" if kind else f"release {next(stated, Path(by.name).name)}"
 
 
-def _awaited(by: Deployed | None, others: Sequence[Deployed], depth: int = 0) -> Iterator[str]:
+def _awaited(
+    by: Deployed | None, groups: Mapping[Deployed | None, Sequence[Manifest]], depth: int = 0
+) -> Iterator[str]:
     """Yield the releases that one waits for, also through those that deploy it, and what they deploy and wait for."""
+    others = list(filter(None, groups))
     if by is None or depth > len(others):
         return
     for other in others:
         if other.name in by.after and other.object.partition("/")[0] == by.object.partition("/")[0]:
-            yield _name(other)
-            yield from (_name(one) for one in others if one.parent == other.name and "Wait=true" in other.options)
+            yield release_name(other)
+            for child in (one for one in others if one.parent == other.name):
+                named = f"HealthCheck={child.object.partition('/')[0]}/{child.name}" in other.options
+                if (
+                    named
+                    or "Wait=true" in other.options
+                    or any(is_checked(other.options, one.obj) for one in groups[child])
+                ):
+                    yield release_name(child)
         elif other.name == by.parent and other != by:
-            yield from _awaited(other, others, depth + 1)
+            yield from _awaited(other, groups, depth + 1)
 
 
 def _without_bulk(obj: Obj) -> Obj:
@@ -124,6 +163,8 @@ def _without_bulk(obj: Obj) -> Obj:
         key: value for key, value in obj["metadata"].items() if key in ("name", "namespace", "labels", "annotations")
     }
     spec: Obj = {"digest": digest(repr({**obj, "metadata": None}))}
+    if (size := size_of_copy(obj)) > MAX_ANNOTATIONS:
+        spec["bytes"] = size
     if obj["kind"] == DEFINITION:
         versions = [
             {key: one.get(key) for key in ("name", "storage")} for one in get(obj, "spec", "versions", default=())

@@ -33,6 +33,7 @@ from kchaos.engine.inputs.deploy.documents import (
 from kchaos.engine.inputs.deploy.gaps import unknown
 from kchaos.engine.inputs.deploy.inventory import look_at
 from kchaos.engine.inputs.deploy.kustomizations import kustomization_in, names
+from kchaos.engine.inputs.deploy.options import with_argo_options
 from kchaos.engine.inputs.deploy.programs import Unrenderable, absent
 from kchaos.engine.inputs.deploy.repository import Repository
 from kchaos.engine.inputs.deploy.units import Build, Chart, Files, RemoteChart, RemoteFolder, Tree, Unit, Unknown
@@ -70,11 +71,7 @@ def units(one: Declared, repository: Repository) -> Iterator[Unit]:
             continue
         wave = word(tree, "metadata", "annotations", "argocd.argoproj.io/sync-wave")
         cluster = word(tree, "spec", "destination", "name") or word(tree, "spec", "destination", "server")
-        policy = get(tree, "spec", "syncPolicy")
-        prunes = ("Prune=true",) if get(policy, "automated", "prune") is True else ()
-        options = (*prunes, *map(str, items(policy, "syncOptions")))
-        ignored = _ignored(get(tree, "spec")) if "RespectIgnoreDifferences=true" in options else ()
-        deployed = deployed._replace(options=(*options, *ignored))
+        deployed = with_argo_options(deployed, one, tree)
         application = _Application(one._replace(tree=tree), repository)
         yield Unit(
             deployed._replace(name=application.name, wave=int(wave) if re.fullmatch(r"-?\d{1,9}", wave) else 0),
@@ -84,14 +81,6 @@ def units(one: Declared, repository: Repository) -> Iterator[Unit]:
             command=application.command,
             cluster="" if re.search(r"^in-cluster$|//kubernetes\.default", cluster) else cluster,
         )
-
-
-def _ignored(spec: Any) -> Iterator[str]:
-    """Yield an option for each field of ``ignoreDifferences``. Of jq, only plain paths are understood."""
-    for entry in items(spec, "ignoreDifferences"):
-        plain = (str(path) for path in items(entry, "jqPathExpressions") if re.fullmatch(r"(\.[\w-]+)+", str(path)))
-        for pointer in (*items(entry, "jsonPointers"), *(path.replace(".", "/") for path in plain)):
-            yield f"Ignore={word(entry, 'kind')}/{word(entry, 'name')}{pointer}"
 
 
 class _Application:

@@ -17,12 +17,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from kchaos.engine.inputs.deploy import kustomize
+from kchaos.engine.inputs.deploy import charts, kustomize
 from kchaos.engine.inputs.deploy.bounds import git_root, is_within, join, possible_roots, within
 from kchaos.engine.inputs.deploy.documents import Declared, documents, is_file, is_folder, items, objects, word
 from kchaos.engine.inputs.deploy.gaps import unknown
 from kchaos.engine.inputs.deploy.inventory import Patterns, is_ignored, look_at
 from kchaos.engine.inputs.deploy.kustomizations import included, kustomization_in, names
+from kchaos.engine.inputs.deploy.options import with_flux_options
 from kchaos.engine.inputs.deploy.programs import absent
 from kchaos.engine.inputs.deploy.repository import Repository
 from kchaos.engine.inputs.deploy.units import Build, Chart, RemoteChart, RemoteFolder, Tree, Unit, Unknown
@@ -49,7 +50,8 @@ class FluxObject:
         """Return what it deploys."""
         one, spec = self._one, self._spec
         after = tuple(word(each, "name") for each in items(spec, "dependsOn"))
-        deployed = Deployed("flux", one.name, one.file, one.line, one.id, after, options=self._options())
+        deployed = Deployed("flux", one.name, one.file, one.line, one.id, after)
+        deployed = with_flux_options(deployed, one, self._identity())
         try:
             if one.kind == "HelmRelease":
                 return Unit(deployed, tuple(self._release()), command=self._command(then=""))
@@ -63,16 +65,16 @@ class FluxObject:
             field = next((key for key in ("chartRef", "chart", "path") if key in spec), "sourceRef")
             return Unit(deployed, (unknown(error, f"spec.{field}"),))
 
-    def _options(self) -> tuple[str, ...]:
-        spec = self._spec
-        if self._one.kind == "HelmRelease":
-            return () if get(spec, "upgrade", "disableWait") is True else ("Wait=true",)
-        stated = {
-            "Prune": spec.get("prune"),
-            "Wait": spec.get("wait") or spec.get("healthChecks"),
-            "Force": spec.get("force"),
-        }
-        return tuple(f"{name}=true" for name, value in stated.items() if value)
+    def _identity(self) -> Iterator[str]:
+        if self._one.kind != "HelmRelease":
+            yield f"Release={self._one.name}"
+            return
+        spec, home = self._spec, self._namespace or "default"
+        yield f"Release={word(spec, 'targetNamespace') or home}/{self._release_name()}"
+        yield f"Storage={word(spec, 'storageNamespace') or self._namespace}"
+        with suppress(InvalidScenario, HarnessError):  # the unit says why
+            chart, root, _ = self.chart()
+            yield f"Chart={word(charts.metadata(chart, root), 'name') if isinstance(chart, Path) else chart.name}"
 
     def _find(self, reference: Any) -> Declared | None:
         kind, name, namespace = (word(reference, key) for key in ("kind", "name", "namespace"))
@@ -251,7 +253,7 @@ class FluxObject:
             tuple(sets),
             defaults=not files,
             post=tuple(filter(None, (*post, _common_metadata(spec)))),
-            hooks=not get(spec, "install", "disableHooks"),
+            hooks=not get(spec, "install", "disableHooks") or self._repository.options.upgrading is not None,
         )
 
 

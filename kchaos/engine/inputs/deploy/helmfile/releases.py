@@ -124,8 +124,15 @@ class _Reader:
                         state.reads.extend(one for one in _entries(state, release, key) if isinstance(one, Path))
             after = tuple(str(one).rpartition("/")[2] for one in release.get("needs", ()))
             reads = tuple(dict.fromkeys((*shared, *state.reads[before:], *unit.reads)))
-            yield unit._replace(deployed=unit.deployed._replace(after=after), reads=reads)
+            settings, unmodelled = state.options(release)
+            removals = (f"Uninstalls={self._identity(one)}" for one in state.uninstalled)
+            options = ("Timeout=5m", *settings, f"Release={self._identity(release)}", *removals)
+            deployed = unit.deployed._replace(after=after, options=options, unmodelled=unmodelled)
+            yield unit._replace(deployed=deployed, reads=reads)
         state.reads += _chart_folders(state, None)  # nor is the chart of a release that is not installed deployed
+
+    def _identity(self, release: Tree) -> str:
+        return f"{release.get('namespace') or self.options.namespace}/{release.get('name')}"
 
     def _nested(
         self, parent: State, entry: Tree, at: Location, above: tuple[Path, ...], selectors: Sequence[str]

@@ -20,6 +20,7 @@ from kchaos.engine.inputs.deploy.units import Tree
 from kchaos.engine.inputs.deploy.variants import stage_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import get
+from kchaos.models.deploy.options import Options, schemas
 from kchaos.models.manifests import yamltree
 
 # Fields of a release: pkg/state/release.go says which are templates. Of _FILES, the names of files are.
@@ -58,6 +59,10 @@ class State(Guard):
         self.tree: Tree = {}
         self.places: list[tuple[str, Location]] = []
         """Where releases are, and fields that are not applied. ``adopt`` carries the indexes through inheritance."""
+        self._options: dict[str, Options] = {}
+        """Those of each release and template, by its index in ``places``."""
+        self._defaults: list[Options] = []
+        self.uninstalled: list[Tree] = []
         self.legacy = False
         """Whether a .yaml file is a template, as before helmfile 1.0."""
 
@@ -148,6 +153,7 @@ class State(Guard):
         defaults = _typed(tree, "helmDefaults", dict, place)
         refused = [key for key in ("args", "templateArgs", "syncArgs") if _CHANGING_FLAG.search(str(defaults.get(key)))]
         refused += ["postRenderer"] if defaults.get("postRenderer") else []
+        self._defaults += [_options("helmfile", tree, "", place), _options("release", defaults, "helmDefaults.", place)]
         return {
             **texts,
             "adopt": [self._mark(f"helmDefaults.{key}", place(f"helmDefaults.{key}")) for key in refused],
@@ -181,7 +187,17 @@ class State(Guard):
         if isinstance(release.get("installed"), str):
             release["installed"] = yamltree.plain(release["installed"])
         marks = [self._mark(key, place(f"{path}.{key}")) for key in _NOT_APPLIED if tree.get(key)]
-        return {**release, "adopt": [*marks, self._mark("", place(path))]}
+        marks.append(self._mark("", place(path)))
+        self._options[marks[-1]] = _options("release", tree, f"{path}.", place)
+        return {**release, "adopt": marks}
+
+    def options(self, release: Tree) -> Options:
+        """Return the options of a release, after those of helmDefaults and of its templates."""
+        found = [
+            *self._defaults,
+            *(self._options[mark] for mark in map(str, release["adopt"]) if mark in self._options),
+        ]
+        return Options(sum((one.settings for one in found), ()), sum((one.unmodelled for one in found), ()))
 
     def place(self, release: Tree) -> Location:
         """Return where a release is declared."""
@@ -208,6 +224,7 @@ class State(Guard):
             specs = [*flat, *(one for layer in flat for one in layer.get("environments", {}).values())]
             values = [*(one for spec in specs for one in spec.get("values", ())), *self.overrides]
         overrides: Tree = {key: top[key] for key in ("namespace", "chart") if key in top}
+        self.uninstalled = [{**one, **overrides} for one in releases if not one.get("installed", True)]
         return [{**one, **overrides} for one in releases if one.get("installed", True) and self._enabled(one, values)]
 
     def _enabled(self, release: Tree, values: list[Any]) -> bool:
@@ -229,6 +246,12 @@ class State(Guard):
         for key in _FILES:
             safe[key] = [guarded(one) if isinstance(one, str) else inert(one) for one in release.get(key, ())]
         return {key.replace("installed", "verify"): one for key, one in safe.items()}
+
+
+def _options(schema: str, tree: Tree, above: str, place: _Place) -> Options:
+    settings, unmodelled = schemas()[schema].read(tree, above)
+    places = ((one._replace(name=one.path.removeprefix(above)), place(one.path)) for one in unmodelled)
+    return Options(settings, tuple(one._replace(file=at.file, line=at.line) for one, at in places))
 
 
 def _stand_in(text: str) -> Any:
