@@ -38,7 +38,7 @@ runs:
         cd "$GITHUB_ACTION_PATH" # in the request's folder, Python would take its venv.py
         export LD_LIBRARY_PATH="${PYTHON%/*}/../lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}" # outside GitHub's own runners
         "$PYTHON" -I -m venv "$RUNNER_TEMP/kchaos"
-        "$RUNNER_TEMP/kchaos/bin/python" -I -m pip install --quiet -c constraints.txt '.[cel]'
+        "$RUNNER_TEMP/kchaos/bin/python" -I -m pip install --quiet --prefer-binary -c constraints.txt '.[cel]'
     - name: Run kchaos
       id: run
       shell: bash

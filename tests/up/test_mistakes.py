@@ -121,3 +121,8 @@ def test_two_clusters_get_two_kubeconfigs(capsys: pytest.CaptureFixture[str]) ->
         assert kubeconfig.running() == [one.path, other.path]
         _refused(capsys, "inject --list", "2 clusters are running")
     assert not _files()
+
+
+def test_windows_is_told_what_to_use(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr("os.getuid")
+    _refused(capsys, "up", "run it in WSL")

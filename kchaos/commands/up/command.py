@@ -23,6 +23,7 @@ from kchaos.harness.pools.workers import gc_paused
 from kchaos.harness.replay_command import FLAGS
 from kchaos.harness.system.output import terminal_safe
 from kchaos.models.api.versions import DEFAULT, asked_version, constants, nearest, version_remark
+from kchaos.up.clients.kubeconfig import require_unix
 
 if TYPE_CHECKING:
     from kchaos.up.options import Attachment, Ready
@@ -50,6 +51,7 @@ EXTRAS: dict[str, str] = {
 
 def up(options: ServeOptions) -> NoReturn:
     """Serve until a signal comes, and raise its KeyboardInterrupt. Raises KchaosError."""
+    require_unix()
     _check(options)
     with gc_paused():  # imports create many objects, and no garbage
         from kchaos.models.node.topology import spread_over_zones

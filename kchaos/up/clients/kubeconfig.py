@@ -26,8 +26,15 @@ ENTRANCE = "-entrance"
 _ELSEWHERE = "choose another file with --kubeconfig"
 
 
+def require_unix() -> None:
+    """Raise InvalidScenario on a system without Unix's users and file locks."""
+    if not hasattr(os, "getuid"):
+        raise InvalidScenario("`kchaos up` does not run on Windows", hint="run it in WSL, or in a container")
+
+
 def default_folder() -> Path:
     """Return this user's folder for the kubeconfigs of running clusters."""
+    require_unix()
     return Path(tempfile.gettempdir(), f"kchaos-up-{os.getuid()}")
 
 
