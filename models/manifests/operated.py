@@ -18,7 +18,9 @@ MADE_FOR = "kchaos.io/made-for"
 """On what `kchaos operator` saw being made: the resources, as ``Kind/name`` with commas between them."""
 T = TypeVar("T")
 
-Duty = Literal["creates", "elects", "rolls", "switches-over", "switches-before-rolling", "deletes-lone-leader"]
+Duty = Literal[
+    "creates", "elects", "rolls", "switches-over", "switches-before-rolling", "deletes-lone-leader", "ignores-taints"
+]
 
 
 class Runs(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -28,6 +30,7 @@ class Runs(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     assumes: dict[str, Any] = {}
     quorum: int | None = None
     group: str = ""
+    recreates_for: str = ""
 
 
 class Change(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -84,6 +87,12 @@ def runs_of(objects: Iterable[Obj]) -> dict[str, Runs]:
     """Return how the workloads that recipes made behave, by ``namespace/name``."""
     found = ((obj, operated(obj)) for obj in objects)
     return {f"{given_namespace(obj)}/{given_name(obj)}": one.runs for obj, one in found if one and one.runs != Runs()}
+
+
+def is_recreated(old: Obj | None, new: Obj) -> bool:
+    """Return whether its operator stops all pods of a Deployment for this change."""
+    was, now = (about.runs.recreates_for if (about := operated(one)) else "" for one in (old, new))
+    return bool(was and now) and was != now and new["kind"] == "Deployment"
 
 
 def role_labels(obj: Obj) -> list[tuple[str, str]]:

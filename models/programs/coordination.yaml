@@ -3,6 +3,9 @@
   images: [etcd, bitnami/etcd]
   commands: [etcd]
   tools: [etcdctl, etcdutl]
+  no_shell:  # the project's own images, since 3.5.7
+    when: ['(coreos|etcd-development)/etcd:v3\.(5\.([7-9]|\d\d)|[6-9]|\d\d)']
+    source: https://github.com/kcp-dev/helm-charts/issues/94
   data:
     paths: [/var/lib/etcd, /bitnami/etcd]
     env: [ETCD_DATA_DIR]

@@ -47,12 +47,12 @@ class Recipe(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 
 
 class Check(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A rendered item of ``checks``. Only with a warning does the recipe go on."""
+    """A rendered item of ``checks``. Only with a warning or an info does the recipe go on."""
 
     say: str
     hint: str = ""
     at: Any = None
-    level: Literal["error", "warning", "unknown"] = "error"
+    level: Literal["error", "warning", "info", "unknown"] = "error"
 
 
 class WrittenRecipe(NamedTuple):

@@ -177,6 +177,7 @@
                       or namespace).svc:9200
                 ports: [{name: https, containerPort: 5601}]
                 readinessProbe: {httpGet: {path: /api/status, port: 5601}, initialDelaySeconds: 10, timeoutSeconds: 5}
+      runs: {recreates_for: $(spec.version | string)}  # driver.go
     - kind: Service
       metadata: {name: $(name)-kb-http}
       spec: {$merge: spec.http.service.spec, selector: $(own), ports: [{$if: not spec.http.service.spec.ports,

@@ -27,6 +27,7 @@
     serves_s: >-
       $(proxy.spec.shutdown.healthCheckFailureDelay | default(0) | seconds + 5 if local
       else proxy.spec.shutdown.minDrainDuration | default(10) | seconds)
+    old: '$(operator[0].spec.template.spec.containers[0].image | find(":v(0|1[.][0-8])[.]"))'
     stopping: {preStop: {exec: {command: [sleep, $(serves_s | string)]}}}
   # Where the settings are elsewhere or shared, the way in stays one that never fails.
   if: >-
@@ -106,11 +107,16 @@
       level: warning
       say: "set `provider.kubernetes.envoyHpa.minReplicas: 2` in EnvoyProxy $(proxy.metadata.name)"
       fix: [{field: $(settings.envoyHpa.minReplicas), to: 2}]
-    - $if: local
+    - $if: local and old
+      rules: [KC205, KC216]
+      level: warning
+      say: >-
+        set `provider.kubernetes.envoyService.externalTrafficPolicy: Cluster` in the EnvoyProxy, if the proxy need not
+        see its clients' addresses; or upgrade to Envoy Gateway 1.9, which can delay the failure of its health check
+    - $if: local and not old
       rules: [KC205, KC216]
       level: warning
       say: "let the load balancer notice first: `shutdown: {healthCheckFailureDelay: 15s,
         minDrainDuration: 25s}` in the EnvoyProxy (since Envoy Gateway 1.9)"
-      $let: {new: '$(not operator[0].spec.template.spec.containers[0].image | find(":v(0|1[.][0-8])[.]"))'}
-      fix: [{$if: new, field: $(proxy.spec.shutdown.healthCheckFailureDelay), to: 15s},
-        {$if: new, field: $(proxy.spec.shutdown.minDrainDuration), to: 25s}]
+      fix: [{field: $(proxy.spec.shutdown.healthCheckFailureDelay), to: 15s},
+        {field: $(proxy.spec.shutdown.minDrainDuration), to: 25s}]

@@ -12,6 +12,7 @@ from jinja2 import ChainableUndefined, TemplateError, Undefined, meta
 from jinja2.sandbox import SandboxedEnvironment
 
 from kchaos.hints import did_you_mean
+from kchaos.models.api.quantity import milli
 from kchaos.models.manifests.redact import hashed
 
 _HANDLERS = frozenset({"exec", "httpGet", "tcpSocket", "grpc", "sleep"})
@@ -80,7 +81,7 @@ def _find(text: Any, pattern: str) -> str:
 def _environment() -> SandboxedEnvironment:
     environment = _OnData(undefined=ChainableUndefined)
     environment.globals = {"range": environment.globals["range"]}
-    environment.filters |= {"merge": merged, "seconds": _seconds, "find": _find, "hidden": hashed}
+    environment.filters |= {"merge": merged, "seconds": _seconds, "find": _find, "hidden": hashed, "milli": milli}
     environment.filters["sha256"] = lambda text: hashlib.sha256(str(text).encode()).hexdigest()
     return environment
 

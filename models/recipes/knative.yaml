@@ -12,6 +12,9 @@
     most: $(notes['autoscaling.knative.dev/max-scale'] | default(notes['autoscaling.knative.dev/maxScale'])
       | default(0) | int)
     config: $(objects('ConfigMap', 'config-deployment', 'knative-serving')[0].data)
+    features: >-
+      $(objects('operator.knative.dev/KnativeServing', none, '*')[0].spec.config.features
+      or objects('ConfigMap', 'config-features', 'knative-serving')[0].data)
     queue: queue.sidecar.serving.knative.dev/
     own: {serving.knative.dev/service: $(name)}
     port: $(given.containers[0].ports[0].containerPort or 8080)
@@ -37,6 +40,14 @@
       at: $(spec.traffic)
       say: Knative refuses traffic that does not add up to 100 percent
       hint: correct the percentages
+    - $for: field in ['affinity', 'tolerations', 'nodeSelector', 'topologySpreadConstraints', 'priorityClassName',
+        'initContainers']  # pkg/apis/config/features.go
+      $let: {flag: "kubernetes.podspec-$('init-containers' if field == 'initContainers' else field | lower)"}
+      $if: given[field] and features[flag] | lower not in ['enabled', 'allowed']
+      level: $('warning' if features else 'info')
+      at: $(given)
+      say: Knative refuses $(field) unless the feature $(flag) is on; it is simulated as if it were
+      hint: "set `$(flag): enabled` in the ConfigMap config-features of knative-serving"
   makes:
     - kind: Deployment
       metadata: {name: $(name)}

@@ -53,7 +53,7 @@ class Outcome(NamedTuple):
     @property
     def failed(self) -> bool:
         """Return whether nothing was made, because the resource is refused or not understood."""
-        return not self.made and any(one.level != "warning" for one in self.notes)
+        return not self.made and any(one.level in ("error", "unknown") for one in self.notes)
 
 
 def kind_of(obj: Obj) -> str:

@@ -67,7 +67,9 @@ class Operators(Addon):
 
     def _operate(self, members: list[Member], up: bool) -> None:
         nodes = {one.node: self._store.get("nodes", one.node) for one in members if one.node}
-        cordoned = [node for node, obj in nodes.items() if _is_left(obj)]
+        cordoned = [
+            node for node, obj in nodes.items() if _is_left(obj, "ignores-taints" not in members[0].runs.operator)
+        ]
         cut_off = [node for node in nodes if not self._cluster.agent_works(node)]
         self._cluster.leaders.hold(key_of(members[0].owner), holds_election(members, up))
         for action in decide(members, up, cordoned, cut_off):
@@ -114,8 +116,8 @@ class Operators(Addon):
         self._cluster.schedule_recompute()
 
 
-def _is_left(node: Obj | None) -> bool:
-    """Return whether a node is cordoned, or an autoscaler is about to remove it."""
+def _is_left(node: Obj | None, by_taint: bool) -> bool:
+    """Return whether a node is cordoned, or, with ``by_taint``, an autoscaler is about to remove it."""
     taints = (one["key"] for one in get(node, "spec", "taints", default=()))
     going = any(key.startswith(("ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupt")) for key in taints)
-    return going or bool(get(node, "spec", "unschedulable"))
+    return (by_taint and going) or bool(get(node, "spec", "unschedulable"))

@@ -32,7 +32,8 @@
           cpu: $(notes['sidecar.istio.io/proxyCPULimit'] if sized else '2')
           memory: $(notes['sidecar.istio.io/proxyMemoryLimit'] if sized else '1Gi')
   if: >-
-    (space['istio-injection'] == 'enabled' or space['istio.io/rev'] or labels['sidecar.istio.io/inject'] == 'true')
+    (space['istio-injection'] == 'enabled' or space['istio.io/rev'] or labels['istio.io/rev']
+    or labels['sidecar.istio.io/inject'] == 'true')
     and asked != 'false' and space['istio-injection'] != 'disabled' and not pod.spec.hostNetwork
     and namespace != 'kube-system' and 'istio-proxy' not in pod.spec.containers | map(attribute='name')
     and 'istio-proxy' not in pod.spec.initContainers | map(attribute='name')
@@ -56,11 +57,15 @@
   versions: "2.20"
   source: https://github.com/linkerd/linkerd2/blob/version-2.20/charts/partials/templates/_proxy.tpl
   let:
+    # The chart's values, as the injector reads them. Up to 2.19, their default is the classic form.
+    values: $(objects('ConfigMap', 'linkerd-config', '*')[0].data['values'])
+    classic: "$(values and not values | find('nativeSidecar: true'))"
     notes: $({} | merge(objects('Namespace', namespace)[0].metadata.annotations) | merge(pod.metadata.annotations))
     native: >-
       $(notes['config.linkerd.io/proxy-enable-native-sidecar']
       | default(notes['config.beta.linkerd.io/proxy-enable-native-sidecar'])
-      | default(notes['config.alpha.linkerd.io/proxy-enable-native-sidecar']) != 'false')
+      | default(notes['config.alpha.linkerd.io/proxy-enable-native-sidecar'])
+      | default('false' if classic else 'true') != 'false')
     wait_s: $(notes['config.alpha.linkerd.io/proxy-wait-before-exit-seconds'] | default(0) | int)
     proxy:
       name: linkerd-proxy
@@ -92,4 +97,6 @@
         `config.alpha.linkerd.io/proxy-wait-before-exit-seconds`, above the application's own preStop sleep
     - $if: not native
       rules: [KC336]
-      say: "annotate its pods with `config.linkerd.io/proxy-enable-native-sidecar: \"true\"` (since Linkerd 2.20)"
+      say: >-
+        annotate its pods with `config.linkerd.io/proxy-enable-native-sidecar: "true"`; from Linkerd 2.15 to 2.19,
+        with `config.alpha.linkerd.io/proxy-enable-native-sidecar: "true"`

@@ -34,6 +34,13 @@
     budgets: "$({'name': 'STRIMZI_POD_DISRUPTION_BUDGET_GENERATION', 'value': 'false' | hidden} not in variables)"
     spare: $(spec.kafka.template.podDisruptionBudget.maxUnavailable | default(1))
     cleaner: $(objects('Deployment', 'strimzi-drain-cleaner', '*'))
+    # Since 0.49, a rack no longer spreads the pods. ZooKeeper, or a Kafka without pools, shows an older version.
+    image: $(operator[0].spec.template.spec.containers[0].image)
+    spreads: $(image | find(':0[.]([1-3][0-9]|4[0-8])[.]') or spec.zookeeper or not pooled)
+    racks:
+      - $if: spreads and spec.kafka.rack.topologyKey
+        weight: 100
+        podAffinityTerm: {topologyKey: $(spec.kafka.rack.topologyKey), labelSelector: {matchLabels: $(kafka)}}
     probe: {exec: {command: [/opt/kafka/probe]}, initialDelaySeconds: 15, timeoutSeconds: 5}
     ports:
       - {name: tcp-replication, port: 9091}
@@ -101,6 +108,10 @@
               priorityClassName: $(template.priorityClassName)
               schedulerName: $(template.schedulerName)
               terminationGracePeriodSeconds: $(template.terminationGracePeriodSeconds)
+            $merge: >-
+              {'affinity': {'podAntiAffinity': {'preferredDuringSchedulingIgnoredDuringExecution':
+              template.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution | default([])
+              + racks} } } if racks else none
             containers:
               - name: kafka
                 image: $(spec.kafka.image or 'strimzi/kafka:' + spec.kafka.version | default('latest') | string)

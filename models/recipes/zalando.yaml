@@ -6,7 +6,7 @@
   harmless: >-
     allowedSourceRanges clone databases enable*LoadBalancer enable*NodePort enableLogicalBackup enableShmVolume env
     envFrom logicalBackup* *NodePort *erviceAnnotations postgresql preparedDatabases spilo* standby streams tls users*
-    init_containers maintenanceWindows
+    init_containers
   let:
     # The operator's configuration. Without one in the files, the defaults of its chart apply.
     nested: $(objects('acid.zalan.do/OperatorConfiguration', none, '*')[0].configuration)
@@ -14,7 +14,21 @@
       $({} | merge(objects('ConfigMap', 'postgres-operator', '*')[0].data) | merge(nested) | merge(nested.kubernetes)
       | merge(nested.postgres_pod_resources) | merge(nested.connection_pooler))
     asked: $(count(spec.numberOfInstances))
-    instances: $([asked, config.min_instances | default(-1) | int] | max)
+    most: $(config.max_instances | default(-1) | int)
+    exempt: >-
+      $(resource.metadata.annotations[config.ignore_instance_limits_annotation_key | default('')] == 'true'
+      or (spec.standby and asked == 1))
+    instances:
+      $(asked if exempt else [most if 0 <= most < asked else asked, config.min_instances | default(-1) | int] | max)
+    # The operator itself has no default limits.
+    limits: >-
+      $(config or {'default_cpu_limit': '1', 'default_memory_limit': '500Mi',
+      'connection_pooler_default_cpu_limit': '1', 'connection_pooler_default_memory_limit': '100Mi'})
+    stated: .*[1-9].*  # "0" and "null" mean none
+    # Outside these, the switchover from a cordoned node is put off (pod.go).
+    windows: >-
+      $(config.enable_maintenance_windows | string | lower != 'false'
+      and (spec.maintenanceWindows or config.maintenance_windows))
     own: {application: spilo, cluster-name: $(name)}
     role: $(config.pod_role_label or 'spilo-role')
     strict: $(spec.patroni.synchronous_mode and spec.patroni.synchronous_mode_strict)
@@ -47,7 +61,7 @@
             topologySpreadConstraints: $(spec.topologySpreadConstraints)
             priorityClassName: $(spec.podPriorityClassName)
             schedulerName: $(spec.schedulerName)
-            affinity:
+            affinity: &affinity
               nodeAffinity: $(spec.nodeAffinity)
               podAntiAffinity:
                 requiredDuringSchedulingIgnoredDuringExecution: [$(none if soft else apart)]
@@ -58,11 +72,18 @@
               - name: postgres
                 image: $(spec.dockerImage or 'zalando/spilo')
                 securityContext: $(restricted)
-                resources:
-                  requests:
-                    cpu: $(spec.resources.requests.cpu or config.default_cpu_request or '100m')
-                    memory: $(spec.resources.requests.memory or config.default_memory_request or '100Mi')
-                  limits: $(spec.resources.limits)
+                $let: {given: $(spec.resources), prefix: default_, usual_cpu: 100m}
+                resources: &resources
+                  $let:
+                    cpu: $(given.requests.cpu or config[prefix + 'cpu_request'] or usual_cpu)
+                    memory: $(given.requests.memory or config[prefix + 'memory_request'] or '100Mi')
+                    cpu_limit: $(given.limits.cpu or limits[prefix + 'cpu_limit'] | find(stated) or none)
+                    memory_limit: $(given.limits.memory or limits[prefix + 'memory_limit'] | find(stated) or none)
+                    raised:  # to the request
+                      cpu: $(cpu if cpu_limit and cpu_limit | milli < cpu | milli else none)
+                      memory: $(memory if memory_limit and memory_limit | milli < memory | milli else none)
+                  requests: {cpu: $(cpu), memory: $(memory)}
+                  limits: {cpu: $(cpu_limit), memory: $(memory_limit), $merge: raised}
                 env: [{$if: instances > 1, name: KUBERNETES_SCOPE_LABEL, value: ""}, {name: PGDATA,
                   value: /home/postgres/pgdata/pgroot}]
                 ports: [{containerPort: 8008}, {containerPort: 5432}]
@@ -73,8 +94,8 @@
                   initialDelaySeconds: 6
                   timeoutSeconds: 5
                 volumeMounts: [{name: pgdata, mountPath: /home/postgres/pgdata}]
-              - {$for: one in spec.sidecars, name: $(one.name), image: zalando/sidecar, resources: $(one.resources),
-                  securityContext: $(restricted)}
+              - {$for: one in spec.sidecars, name: $(one.name), image: zalando/sidecar, resources: *resources,
+                  securityContext: $(restricted), $let: {given: $(one.resources), prefix: default_, usual_cpu: 100m}}
             volumes: [{$for: one in spec.additionalVolumes, $merge: one.volumeSource, name: $(one.name)}]
         volumeClaimTemplates:
           - metadata: {name: pgdata}
@@ -83,7 +104,8 @@
               storageClassName: $(spec.volume.storageClass)
               resources: {requests: {storage: $(spec.volume.size)}}
       runs:
-        operator: [rolls, switches-over, switches-before-rolling, deletes-lone-leader]
+        operator: [rolls, $(none if windows else 'switches-over'), switches-before-rolling, deletes-lone-leader,
+          ignores-taints]
         quorum: $(standbys + 1)
         assumes:  # Patroni elects by itself
           leader_labels: {$(role): master}
@@ -114,12 +136,14 @@
           metadata: {labels: $(pooler)}
           spec:
             tolerations: $(spec.tolerations)
-            affinity: {nodeAffinity: $(spec.nodeAffinity)}
+            $let: {apart: {$if: apart, topologyKey: $(apart.topologyKey), labelSelector: {matchLabels: $(pooler)}}}
+            affinity: *affinity
             containers:
               - name: connection-pooler
                 image: zalando/pgbouncer
                 securityContext: $(restricted)
-                resources: "$(spec.connectionPooler.resources or {'requests': {'cpu': '500m', 'memory': '100Mi'}})"
+                $let: {given: $(spec.connectionPooler.resources), prefix: connection_pooler_default_, usual_cpu: 500m}
+                resources: *resources
                 env: [{name: PGHOST, value: $(name)$(one.suffix)}]
                 readinessProbe: {tcpSocket: {port: 5432}}
     - $for: one in [{'suffix':'', 'on':spec.enableConnectionPooler | default(spec.connectionPooler is mapping)},
@@ -129,6 +153,12 @@
       metadata: {name: $(name)-pooler$(one.suffix)}
       spec: {selector: {connection-pooler: $(name)-pooler$(one.suffix)}, ports: [{port: 5432}]}
   advice:
+    - $if: windows and instances > 1
+      rules: [KC203]
+      level: warning
+      say: >-
+        outside its maintenance windows, the operator puts off the switchover that a drain needs: cordon and drain nodes
+        within a window, or run `patronictl switchover` first
     - $if: strict and instances < standbys + 2
       rules: [KC202]
       say: >-

@@ -108,6 +108,10 @@ KINDS = {
             for image in ("rancher/kubectl:v1.33.0", "bitnami/kubectl:1.33")
         ),
     ),
+    "etcd through a shell": (
+        ("KC335", "can't start"),
+        *(pods(image=f"quay.io/coreos/etcd:v3.5.{patch}", box="command: [/bin/sh, -c, date]") for patch in (7, 6)),
+    ),
     "a probe without its shell": (
         ("KC335", "always fails"),
         *(
