@@ -29,6 +29,7 @@ from kchaos.models.faults.catalog import faults_with
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s, shutdown_delay_s
 from kchaos.models.node.pod_state import IN_THE_WAY
+from kchaos.models.nodescaling.karpenter import DISRUPTED
 from kchaos.models.scheduler.anti_affinity import anti_affinity_selectors, ports_on_host
 from kchaos.models.scheduler.nodefilters import tolerates
 from kchaos.nemesis.fault import Trait
@@ -182,7 +183,8 @@ def has_one_node(context: Context, obj: Obj) -> bool:
 
 def own_taints(node: Obj, spec: Obj) -> list[Obj]:
     """Return the taints that keep a pod off a node, and that no fault has put there."""
-    taints = (one for one in node["spec"].get("taints") or () if not one["key"].startswith("node.kubernetes.io/"))
+    of_faults = ("node.kubernetes.io/", DISRUPTED["key"])
+    taints = (one for one in node["spec"].get("taints") or () if not one["key"].startswith(of_faults))
     tolerations = spec.get("tolerations") or ()
     return [one for one in taints if one["effect"] != "PreferNoSchedule" and not tolerates(tolerations, one)]
 

@@ -27,6 +27,7 @@ from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults
 from kchaos.properties.drain_advice import drain_advice
 from kchaos.properties.pending_reasons import CreateFailures, Obstacle, ScaleUps
 
+HOLDS_UP = "holds up a node upgrade"
 OVERDUE_S = 30.0
 """A pod that still exists this long after its grace period is stuck."""
 
@@ -55,7 +56,7 @@ class Drains(UnderFaults):
             summary=data["words"],
             severity=Severity.INFO if self.multiple_faults else Severity.ERROR if data["fails"] else Severity.WARNING,
             root=f"{HELD_UP} {data['owner']}",
-            diagnosis=advised("holds up a node upgrade", data["advice"]),
+            diagnosis=advised(HOLDS_UP, data["advice"]),
         )
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
@@ -67,6 +68,8 @@ class Drains(UnderFaults):
             return
         if data["state"] == "blocked":
             self._blocked.setdefault(data["target"], []).append(mark)
+        elif data["state"] == "not begun":
+            yield from self._never_ends(mark, mark)
         elif data["state"] == "done":
             self._blocked.pop(data["target"], None)
         elif data["state"] == "given up" and data["target"] not in self._blocked:
@@ -83,7 +86,8 @@ class Drains(UnderFaults):
         if self._scale_ups.on_its_way(owner):
             return
         restless = self.context.facts.get("etcd") or owner in self.context.facts.get("pods_before", {})
-        if restless and mark.t - blocked.t < BLOCKED_S and self._changing(owner, mark.t):
+        begun = data["state"] != "not begun"
+        if begun and restless and mark.t - blocked.t < BLOCKED_S and self._changing(owner, mark.t):
             return
         drained = list(
             dict.fromkeys(
@@ -98,7 +102,8 @@ class Drains(UnderFaults):
         unscaled = self._without_scale(budgets[0]) if len(budgets) == 1 else foreign_pods.Catch()
         if unscaled.own and unscaled.foreign and not any(map(foreign_pods.keeps_pods, unscaled.foreign)):
             return  # a real Job is deleted when it is done, and then the drain goes on
-        text = f"the drain of {data['target']}{others} never ends: {blocked.data['pod']} can't be evicted"
+        verb = "ends" if begun else "begins"
+        text = f"the drain of {data['target']}{others} never {verb}: {blocked.data['pod']} can't be evicted"
         if unscaled.foreign:
             why: Obstacle | None = _no_scale(budgets[0], unscaled)
         else:

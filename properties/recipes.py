@@ -15,6 +15,7 @@ from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.loaded import path_text
 from kchaos.models.manifests.operated import operated, role_labels
+from kchaos.properties.drains import HOLDS_UP
 
 MADE = "made"
 """The figure with the id of the object that a recipe made, where the violation is about a Service in front of it."""
@@ -33,6 +34,8 @@ def _told(rule: str, violation: Violation, run: Run) -> Violation:
         return violation
     violation = violation.resting_on(Evidence.CATALOGUE)
     figures = {**violation.figures, MADE: object_id(obj)}
+    if violation.diagnosis.kind == HOLDS_UP:  # recipes advise on the drains of kubectl
+        return replace(violation, figures=figures)
     if rule == "KC203" and violation.severity is Severity.WARNING and _has_own_budget(about.resource, run):
         return replace(violation, severity=Severity.INFO, figures=figures)  # it holds up a second drain, as it should
     advice = next(iter(about.advice_on(rule, (one.data["name"] for one in run.marks("fault")))), None)

@@ -13,6 +13,7 @@ from kchaos.models.api.pods import condition, ended, host_ports, namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.daemonset_decide import node_fits
 from kchaos.models.controllers.volumes_decide import claims_of
+from kchaos.models.nodescaling.karpenter import DISRUPTED
 from kchaos.properties.advice import HOST, own_taints, surges_onto_its_disk, workload_object
 from kchaos.properties.advice_texts import POD, remedies, remedy
 from kchaos.properties.common import workload_of
@@ -85,7 +86,7 @@ def placement_advice(context: Context, pod: Obj, message: str, lost: bool = Fals
 
 
 def _cordoned(node: Obj) -> bool:
-    return bool(node["spec"].get("unschedulable"))
+    return bool(node["spec"].get("unschedulable")) or DISRUPTED in (node["spec"].get("taints") or ())
 
 
 def _is_open(node: Obj, pod: Obj) -> bool:

@@ -19,6 +19,7 @@ def lines(result: Result) -> list[str]:
         where = f"{one.application}: " if one.application else ""
         out.append(f"{where}node upgrade by {PROVIDERS[one.provider].title}: {'; '.join(parts(one))}")
         out += [f"  {text}" for text in one.blocked[:1] if (text,) != said]
+        out += [line for text in one.remarks if (line := f"  {text}") not in out]
         said = one.blocked[:1] or said
     return out
 
@@ -35,6 +36,8 @@ def parts(one: NodeUpgradeResult) -> Iterator[str]:
     else:
         ends = "hangs" if provider.timeout_s == FOR_EVER_S else f"fails after {seconds(one.seconds)}"
         yield f"{ends} at {nodes}, with {one.upgraded} of {one.nodes} nodes upgraded"
+    if one.forced:
+        yield f"pods on {first_few(one.forced)} are deleted at the end of the terminationGracePeriod"
     down = [
         f"{name.rpartition('/')[2]} for {seconds(length)}"
         for name, length in one.down_s.items()

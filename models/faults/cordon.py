@@ -7,12 +7,13 @@ only one step at a time writes a setting, and it always writes the currently des
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import Self
+from typing import ClassVar, Self
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
+from kchaos.models.nodescaling.karpenter import DISRUPTED
 
 
 class Setting(ABC):
@@ -87,19 +88,31 @@ class Cordon(Setting):
         await self._cluster.user.patch("nodes", "", self._node, body, patch_type="merge")
 
 
-class OutOfService(Setting):
-    """The taint that declares that a powered-off node will not come back by itself (KEP-2268)."""
+class _Taint(Setting):
+    taint: ClassVar[Obj]
 
     def _read(self, node: Obj) -> bool:
-        return any(taint["key"] == OUT_OF_SERVICE for taint in node["spec"].get("taints") or ())
+        return any(taint["key"] == self.taint["key"] for taint in node["spec"].get("taints") or ())
 
     async def _write(self, on: bool) -> None:
         node = await self._cluster.user.get("nodes", "", self._node)
-        taints = [taint for taint in node["spec"].get("taints") or () if taint["key"] != OUT_OF_SERVICE]
+        taints = [taint for taint in node["spec"].get("taints") or () if taint["key"] != self.taint["key"]]
         if on:
-            taints.append({"key": OUT_OF_SERVICE, "value": "nodeshutdown", "effect": "NoExecute"})
+            taints.append(dict(self.taint))
         body = {
             "metadata": {"resourceVersion": node["metadata"]["resourceVersion"]},
             "spec": {"taints": taints or None},
         }
         await self._cluster.user.patch("nodes", "", self._node, body, patch_type="merge")
+
+
+class OutOfService(_Taint):
+    """The taint that declares that a powered-off node will not come back by itself (KEP-2268)."""
+
+    taint: ClassVar[Obj] = {"key": OUT_OF_SERVICE, "value": "nodeshutdown", "effect": "NoExecute"}
+
+
+class Disrupted(_Taint):
+    """The taint that Karpenter sets in place of a cordon."""
+
+    taint = DISRUPTED

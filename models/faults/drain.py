@@ -12,7 +12,7 @@ from kchaos.models.api.pods import controller_of, ended, name, namespace, uid
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.cluster.simulated import Cluster
-from kchaos.models.faults.cordon import Cordon
+from kchaos.models.faults.cordon import Cordon, Setting
 from kchaos.models.faults.targets import owner_of
 from kchaos.models.node.static_pods import is_mirror, stays
 from kchaos.nemesis.fault import RESUMED, Evidence, Kind, Trait
@@ -43,6 +43,8 @@ def drain_flags(pods: Iterable[Obj]) -> tuple[str, ...]:
 class Drain:
     """`kubectl drain` with the flags it needs: cordon, evict all pods at once, wait. Healing uncordons the node."""
 
+    closes: type[Setting] = Cordon
+
     def __init__(self, cluster: Cluster, node: str, memory: tuple[bool, bool] | None) -> None:
         self._cluster = cluster
         self._node = node
@@ -53,7 +55,7 @@ class Drain:
         self._ended = False
         self.blocked: dict[str, str] = {}
         """The pods whose eviction is being refused, and why."""
-        self._cordon = Cordon.of(cluster, node)
+        self._cordon = self.closes.of(cluster, node)
         cordoned, self._done = memory or (None, False)
         self._cordon.hold(cordoned)
         if not self._done:
@@ -72,16 +74,21 @@ class Drain:
         mark = self._cluster.recorder.mark
         mark("operation", what="drain", target=self._node, state="begun")
         await self._cordon.settle()
-        listed = await self._list_pods()
-        command = " ".join(("kubectl drain", self._node, *drain_flags(listed["items"])))
-        mark("operation", what="drain", target=self._node, state="listed", command=command)
-        pods = [pod for pod in listed["items"] if not stays(pod)]
+        pods = self._leaving((await self._list_pods())["items"])
         self._remaining = {uid(pod): None for pod in pods}
         for pod in pods:
             self._rt.spawn(self._evict(pod), f"evict {name(pod)}")
         if not pods:
             self._done = True
             mark("operation", what="drain", target=self._node, state="done")
+
+    def _leaving(self, pods: list[Obj]) -> list[Obj]:
+        command = " ".join(("kubectl drain", self._node, *drain_flags(pods)))
+        self._cluster.recorder.mark("operation", what="drain", target=self._node, state="listed", command=command)
+        return [pod for pod in pods if not stays(pod)]
+
+    async def _remove(self, pod: Obj) -> None:
+        await self._cluster.user.evict(namespace(pod), name(pod))
 
     async def _list_pods(self) -> Obj:
         while True:
@@ -94,7 +101,7 @@ class Drain:
         key = key_of(pod)
         while not self._ended:
             try:
-                await self._cluster.user.evict(namespace(pod), name(pod))
+                await self._remove(pod)
                 self._evicted += 1
                 self.blocked.pop(key, None)
                 break

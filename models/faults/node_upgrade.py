@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Annotated, Literal, NamedTuple, get_args
@@ -13,16 +13,27 @@ from msgspec.structs import replace
 
 from kchaos.errors import InvalidScenario
 from kchaos.hints import did_you_mean
-from kchaos.models.api.pods import active, annotations_of, name, namespace
+from kchaos.models.api.errors import too_many_requests
+from kchaos.models.api.pods import active, labels, name, namespace
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.controllers.volumes_decide import HOSTNAME
-from kchaos.models.faults.cordon import Cordon
+from kchaos.models.faults.cordon import Cordon, Disrupted, Setting
 from kchaos.models.faults.drain import Drain
 from kchaos.models.faults.targets import owner_of
+from kchaos.models.manifests.operated import operated
 from kchaos.models.node.static_pods import CONTROL_PLANE_ROLES, stays
 from kchaos.models.node.topology import NODE_DELAY_S, NodeSpec, next_names
+from kchaos.models.nodescaling.idle import DO_NOT_DISRUPT
+from kchaos.models.nodescaling.karpenter import (
+    POOL_LABEL,
+    KarpenterPools,
+    is_drained,
+    is_protected,
+    refusal,
+    selects_node,
+)
 from kchaos.models.nodescaling.pool import NodePool
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Evidence, Kind, Trait
@@ -32,7 +43,9 @@ HELD_UP = "node-upgrade-held-up"
 FOR_EVER_S = 3600.0
 """Where a provider would wait for ever, a drain counts as blocked after this long."""
 DETACH_S = 120.0
-KEEPS_NODE = "karpenter.sh/do-not-disrupt"
+POLL_S = 10.0
+"""How often Karpenter looks for nodes that it can replace."""
+_ANNOTATED = f"has the annotation {DO_NOT_DISRUPT}"
 Order = Literal["listed", "emptiest-first", "fullest-first"]
 
 
@@ -56,12 +69,13 @@ class Provider(NamedTuple):
 
 PROVIDERS = {
     # https://karpenter.sh/docs/concepts/disruption/
-    "karpenter": Provider("Karpenter", "karpenter.sh/nodepool", FOR_EVER_S, "goes on", share=0.1),
+    "karpenter": Provider("Karpenter", POOL_LABEL, FOR_EVER_S, "goes on"),
     # https://cloud.google.com/kubernetes-engine/docs/concepts/node-pool-upgrade-strategies
     "gke": Provider("GKE", "cloud.google.com/gke-nodepool", 3600.0, "forces"),
     # https://docs.aws.amazon.com/eks/latest/userguide/managed-node-update-behavior.html
     "eks": Provider("EKS", "eks.amazonaws.com/nodegroup", 900.0, "stops", cordons_all=True, pause_s=60.0),
     # https://learn.microsoft.com/azure/aks/upgrade-aks-node-pools-rolling
+    # Its "one node" is outdated: https://github.com/Azure/terraform-azurerm-aks/pull/554
     "aks": Provider("AKS", "kubernetes.azure.com/agentpool", 1800.0, "stops", share=0.1),
     # https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/upgrading-linux-nodes/
     "kubeadm": Provider("kubeadm", "", FOR_EVER_S, "stops", replaces=False),
@@ -78,12 +92,14 @@ class NodeUpgrade(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     order: Order = "listed"
 
 
-def providers_of(nodes: Sequence[NodeSpec], stated: Mapping[str, object], real: bool = False) -> list[str]:
-    """Return the stated provider, else those whose labels are on some nodes, else all; for ``real`` nodes, kubeadm."""
+def providers_of(
+    nodes: Sequence[NodeSpec], stated: Mapping[str, object], real: bool = False, pools: bool = False
+) -> list[str]:
+    """Return the stated provider, else the nodes' own, else kubeadm if ``real``, Karpenter if ``pools``, or all."""
     if "provider" in stated:
         return [str(stated["provider"])]
     found = [name for name, one in PROVIDERS.items() if any(one.label in node.labels for node in nodes)]
-    return found or (["kubeadm"] if real else [*PROVIDERS])
+    return found or (["kubeadm"] if real else ["karpenter"] if pools else [*PROVIDERS])
 
 
 def _is_upgraded(node: NodeSpec, provider: Provider) -> bool:
@@ -91,8 +107,15 @@ def _is_upgraded(node: NodeSpec, provider: Provider) -> bool:
     return node.labels.keys().isdisjoint(CONTROL_PLANE_ROLES) or not (provider.replaces or node.taints)
 
 
+def _successor(old: NodeSpec, called: str) -> NodeSpec:
+    kept = {key: value for key, value in old.labels.items() if key != HOSTNAME and value != old.name}
+    return replace(old, name=called, labels=kept)
+
+
 class _Upgrade:
     """Each of ``at_once`` workers takes the next old node until none is left, or the upgrade is stopped."""
+
+    closes: type[Setting] = Cordon
 
     def __init__(
         self, cluster: Cluster, target: str, at_once: int, timeout_s: float, node_s: float, order: Order
@@ -110,15 +133,21 @@ class _Upgrade:
         self._names = next_names(cluster.machines.numbers)
         self._joined: dict[str, bool] = {}
         """Old node -> whether the one that was ordered in its place is there."""
-        self._held: dict[str, Cordon] = {}
+        self._held: dict[str, Setting] = {}
         self._drains: dict[str, Drain] = {}
         self._blocked: list[str] = []
         self._upgraded, self._stopped = 0, False
         self._began_s = self._ended_s = self._rt.now()
         cluster.long_operations += 1
-        self._rt.spawn(self._run(at_once or max(1, math.ceil(self._provider.share * len(self._old)))), NODE_UPGRADE)
+        self._rt.spawn(self._run(at_once), NODE_UPGRADE)
 
     async def _run(self, at_once: int) -> None:
+        await self._upgrade_all(at_once)
+        self._ended_s = self._rt.now()
+        self._cluster.long_operations -= 1
+
+    async def _upgrade_all(self, at_once: int) -> None:
+        at_once = at_once or max(1, math.ceil(self._provider.share * len(self._old)))
         if self._provider.cordons_all:
             for zone in dict.fromkeys(one.zone for one in self._old):
                 for spec in [one for one in self._old if one.zone == zone][:2]:
@@ -137,15 +166,9 @@ class _Upgrade:
         for _ in range(running):
             self._rt.spawn(work(), NODE_UPGRADE)
         await self._until(lambda: not running)
-        self._ended_s = self._rt.now()
-        self._cluster.long_operations -= 1
 
     async def _upgrade(self, spec: NodeSpec) -> None:
         node, provider = spec.name, self._provider
-        if provider.then == "goes on" and (pod := self._keeping(node)):
-            advice = "remove the annotation, or give the NodePool a terminationGracePeriod"
-            self._held_up(node, pod, f"has the annotation {KEEPS_NODE}", advice)
-            return
         if provider.replaces:
             self._order(spec)
             await self._until(lambda: self._joined[node])
@@ -166,8 +189,9 @@ class _Upgrade:
         if self._stopped:
             return False
         await self._cordon(node)
-        drain = self._drains[node] = Drain(self._cluster, node, None)
-        await self._until(lambda: drain.done or node not in self._drains, self._timeout_s)
+        drain, timeout_s = self._drain(node)
+        self._drains[node] = drain
+        await self._until(lambda: drain.done or node not in self._drains, timeout_s)
         if self._drains.pop(node, None) is None:
             return False
         drain.undo()
@@ -175,11 +199,13 @@ class _Upgrade:
             self._blocked += [f"{node}: {pod} can't be evicted. {why}" for pod, why in drain.blocked.items()][:1]
             for pod in [one for one in self._pods_on(node) if not stays(one) and not drain.blocked][:1]:
                 advice = "let it stop sooner (terminationGracePeriodSeconds, preStop), or raise the drain's time-out"
-                self._held_up(node, pod, f"has not stopped after {self._timeout_s:g} s", advice)
+                self._held_up(node, pod, f"has not stopped after {timeout_s:g} s", advice)
             self._stopped |= self._provider.then == "stops"
-            if self._provider.then == "goes on":
-                self._release(node)
         return drain.done
+
+    def _drain(self, node: str) -> tuple[Drain, float]:
+        """Begin a drain, and return it with the time that it gets."""
+        return Drain(self._cluster, node, None), self._timeout_s
 
     async def _force(self, node: str) -> None:
         """Delete the pods that are left, whatever their budgets say."""
@@ -192,17 +218,13 @@ class _Upgrade:
         return sorted((pod for pod in pods.values() if pod["spec"].get("nodeName") == node), key=key_of)
 
     def _held_up(self, node: str, pod: Obj, why: str, advice: str) -> None:
-        """Record a pod that keeps its node although no budget protects it."""
+        """Record a pod that keeps its node although no budget is to blame."""
         self._blocked.append(f"{node}: {key_of(pod)} {why}")
         words = f"{self._provider.title} can't drain {node}: {key_of(pod)} {why}"
         fails = self._provider.then == "stops"
         self._cluster.recorder.mark(
             HELD_UP, owner=owner_of(self._cluster, pod), words=words, advice=advice, fails=fails
         )
-
-    def _keeping(self, node: str) -> Obj | None:
-        kept = (pod for pod in self._pods_on(node) if active(pod) and annotations_of(pod).get(KEEPS_NODE) == "true")
-        return next(kept, None)
 
     def _order(self, old: NodeSpec) -> None:
         async def add(spec: NodeSpec) -> None:
@@ -212,12 +234,11 @@ class _Upgrade:
         if old.name not in self._joined:
             self._joined[old.name] = False
             new = next(one for one in self._names if one not in self._cluster.machines.numbers)
-            labels = {key: value for key, value in old.labels.items() if key != HOSTNAME and value != old.name}
-            self._rt.spawn(add(replace(old, name=new, labels=labels)), NODE_UPGRADE)
+            self._rt.spawn(add(_successor(old, new)), NODE_UPGRADE)
 
     async def _cordon(self, node: str) -> None:
         if node not in self._held and not self._stopped:
-            cordon = self._held[node] = Cordon.of(self._cluster, node)
+            cordon = self._held[node] = self.closes.of(self._cluster, node)
             cordon.hold()
             await cordon.settle()
 
@@ -247,6 +268,142 @@ class _Upgrade:
         }
 
 
+class _Termination(Drain):
+    """Karpenter's drain. It deletes each pod in time to end within ``grace_s``, but waits ``longest_s`` at most."""
+
+    closes = Disrupted
+
+    def __init__(self, cluster: Cluster, node: str, grace_s: float, longest_s: float) -> None:
+        super().__init__(cluster, node, None)
+        self._began_s, self._grace_s, self._longest_s = self._rt.now(), grace_s, longest_s
+        self.forced: list[tuple[Obj, str]] = []
+        """The pods that were deleted after their eviction was refused, and why it was."""
+        self.skipped_s = 0.0
+
+    def _leaving(self, pods: list[Obj]) -> list[Obj]:
+        return list(filter(is_drained, pods))
+
+    async def _remove(self, pod: Obj) -> None:
+        stop_s = min(pod["spec"]["terminationGracePeriodSeconds"], self._grace_s)
+        due_s, waited_s = self._grace_s - stop_s, self._rt.now() - self._began_s
+        if due_s < math.inf and waited_s >= min(due_s, self._longest_s):
+            await self._cluster.user.delete("pods", namespace(pod), name(pod), grace_period_seconds=max(1, int(stop_s)))
+            self.forced += [(pod, why)] if (why := self.blocked.get(key_of(pod))) else []
+            self.skipped_s = max(self.skipped_s, due_s - waited_s)
+        elif (now := self._cluster.control.store.get("pods", key_of(pod))) and is_protected(now):
+            raise too_many_requests(f"It {_ANNOTATED}")
+        else:
+            await super()._remove(pod)
+
+
+class _Drift(_Upgrade):
+    """All of Karpenter's nodes have drifted. It begins only with those that nothing holds, within its budgets."""
+
+    closes = Disrupted
+
+    def __init__(
+        self, cluster: Cluster, target: str, at_once: int, timeout_s: float, node_s: float, order: Order
+    ) -> None:
+        super().__init__(cluster, target, at_once, timeout_s, node_s, order)
+        if any(POOL_LABEL in one.labels for one in self._old):  # it leaves the nodes of a managed group alone
+            managed = {one.label for one in PROVIDERS.values()}
+            self._old = [one for one in self._old if POOL_LABEL in one.labels or managed.isdisjoint(one.labels)]
+        self._pools = cluster.addon(KarpenterPools) or KarpenterPools()
+        self._pool_of = {one.name: self._pools.of(one) for one in self._old}
+        self._allowed = {key: at_once or count for key, count in self._pools.at_once(self._old).items()}
+        self._terminations: dict[str, _Termination] = {}
+        self._running, self._idle_since_s = 0, self._began_s
+
+    async def _upgrade_all(self, at_once: int) -> None:
+        left = list(self._old)
+        while left and not self._stopped and (self._running or self._rt.now() < self._idle_since_s + self._timeout_s):
+            for spec in list(left):
+                if self._has_room(spec.name) and self._obstacle(spec) is None:
+                    left.remove(spec)
+                    self._running += 1
+                    await self._cordon(spec.name)
+                    self._rt.spawn(self._upgrade(spec), NODE_UPGRADE)
+            await self._rt.sleep(POLL_S)
+        await self._until(lambda: not self._running)
+        for spec in () if self._stopped else left:
+            if report := self._obstacle(spec):
+                report()
+            else:
+                self._blocked.append(f"{spec.name}: the disruption budgets of its NodePool allow no further node")
+
+    def _has_room(self, node: str) -> bool:
+        """Return whether its pool may lose another node. One whose drain does not end still counts."""
+        pool = self._pool_of[node].metadata.name
+        return sum(self._pool_of[one].metadata.name == pool for one in self._held) < self._allowed[pool]
+
+    def _obstacle(self, spec: NodeSpec) -> Callable[[], None] | None:
+        """Return a function that reports why a node can't be chosen now; None if it can."""
+        node, pool, store = spec.name, self._pool_of[spec.name], self._cluster.control.store
+        if (pool.spec.template.metadata.annotations | (spec.annotations or {})).get(DO_NOT_DISRUPT) == "true":
+            return partial(self._blocked.append, f"{node}: it {_ANNOTATED}")
+        others = [_successor(spec, "new"), *(one for one in self._cluster.topology.nodes if one.name != node)]
+        waits = pool.grace_s == math.inf
+        for pod in filter(active, self._pods_on(node)):
+            if waits and is_protected(pod):
+                advice = "remove the annotation, or give the NodePool a terminationGracePeriod"
+                return partial(self._held_up, node, pod, _ANNOTATED, advice)
+            if waits and is_drained(pod) and (why := refusal(pod, store.table("poddisruptionbudgets").values())):
+                return partial(self._not_begun, node, pod, why)
+            if not stays(pod) and not any(selects_node(pod, one) for one in others):
+                advice = "select a label that new nodes have too"
+                return partial(self._held_up, node, pod, "selects no other node", advice)
+        return None
+
+    def _not_begun(self, node: str, pod: Obj, why: str) -> None:
+        if advice := self._switchover_advice(pod):
+            self._held_up(node, pod, "is a primary, whose budget allows no eviction", advice)
+        else:
+            self._blocked.append(f"{node}: {key_of(pod)} can't be evicted. {why}")
+            about = {"pod": key_of(pod), "owner": owner_of(self._cluster, pod), "why": why}
+            self._cluster.recorder.mark("operation", what="drain", target=node, state="not begun", **about)
+
+    def _switchover_advice(self, pod: Obj) -> str:
+        """Return what to do about a leader that its operator would move off a cordoned node."""
+        owner = self._cluster.control.store.get("statefulsets", owner_of(self._cluster, pod).partition("/")[2])
+        if owner is None or (about := operated(owner)) is None:
+            return ""
+        duty = "switches-over" if owner["spec"]["replicas"] > 1 else "deletes-lone-leader"
+        leads = about.runs.assumes.get("leader_labels", {}).items() <= labels(pod).items()
+        if not leads or duty not in about.runs.operator:
+            return ""
+        advice = "cordon the node yourself, so that the operator moves the primary away (Karpenter never cordons)"
+        by_taint = "; or give the NodePool a terminationGracePeriod: Karpenter then taints the node, to the same effect"
+        return advice + by_taint * ("ignores-taints" not in about.runs.operator)
+
+    def _drain(self, node: str) -> tuple[Drain, float]:
+        grace_s = self._pool_of[node].grace_s
+        drain = self._terminations[node] = _Termination(self._cluster, node, grace_s, self._timeout_s)
+        return drain, self._timeout_s if grace_s == math.inf else min(grace_s, self._timeout_s + FOR_EVER_S) + DETACH_S
+
+    async def _upgrade(self, spec: NodeSpec) -> None:
+        await super()._upgrade(spec)
+        for pod, why in drain.forced if (drain := self._terminations.get(spec.name)) else ():
+            if not is_protected(pod):  # for these, that is what the period is meant for
+                words = f"Karpenter deletes {key_of(pod)} at the end of the NodePool's terminationGracePeriod. {why}"
+                advice = self._switchover_advice(pod) or "let its PodDisruptionBudget allow an eviction"
+                owner = owner_of(self._cluster, pod)
+                self._cluster.recorder.mark(HELD_UP, owner=owner, words=words, advice=advice, fails=False)
+        self._running, self._idle_since_s = self._running - 1, self._rt.now()
+
+    def evidence(self) -> Evidence:
+        """Add the time that was not waited for: the nodes of a pool would wait in rounds."""
+        forced = {node: one for node, one in self._terminations.items() if one.forced}
+        pools = {node: self._pool_of[node].metadata.name for node in forced}
+        rounds = {key: math.ceil(count / self._allowed[key]) for key, count in Counter(pools.values()).items()}
+        skipped_s = max((one.skipped_s * rounds[pools[node]] for node, one in forced.items()), default=0.0)
+        return {
+            **super().evidence(),
+            "seconds": round(self._ended_s - self._began_s + skipped_s),
+            "forced": "\n".join(forced),
+            "remarks": "\n".join(self._pools.remarks(self._old)),
+        }
+
+
 KINDS: tuple[Kind[Cluster], ...] = (
     Kind(
         name=NODE_UPGRADE,
@@ -266,7 +423,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         traits=Trait.TAKES_NODE | Trait.KEEPS_VIEWS_FRESH,
         column="node upgrade",
         weakness="drain",
-        inject=lambda cluster, args: _Upgrade(
+        inject=lambda cluster, args: (_Drift if args["target"] == "karpenter" else _Upgrade)(
             cluster,
             args["target"],
             int(args["at_once"]),

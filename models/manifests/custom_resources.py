@@ -294,6 +294,7 @@ def signs_of_pods(obj: Obj) -> list[str]:
 
 _SIMULATED = {
     "keda.sh/ScaledObject": "simulated as the autoscaler that KEDA creates for it",
+    "karpenter.sh/NodePool": "its budgets and terminationGracePeriod are simulated, with --faults node-upgrade",
     "autoscaling.k8s.io/VerticalPodAutoscaler": "simulated, with a simpler recommender",
     **{
         f"gateway.networking.k8s.io/{kind}": "simulated as far as it routes requests"
@@ -326,7 +327,7 @@ def is_namespaced(obj: Obj) -> bool:
     """Return whether kchaos reads a custom resource, and knows that it lives in a namespace."""
     if is_karmada(obj):
         return obj["kind"] in ("PropagationPolicy", "OverridePolicy", "MultiClusterService")
-    return bool(simulated_as(obj)) and obj["kind"] != "GatewayClass"
+    return bool(simulated_as(obj)) and obj["kind"] not in ("GatewayClass", "NodePool")
 
 
 def is_custom(api_version: str, kind: str = "") -> bool:

@@ -26,6 +26,7 @@ read:
   /apis/gateway.networking.k8s.io/v1beta1: {referencegrants: ReferenceGrant}
   /apis/postgresql.cnpg.io/v1: {clusters: Cluster}
   /apis/acid.zalan.do/v1: {postgresqls: postgresql}
+  /apis/karpenter.sh/v1: {nodepools: NodePool}
 
 # The least that a recipe needs of a resource which is known only as the owner of pods. `count` is their number.
 owners:
@@ -58,7 +59,7 @@ fields:
   # Of custom resources: these are kept, and all others are reduced.
   structure: >-
     name namespace kind group hostname hostnames type protocol from controllerName gatewayClassName sectionName
-    matchLabels matchExpressions method teamId
+    matchLabels matchExpressions method teamId reasons terminationGracePeriod
   # They stay readable, so their words are not hidden elsewhere.
   names: name namespace mountPath subPath ingressClassName controller
   # For --anonymize: mappings whose keys users choose, and those whose values are quantities.
@@ -66,7 +67,7 @@ fields:
   amounts: limits requests allocatable capacity hard usage
   # For --anonymize: where capitals are no constant of the API, and where even small letters are.
   chosen: name key value values path command args mountPath subPath prefix containerName
-  of_the_api: fieldPath resource resources schedule timeZone kubeletVersion apiGroups divisor
+  of_the_api: fieldPath resource resources schedule timeZone kubeletVersion apiGroups divisor terminationGracePeriod
 
 # Labels of objects that a provider installs and resets, so that nobody else can change them, and how the names of its
 # namespaces begin.

@@ -13,7 +13,7 @@ from kchaos.models.snapshot.document import About, Snapshot
 from kchaos.models.snapshot.facts import facts
 from kchaos.models.snapshot.reduce import reduced
 
-_WITHOUT_NAMESPACE = ("GatewayClass",)
+_WITHOUT_NAMESPACE = ("GatewayClass", "NodePool")
 
 
 def read_cluster(client: Client, namespace: str = "", anonymize: bool = False) -> tuple[Snapshot, dict[str, Refused]]:

@@ -22,7 +22,11 @@ class NodeUpgradeResult(msgspec.Struct, frozen=True, kw_only=True):
     seconds: int
     """Time until it finished, or was given up."""
     blocked: tuple[str, ...] = ()
-    """Each node whose drain did not end in time, with the pod and the reason."""
+    """Each node whose drain did not begin or end in time, with the pod and the reason."""
+    forced: tuple[str, ...] = ()
+    """The nodes whose pods Karpenter deleted at the end of the NodePool's ``terminationGracePeriod``."""
+    remarks: tuple[str, ...] = ()
+    """What is assumed about Karpenter's NodePools, and which of their fields are not simulated."""
     down_s: dict[str, float] = {}
     """Seconds without a pod that serves, by workload, the longest first."""
     never_back: tuple[str, ...] = ()
@@ -50,9 +54,9 @@ def node_upgrades(examples: Iterable[Example]) -> tuple[NodeUpgradeResult, ...]:
 def upgrade_result(one: Example) -> NodeUpgradeResult:
     """Return how the upgrade went that is the last step of an example."""
     evidence = dict(one.report[-1]["evidence"])
-    blocked = tuple(evidence.pop("blocked").splitlines())
+    evidence |= {key: tuple(evidence.get(key, "").splitlines()) for key in ("blocked", "forced", "remarks")}
     down = dict(
         sorted(((name, s) for name, s in one.figures.outage_s.items() if s and serves(name)), key=lambda pair: -pair[1])
     )
     evidence["never_back"] = tuple(dict.fromkeys(each.object for rule, each in one.violations if rule == "KC069"))
-    return NodeUpgradeResult(provider=one.steps[-1].args["target"], blocked=blocked, down_s=down, **evidence)
+    return NodeUpgradeResult(provider=one.steps[-1].args["target"], down_s=down, **evidence)

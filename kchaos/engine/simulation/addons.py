@@ -13,6 +13,7 @@ from kchaos.models.load.addon import UnderLoad
 from kchaos.models.load.plan import Plan
 from kchaos.models.needs.addon import Waits
 from kchaos.models.needs.plan import NEEDS
+from kchaos.models.nodescaling.karpenter import KarpenterPools
 from kchaos.models.nodescaling.start import start_nodescaling
 from kchaos.models.podscaling.start import start_podscaling
 from kchaos.models.recipes.operator import Operators
@@ -23,6 +24,7 @@ OPERATORS = "operators"
 READ = {
     "gateway.networking.k8s.io": ("GatewayClass", "Gateway", "ListenerSet", "HTTPRoute", "ReferenceGrant"),
     "elbv2.k8s.aws": ("TargetGroupBinding",),
+    "karpenter.sh": ("NodePool",),
     "keda.sh": ("ScaledObject",),
     "autoscaling.k8s.io": ("VerticalPodAutoscaler",),
 }
@@ -54,6 +56,8 @@ def start_addons(cluster: Cluster, inputs: Mapping[str, Any], load: Plan) -> Non
         cluster.addons.append(UnderLoad(cluster, load))
     start_podscaling(cluster, inputs)
     start_nodescaling(cluster, inputs)
+    if (karpenter := KarpenterPools(inputs.get("custom", ()))).pools:
+        cluster.addons.append(karpenter)
 
 
 def settle_under_load(cluster: Cluster, at_most_s: float, quiet_s: float) -> None:

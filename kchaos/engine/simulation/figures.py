@@ -95,6 +95,8 @@ def _drains(run: Run) -> dict[str, Drained]:
             began[node], refused[node] = mark.t, {}
         elif state == "blocked":
             refused[node][mark.data["pod"]] = (mark.data["pod"], mark.data["owner"], mark.data["why"])
+        elif state == "not begun":
+            found[node] = Drained(None, ((mark.data["pod"], mark.data["owner"], mark.data["why"]),))
         elif state == "done":
             found[node] = Drained(round(mark.t - began[node], 1))
         elif state == "given up":

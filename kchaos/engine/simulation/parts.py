@@ -21,18 +21,19 @@ from kchaos.engine.simulation.boot import WEBHOOK_KINDS, Boot, System
 from kchaos.engine.simulation.system import build
 from kchaos.engine.simulation.ties import Ties
 from kchaos.models.api.ids import object_id
-from kchaos.models.api.pods import annotations_of, name, namespace, ready
+from kchaos.models.api.pods import name, namespace, ready
 from kchaos.models.api.requests import Resources, amounts, requests_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import pod_template
 from kchaos.models.controllers.volumes_decide import claims_of
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.faults.node_upgrade import KEEPS_NODE, NODE_UPGRADE, PROVIDERS
+from kchaos.models.faults.node_upgrade import NODE_UPGRADE, PROVIDERS
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.needs.plan import NEEDS
 from kchaos.models.node.assumptions import prestop_s
 from kchaos.models.node.static_pods import stays
 from kchaos.models.node.topology import NodeSpec, capacity
+from kchaos.models.nodescaling.karpenter import KarpenterPools, is_protected
 from kchaos.models.security.webhooks import webhook_address
 from kchaos.models.snapshot.room import Move
 from kchaos.models.snapshot.standing import STANDING, Standing
@@ -43,7 +44,7 @@ WHOLE_PODS, WHOLE_NODES = 400, 12
 LOSSES = ("node-power-loss", "zone-power-loss")
 SLOW_S = 60.0
 """A pod that takes longer to come back may still be away when the next node is drained."""
-_EVERYWHERE = ("StorageClass", "PriorityClass", "IngressClass", "GatewayClass", "Gateway")
+_EVERYWHERE = ("StorageClass", "PriorityClass", "IngressClass", "GatewayClass", "Gateway", "NodePool")
 _OF_A_NAMESPACE = ("LimitRange", "NetworkPolicy", "ReferenceGrant")
 _WORD = re.compile(rb'"(?:name|secretName|serviceAccountName)":"([^"]+)"')
 
@@ -134,6 +135,9 @@ class Parts:
         """Return the workloads that may be down or hold up a drain, and of the others the slowest on each node."""
         provider = PROVIDERS.get(step.args["target"])
         at_once = step.args.get("at_once") or math.ceil((provider.share if provider else 0) * len(self._nodes)) or 1
+        if step.args["target"] == "karpenter":
+            allowed = KarpenterPools(self._system.inputs.get("custom", ())).at_once(self._system.topology.nodes)
+            at_once = sum(step.args.get("at_once") or count for count in allowed.values())
         found = {key for key, pods in self._room.pods.items() if not stays(pods[0]) and self._may_fail(key, at_once)}
         for node in self._nodes:
             found |= self._at_risk(self._room.without([node]))
@@ -150,7 +154,7 @@ class Parts:
         """Return whether a workload may hold up a drain, or be down when so many nodes at a time are upgraded."""
         pods, budgets = self._room.pods[workload], self._ties.budgets.get(workload, [])
         assumed = self._system.assumptions.of(pods[0])
-        if not all(map(ready, pods)) or KEEPS_NODE in annotations_of(pods[0]) or budgets[1:]:
+        if not all(map(ready, pods)) or is_protected(pods[0]) or budgets[1:]:
             return True
         status = budgets[0]["status"] if budgets else {}
         if budgets and not status.get("disruptionsAllowed"):

@@ -19,6 +19,7 @@ from kchaos.models.faults.needs import OF_NEEDS, need_targets
 from kchaos.models.faults.node_upgrade import NODE_UPGRADE, PROVIDERS, providers_of
 from kchaos.models.faults.objects import KLASS
 from kchaos.models.needs.plan import NEEDS, NO_NEEDS
+from kchaos.models.nodescaling.karpenter import is_node_pool
 from kchaos.models.security.webhooks import webhook_address
 from kchaos.models.snapshot.standing import STANDING
 from kchaos.nemesis.fault import Catalog, Needs
@@ -57,7 +58,8 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster],
         yield from need_targets(name, system.settings.get(NEEDS, NO_NEEDS), asked)
     elif name == NODE_UPGRADE:
         real = STANDING in system.settings
-        providers = providers_of(system.topology.nodes, system.inputs.get(NODE_UPGRADE, {}), real)
+        pools = any(map(is_node_pool, system.inputs.get("custom", ())))
+        providers = providers_of(system.topology.nodes, system.inputs.get(NODE_UPGRADE, {}), real, pools)
         yield from providers if asked or real else ()
     elif kind.klass == MEMORY and not asked:
         likely = set(likely_targets(name, booted.image))

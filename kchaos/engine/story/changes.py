@@ -138,6 +138,8 @@ def operation(data: Mapping[str, Any]) -> str:
         return f"some of its pods are removed only because of the command's flags: {data['command']}"
     if state == "blocked":
         return f"the eviction of {data['pod']} is refused, and retried every 5 s: {data['why']}"
+    if state == "not begun":
+        return f"the {what} of {target} does not begin, as {data['pod']} could not be evicted: {data['why']}"
     if state == "done":
         return f"the {what} of {target} is done"
     if state == "given up":

@@ -56,7 +56,7 @@ def test_every_node_is_drained_once(provider):
 )
 def test_a_budget_that_allows_no_eviction(provider, words):
     result = upgraded([WEB, STRICT], provider, timeout_s=120)
-    first, second = lines(result)
+    first, second, *_ = lines(result)
     assert words in first and "budget web needs 2" in second
     assert list(errors(result)) == ["KC203"]
 
