@@ -5,7 +5,7 @@ LIBRARIES := .venv/.libraries
 RUNS := .venv/.runs
 STAMP := .venv/.installed
 # Python compiles what it loads: all of the libraries takes pip seconds more.
-PIP = PIP_COMPILE=0 $(BIN)/python -m pip install --disable-pip-version-check --progress-bar off -c constraints.txt
+PIP = PIP_COMPILE=0 $(BIN)/python -m pip install --disable-pip-version-check --progress-bar off --prefer-binary -c constraints.txt
 # Without cached bytecode every process would compile all libraries again.
 unexport PYTHONDONTWRITEBYTECODE
 # CI sets KCHAOS_REQUIRE=all, and so runs the slow tests too.

@@ -20,7 +20,7 @@ if command -v uv >/dev/null; then
   uv pip install --quiet --python "$venv" --reinstall-package kchaos -c constraints.txt .
 elif python3 -c 'import sys, ensurepip; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; then
   python3 -m venv "$venv"
-  "$venv/bin/python" -m pip install --quiet --disable-pip-version-check -c constraints.txt .
+  "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --prefer-binary -c constraints.txt .
 else
   echo "helm chaos needs uv, or Python 3.11 or newer with venv. Install one, then run: helm plugin update chaos" >&2
   exit 1

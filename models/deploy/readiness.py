@@ -42,7 +42,7 @@ def _part(obj: Obj | None, name: str) -> Obj:
 def lacking(obj: Obj, before: Version, after: Version, lookup: Lookup) -> Iterator[Need]:
     """Yield what a pod or a workload's pods need, one of the versions has, and the cluster has not.
 
-    What neither version has is taken to exist, as in every other run.
+    What neither version has is taken to exist, as in every other run, unless it is a newly used key of a ConfigMap.
     """
     for need in (need for pods in pods_of([(obj, None)]) for need in needs_of(pods)):
         ident = needed_id(obj, need)
@@ -52,8 +52,17 @@ def lacking(obj: Obj, before: Version, after: Version, lookup: Lookup) -> Iterat
         found = stored(lookup, ident)
         if found is None or get(found, "metadata", "deletionTimestamp"):
             yield need._replace(key="")
-        elif need.key and need.key not in keys_of(found) and any(need.key in keys_of(one) for one in declared):
-            yield need
+        elif need.key and need.key not in keys_of(found):
+            if any(need.key in keys_of(one) for one in declared) or _is_new_mistake(need, found, before):
+                yield need
+
+
+def _is_new_mistake(need: Need, source: Obj, before: Version) -> bool:
+    """Return whether only the new version asks for a key. Others may fill a Secret, or an empty ConfigMap."""
+    if need.kind != "ConfigMap" or not (keys_of(source) and before.releases):
+        return False
+    old = (one for pods in pods_of((obj, None) for obj in before.objects.values()) for one in needs_of(pods))
+    return all(one.key != need.key for one in old)
 
 
 def awaited_in(release: Release, live: Obj | None, hook: bool, missing: Callable[[str], bool]) -> str:

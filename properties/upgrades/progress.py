@@ -206,8 +206,8 @@ def missing(ident: str, key: str, after: Version, deleted: Mapping[str, Mark]) -
     """Return the words for an object or a key that pods lack, and the advice."""
     what = named(ident)
     if key:
-        return f"the key {key} of {what}, which is gone", advised(
-            "key removed", "keep that key for one more release, or give it a new name"
+        return f"the key {key} of {what}, which the new version lacks", advised(
+            "key removed", f"put that key into {what}, and keep it until no pod reads it"
         )
     if ident in deleted and shared_cause(mark := deleted[ident]):
         release = next(one for one in after.releases if one.name == mark.data["release"])

@@ -18,6 +18,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED
 from kchaos.models.autoscaling.autoscalers import autoscaler_of
 from kchaos.models.deploy.release import Version
+from kchaos.models.manifests.operated import is_recreated
 from kchaos.models.manifests.pod_templates import Pods, pods_of, serving_ports
 from kchaos.models.network.traffic import RATE
 from kchaos.properties.causes import because
@@ -61,16 +62,17 @@ class Requests(DuringUpgrade):
         return {**super().marks(), "members": self._members}
 
     def _members(self, mark: Mark) -> Iterable[Violation]:
-        """Report a workload whose last pod stops after new pods have preempted it."""
+        """Report a workload whose last pod stops after new pods have preempted it, or by its operator."""
         ident = mark.data["workload"]
         down = not mark.data["serving"] and self.ready_before(ident) and ident in self.after.objects
-        if (
-            down
-            and self.runs == 1
-            and not self.disturbed
-            and ident not in self._stopped
-            and (why := self.preempted(ident))
-        ):
+        if not down or self.runs != 1 or self.disturbed or ident in self._stopped:
+            return
+        if is_recreated(self.before.objects.get(ident), self.after.objects[ident]):
+            self._stopped.add(ident)
+            summary = "none of its pods serves during the upgrade: for this change, its operator stops them all first"
+            advice = advised("recreated by its operator", "plan for the outage; more pods do not prevent it")
+            yield self.violation(mark.t, ident, summary, advice, False)
+        elif why := self.preempted(ident):
             self._stopped.add(ident)
             summary = "none of its pods serves during the upgrade"
             several = self.ready_before(ident) > 1 and not self.settings_of(ident).get("outage_s")

@@ -29,7 +29,7 @@ from kchaos.models.manifests.load import Manifest, Text, load
 from kchaos.models.manifests.yamltree import Document, Problem, line_of, parse
 from kchaos.models.node.static_pods import CONTROL_PLANE_ROLES
 from kchaos.models.node.topology import NodeSpec, Topology, spread_over_zones
-from kchaos.models.nodescaling.idle import KEEP_NODE
+from kchaos.models.nodescaling.idle import DO_NOT_DISRUPT, KEEP_NODE
 
 ZONES = 3
 SIZES = ((8, 32), (16, 64), (32, 128), (64, 256))
@@ -441,7 +441,8 @@ def has_master_taint(taints: Sequence[Obj]) -> bool:
 
 def node_spec(node: Obj, autoscaled: bool) -> NodeSpec:
     """Return what the model knows of a real Node."""
-    notes = {key: value for key, value in annotations_of(node).items() if autoscaled and key in KEEP_NODE}
+    kept = KEEP_NODE if autoscaled else (DO_NOT_DISRUPT,)
+    notes = {key: value for key, value in annotations_of(node).items() if key in kept}
     labels: dict[str, str] = get(node, "metadata", "labels", default={})
     capacity: dict[str, Any] = get(node, "status", "allocatable", default={}) or get(
         node, "status", "capacity", default={}

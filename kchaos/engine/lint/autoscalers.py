@@ -20,6 +20,7 @@ from kchaos.models.autoscaling.vertical_autoscalers import TARGET_KINDS, Vertica
 from kchaos.models.manifests.custom_resources import is_custom
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import DOCS, Note, Rule
+from kchaos.models.nodescaling.karpenter import KarpenterPool, is_node_pool
 from kchaos.models.security.limitranger import with_defaults
 
 RULE = "KC325"
@@ -56,6 +57,8 @@ def autoscaler_notes(loaded: Loaded, stored: Tables, others: PodSources) -> Iter
                 yield from checks.vertical(one, typed(one.obj, VerticalAutoscaler))
             elif is_scaled_object(one.obj):
                 yield from checks.keda(one, typed(one.obj, ScaledObject))
+            elif is_node_pool(one.obj):
+                typed(one.obj, KarpenterPool)
         except Malformed as error:
             hint = f"`kubectl explain {one.obj['kind'].lower()} --recursive` lists its fields"
             if error.path.lower().endswith("mode") and "`bool`" in str(error):

@@ -20,7 +20,7 @@ from kchaos.models.api.ids import label, object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
 from kchaos.models.manifests.notes import Note
-from kchaos.models.manifests.operated import operated
+from kchaos.models.manifests.operated import is_recreated, operated
 from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.models.needs.plan import COMING, NEEDS, Stored, stored
 
@@ -62,10 +62,14 @@ def before_install(inputs: dict[str, Any]) -> dict[str, Any]:
 
 
 def as_its_operator_would(old: Loaded, new: Loaded) -> Loaded:
-    """Leave the fixed fields of made StatefulSets as they were: their operators have ways around that refusal."""
+    """Keep the fixed fields of made StatefulSets (operators get around that refusal), and follow ``recreates_for``."""
     specs = {one.id: one.obj["spec"] for one in old.manifests if one.obj["kind"] == "StatefulSet"}
+    before = {one.id: one.obj for one in old.manifests}
 
     def kept(one: Manifest) -> Manifest:
+        if is_recreated(before.get(one.id), one.obj):
+            at_once = {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": "100%"}}  # an apply may refuse Recreate
+            return one._replace(obj={**one.obj, "spec": one.obj["spec"] | {"strategy": at_once}})
         if not one.is_made or one.id not in specs:
             return one
         spec = {key: value for key, value in one.obj["spec"].items() if key not in _FIXED}
