@@ -53,7 +53,8 @@ def lacking(obj: Obj, before: Version, after: Version, lookup: Lookup) -> Iterat
         if found is None or get(found, "metadata", "deletionTimestamp"):
             yield need._replace(key="")
         elif need.key and need.key not in keys_of(found):
-            if any(need.key in keys_of(one) for one in declared) or _is_new_mistake(need, found, before):
+            was_there = any(need.key in keys_of(one) for one in declared)
+            if was_there or _is_new_mistake(need, found, before):
                 yield need
 
 
