@@ -85,6 +85,8 @@ bench-ci: venv
 	$(BIN)/python -m tests.bench.ci
 
 soak: venv
+	-bash tools/deployers.sh flux
+	-bash tools/deployers.sh argo-cd
 	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "soak or drawn" --hypothesis-profile=free \
 		-p tests.soak $(if $(MINUTES),--soak-minutes $(MINUTES)) $(ONLY)
 

@@ -102,6 +102,7 @@ nav:
       - trust/conformance-suite.md
       - trust/etcd-model.md
       - trust/real-cluster.md
+      - trust/deployers.md
       - trust/outages.md
       - trust/first-items.md
       - trust/healthy.md
