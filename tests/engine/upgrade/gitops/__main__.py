@@ -1,5 +1,7 @@
 """Compare kchaos with the recordings of the real deployers, record more pairs, or write the files of some."""
 
+# ruff: noqa: T201
+
 from __future__ import annotations
 
 import argparse

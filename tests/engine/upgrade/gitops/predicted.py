@@ -46,7 +46,7 @@ def _runs(case: Pair) -> list[list[Entry]]:
     said = io.StringIO()
 
     def save(trials: Trials) -> None:  # several applications run in forked processes
-        Path(f"{time.monotonic_ns()}.run").write_bytes(pickle.dumps(trials.run.entries))
+        Path(folder, f"{time.monotonic_ns()}.run").write_bytes(pickle.dumps(trials.run.entries))
 
     with (
         TemporaryDirectory() as folder,
@@ -60,8 +60,16 @@ def _runs(case: Pair) -> list[list[Entry]]:
         write(Path("old"), case.old)
         write(Path("new"), case.new)
         code = run_cli(
-            ["run", "new", *(["--from", "old"] if case.old else []), "--faults=none", "-j1", "--corpus=none"]
+            [
+                "run",
+                "new",
+                *(["--from", "old"] if case.old else []),
+                "--faults=none",
+                "-j1",
+                "--corpus=none",
+                "--no-cache",
+            ]
         )
-        runs = [pickle.loads(file.read_bytes()) for file in sorted(Path().glob("*.run"))]
+        runs = [pickle.loads(file.read_bytes()) for file in sorted(Path(folder).glob("*.run"))]
     assert code in (0, 1, 3), said.getvalue()
     return runs

@@ -140,7 +140,9 @@ class Flux:
             if ready["reason"] == "ArtifactFailed":
                 return None
             return Ending("succeeded") if ready["status"] == "True" else failure(ready["message"])
-        failed = [one["Released"]["message"] for one in seen if get(one, "Released", "status") == "False"]
+        failed = [
+            one["Released"]["message"] for one in seen if get(one, "Released", "reason", default="").endswith("Failed")
+        ]
         remedies = [one["Remediated"]["reason"] for one in seen if "Remediated" in one]
         retries_later = (
             failed

@@ -140,7 +140,7 @@ def _record(folder: str, into: str, at_once: str, group: str, *names: str) -> No
         for run in as_completed(runs):
             if error := run.exception():
                 lacking += 1
-                print(f"{group} {runs[run]}: {error!r}", file=sys.stderr, flush=True)
+                print(f"{group} {runs[run]}: {error!r}", file=sys.stderr, flush=True)  # noqa: T201
             else:
                 keep(group, run.result(), Path(into))
         os._exit(bool(lacking))  # ends the servers and the watches together

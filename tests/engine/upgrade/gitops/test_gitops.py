@@ -19,6 +19,7 @@ QUICK, SLOW = 3, 20
 
 
 @pytest.mark.needs("helm", "kubectl")
+@pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 @pytest.mark.parametrize(
     ("group", "name"),
     [
