@@ -28,7 +28,7 @@ from kchaos.verify.session import RealSession
 from kchaos.verify.stage import Copy, Stage
 from kchaos.verify.undo import Undo
 
-_MAY_BE_AWAY = ("PodMetrics",)
+_MAY_BE_AWAY = ("PodMetrics", "NodePool")
 
 
 class NoConsent(Unknown):

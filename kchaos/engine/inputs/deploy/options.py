@@ -44,9 +44,9 @@ def with_argo_options(deployed: Deployed, one: Declared, application: Any) -> De
     stated, unmodelled = [*map(str, items(spec, "syncPolicy", "syncOptions"))], [*own.unmodelled, *of_set.unmodelled]
     options = ["Prune=true"] * (get(automated, "prune") is True and get(automated, "enabled") is not False)
     for index, option in enumerate(stated):
-        left_out = list(unmodelled_sync_option(option, f"{above}syncPolicy.syncOptions[{index}]"))
-        unmodelled += left_out
-        options += [option] * (not left_out and option != "Prune=true")  # only `automated` makes it prune
+        unmodelled += unmodelled_sync_option(option, f"{above}syncPolicy.syncOptions[{index}]")
+        known = schemas()["syncOptions"].entry(*option.partition("=")[::2]) is not None
+        options += [option] * (known and option != "Prune=true")  # only `automated` makes it prune
     for index, entry in enumerate(items(spec, "ignoreDifferences") * ("RespectIgnoreDifferences=true" in stated)):
         paths = {str(path): _pointer(str(path)) for path in items(entry, "jqPathExpressions")}
         pointers = (*items(entry, "jsonPointers"), *filter(None, paths.values()))

@@ -18,7 +18,7 @@ from kchaos.history.record import Entry, Mark, Write
 from tests.engine.inputs.deploy.servers import write
 from tests.engine.upgrade.gitops.outcomes import UNNAMED, Change, Ending, Outcome, Pair, fates
 
-_FAILURES = {"refused": "refused", "stuck": "waiting", "timed-out": "waiting"}
+_FAILURES = {"refused": "refused", "stuck": "waiting", "timed-out": "waiting", "paused": "waiting"}
 
 
 def predicted(case: Pair) -> Outcome:
@@ -32,7 +32,7 @@ def predicted(case: Pair) -> Outcome:
         for data in (mark.data for mark in marks):
             name = data.get("release", "").rpartition("/")[2]
             name = name or UNNAMED + str(number)
-            if state := _FAILURES.get(data["state"]):
+            if (state := _FAILURES.get(data["state"])) and (data["object"] or data["state"] != "paused"):
                 ending = endings.setdefault(name, Ending(state, message=data.get("why", "")[:120]))
                 parts = data.get("object", "").split("/")
                 ending.objects = sorted({*ending.objects, f"{parts[0]}/{parts[-1]}"} - {"/"})
