@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from kchaos.check.diagnosis import NO_DIAGNOSIS, Diagnosis, Evidence
 from kchaos.check.property import Context
+from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import containers, pod_spec
 from kchaos.models.controllers.deployment_rolling import bounds
@@ -19,6 +20,7 @@ from kchaos.models.faults.catalog import faults_with
 from kchaos.models.manifests.operated import operated
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import (
+    HOST,
     RECREATE_ALONE,
     UNLESS_PINNED,
     can_surge,
@@ -35,6 +37,7 @@ from kchaos.properties.advice import (
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.disruption import TOO_EARLY
 from kchaos.properties.storage import claim_held_by_dead_node
+from kchaos.properties.unschedulable import volume_places
 
 BARE = "a bare pod"
 TAKES_ALL = "a rollout takes all pods"
@@ -171,12 +174,11 @@ def _on_a_dead_node(context: Context, obj: Obj) -> Cause | None:
     if obj["kind"] == "StatefulSet":
         whose = "its" if operated(obj) else "a StatefulSet's"
         detail = f": nothing replaces {whose} pod on an unreachable node"
-        return Cause(
-            "held by a dead node",
-            remedy("held by a dead node", what="the pod's name and volumes"),
-            "single StatefulSet replica",
-            detail,
-        )
+        pod = context.view.get("pods", f"{given_namespace(obj)}/{given_name(obj)}-0")
+        local = [claim for claim, key, _ in volume_places(context, pod) if key == HOST] if pod else []
+        advice = remedy("held by a dead node", what="the pod's name and volumes")
+        advice = remedy("a disk on a lost node", claim=local[0], more="") if local else advice
+        return Cause("held by a dead node", advice, "single StatefulSet replica", detail)
     if disk := claim_held_by_dead_node(context, obj):
         detail = ": its disk stays on the dead node, and the new pod waits for it until someone intervenes"
         return Cause(

@@ -54,7 +54,7 @@ def placement_advice(context: Context, pod: Obj, message: str, lost: bool = Fals
         surges = surges_onto_its_disk(context, workload_object(context, workload_of(context, pod)))
         more = ", with `strategy: {type: Recreate}`" if surges else ""  # with more nodes to choose from, rollouts hang
         found = remedy("a disk in a lost zone", more=more) if said.first(*OF_VOLUMES) else NO_DIAGNOSIS
-        if found and (local := [claim for claim, key, _ in _volume_places(context, pod) if key == HOST]):
+        if found and (local := [claim for claim, key, _ in volume_places(context, pod) if key == HOST]):
             found = remedy("a disk on a lost node", claim=local[0], more=more)
     elif not allowed:
         found = _unmet_selection(context, pod)
@@ -146,7 +146,7 @@ def _meant_claim(context: Context, space: str, name: str) -> Diagnosis:
     return remedy("missing PVC", claim=name).after(meant and f"did you mean claimName: {meant}? Else ")
 
 
-def _volume_places(context: Context, pod: Obj) -> Iterator[tuple[str, str, list[str]]]:
+def volume_places(context: Context, pod: Obj) -> Iterator[tuple[str, str, list[str]]]:
     """Yield each claim of a pod with a label of nodes, and the values that its volume requires."""
     for volume in get(pod, "spec", "volumes", default=()):
         claim = get(volume, "persistentVolumeClaim", "claimName")
@@ -157,7 +157,7 @@ def _volume_places(context: Context, pod: Obj) -> Iterator[tuple[str, str, list[
 
 def _volume_elsewhere(context: Context, pod: Obj, allowed: list[Obj]) -> Diagnosis:
     names = {get(node, "metadata", "labels", HOST) for node in allowed}
-    for claim, key, values in _volume_places(context, pod):
+    for claim, key, values in volume_places(context, pod):
         if key == HOST and names.isdisjoint(values):
             return remedy("a volume on a node that it may not use", claim=claim, node=" or ".join(values))
         near = [node for node in allowed if get(node, "metadata", "labels", key) in values]

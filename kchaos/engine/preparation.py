@@ -11,6 +11,7 @@ import msgspec
 from kchaos.engine.campaign.jobs import jobs_hit_by_faults
 from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.environment.assumed_objects import objects_to_assume
+from kchaos.engine.environment.from_repository import facts_of, guess_notes, in_one_zone, shown_classes
 from kchaos.engine.environment.node_pools import without_storm
 from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.inputs.needs import ReadNeeds
@@ -78,7 +79,8 @@ def nodes_for(request: RunRequest, loaded: Loaded, context: Loaded, coming: Sequ
     plan = plan_of({"objects": objects, "context": around, "custom": custom, "load": request.settings.load})
     objects += keda_autoscalers(custom)
     refuse_too_much_load(plan, objects, request.settings)
-    return request.cluster_nodes(fully_grown([*objects, *coming], plan))
+    nodes = request.cluster_nodes(fully_grown([*objects, *coming], plan))
+    return nodes if "zone" in (request.faults or "") else in_one_zone(nodes, facts_of(request.texts).one_zone)
 
 
 def scenario_inputs(
@@ -96,6 +98,8 @@ def scenario_inputs(
         around = [*nodes.objects, *keda_autoscalers(custom), *around]
     names = {one.id for one in loaded.manifests}
     around = [one for one in around if object_id(one) not in names]
+    if nodes is not None and request.cluster is None:
+        around += shown_classes(facts_of(request.texts), [*objects, *coming, *around])
     around += objects_to_assume([*objects, *coming], around) if coming else ()
     declared = merge_properties(request.settings.declared(), request.properties)
     inputs = inputs_of(objects, around, request.settings, request.kubernetes, declared, custom, request.members, coming)
@@ -138,6 +142,7 @@ class InputNotes:
             *need_notes(loaded, needs),
             *late_job_notes(loaded.manifests),
             *declared_notes(loaded),
+            *guess_notes(request.texts, loaded, system.context, len(system.topology.zones)),
             *(() if is_large(system) else placement_notes(loaded, prepared.cluster_nodes, booted, public)),
             *directory_notes(loaded.manifests, booted),
             *route_notes(loaded, system, booted),

@@ -163,8 +163,10 @@ class RunRequest(NamedTuple):
 
         Only served clusters turn ``redacted`` off. They get no recipes, because real operators can run there.
         """
-        loaded = load(self.texts, self.namespace, self.features, self.settings.custom_resources, redacted)
-        context = load(self.context, self.namespace, self.features, redacted=redacted, stand_ins=loaded.stand_ins)
+        own = [text for text in self.texts if not text.context]
+        around = [*self.context, *(text for text in self.texts if text.context and self.cluster is None)]
+        loaded = load(own, self.namespace, self.features, self.settings.custom_resources, redacted)
+        context = load(around, self.namespace, self.features, redacted=redacted, stand_ins=loaded.stand_ins)
         if not redacted or (self.cluster is not None and self.upgrade.old is None):  # a real one's operators have acted
             return loaded, context
         context = context if self.cluster is not None else self.operated(context)

@@ -18,6 +18,7 @@ _LINT = [f"engine.lint.{module.name}" for module in pkgutil.iter_modules([str(Pa
 _OF_SOME_RUNS = ("engine.lint.snapshots", "engine.modes.clusters.inputs.policy_checks")
 _OF_EVERY_RUN = (
     "models.manifests.notes",
+    "engine.environment.from_repository",
     "engine.upgrade.drawn",
     "engine.upgrade.declared",
     *(name for name in _LINT if name not in _OF_SOME_RUNS),

@@ -5,6 +5,7 @@ A class in the manifests is looked up by its provisioner. A class that only a cl
 
 from __future__ import annotations
 
+import re
 from enum import Enum
 from functools import lru_cache
 from typing import NamedTuple
@@ -65,7 +66,11 @@ TABLE: tuple[Row, ...] = (
     Row(("juicefs",), VolumeType.SHARED, GITHUB + "juicedata/juicefs-csi-driver"),
     Row(("local-path", "localpath"), VolumeType.NODE, GITHUB + "rancher/local-path-provisioner"),
     Row(("hostpath", "host-path"), VolumeType.NODE, K8S + "volumes/#hostpath"),
-    Row(("localpv", "openebs.io/local", "openebs-lvm", "openebs-zfs"), VolumeType.NODE, "https://openebs.io/docs"),
+    Row(
+        ("localpv", "openebs.io/local", "openebs-lvm", "openebs-zfs", "zfs.csi.openebs"),
+        VolumeType.NODE,
+        "https://openebs.io/docs",
+    ),
     Row(("topolvm",), VolumeType.NODE, GITHUB + "topolvm/topolvm"),
     Row(("local-storage", "local-ssd", "local-disk", "local-volume"), VolumeType.NODE, K8S + "storage-classes/#local"),
     Row(
@@ -85,6 +90,8 @@ TABLE: tuple[Row, ...] = (
     Row(("linode-block", "linodebs"), VolumeType.NETWORK, GITHUB + "linode/linode-blockstorage-csi-driver"),
 )
 """The first matching row wins. The default is a zonal disk, as with EBS, Persistent Disk and Azure Disk."""
+_LOCAL = re.compile(r"(?<![a-z.])(node|host)?local(disk|ssd|storage)?(?![a-z]|-zone|-redundan)")
+"""The word, but not the domain in ``cluster.local/``."""
 
 
 def volume_type_of_class(storage_class: Obj) -> VolumeType:
@@ -102,18 +109,17 @@ def volume_type_of_class(storage_class: Obj) -> VolumeType:
 def volume_type_of_name(text: str) -> VolumeType:
     """Return the volume type for a provisioner or class name."""
     text = text.lower()
-    if text == "local":
-        return VolumeType.NODE
-    return next((row.sort for row in TABLE if any(word in text for word in row.words)), VolumeType.ZONAL)
+    otherwise = VolumeType.NODE if _LOCAL.search(text) else VolumeType.ZONAL
+    return next((row.sort for row in TABLE if any(word in text for word in row.words)), otherwise)
 
 
-def assumed_class(name: str) -> Obj:
+def assumed_class(name: str, sort: VolumeType | None = None) -> Obj:
     """Return a StorageClass for a name that a claim uses but no manifest defines."""
     return {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
         "metadata": {"name": name},
-        "provisioner": f"{volume_type_of_name(name).name.lower()}.{ASSUMED_DOMAIN}",
+        "provisioner": f"{(sort or volume_type_of_name(name)).name.lower()}.{ASSUMED_DOMAIN}",
         "reclaimPolicy": "Delete",
         "volumeBindingMode": "WaitForFirstConsumer",
     }

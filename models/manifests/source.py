@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from kchaos.models.api.storage_classes import VolumeType
+
 RENDERED = " (rendered)"
 """Follows the name of a file in the name of what a tool made of it."""
 SNAPSHOT = "the snapshot"
@@ -62,6 +64,23 @@ class Created(NamedTuple):
     namespace: str = ""
 
 
+class ShownClass(NamedTuple):
+    """A StorageClass that is not among an application's objects, and the file or words that show it."""
+
+    name: str
+    sort: VolumeType
+    source: str
+
+
+class ClusterFacts(NamedTuple):
+    """What a repository says about the cluster of an application."""
+
+    classes: tuple[ShownClass, ...] = ()
+    default: ShownClass | None = None
+    one_zone: str = ""
+    """Why it is taken to have no zones."""
+
+
 class Release(NamedTuple):
     """The release of a chart that has rendered a text."""
 
@@ -116,6 +135,11 @@ class Text(NamedTuple):
     """Whether a pipeline there runs `kubectl set image`."""
     only: frozenset[tuple[str, str]] | None = None
     """The kinds and names of the objects to read, if not all."""
+    context: bool = False
+    """Whether its objects exist but are not under test, as with --context."""
+    cluster: ClusterFacts | None = None
+    guessed_for: str = ""
+    """The object for whose sake ``home`` is guessed."""
     made_from: str = ""
     """A hash of the whole chart and its values, which may render otherwise for an upgrade. Only with a cache."""
     depends_on: str = ""

@@ -27,7 +27,8 @@ _NO_YAML = (
 """The forms that YAML may take for its own syntax."""
 _VARIABLE = re.compile(
     _NO_YAML
-    + r"|\$\([A-Za-z][\w.]+\)|\$[A-Za-z]\w+|__(?<![A-Za-z\d]__)[A-Za-z]\w{0,80}?__(?![A-Za-z\d])|<[A-Za-z][\w -]+>",
+    + r"|\$\([A-Za-z][\w.]+\)|\$[A-Za-z]\w+|__(?<![A-Za-z\d]__)[A-Za-z]\w{0,80}?__(?![A-Za-z\d])|<[A-Za-z][\w -]+>"
+    r"|<path:[^<>#\n]+#\w[^<>\n]*>|<[\w-]+ ?\| ?base64encode>",  # of argocd-vault-plugin
     re.ASCII,
 )
 _MASK = {ord(char): 0xFDD0 + n for n, char in enumerate("{}@%#,:")}
@@ -45,6 +46,8 @@ _REFERENCE = re.compile(r"\.(name|namespace|secretName|hostnames|port|m..Replica
 _LITERAL = re.compile(r"^$|([pP]ath|\.key|Dir)$|^Secret\.data")
 """Keys, paths and passwords, where ``__init__`` and ``$word`` are meant as they are."""
 _NAMESPACE = re.compile(r"((k8s|kube|kubernetes)-)?(namespace|ns)")
+_OWN_NAMES = ("Job.metadata.name", "CronJob.metadata.name", "Pod.metadata.name")
+"""Nothing refers to these, and a pipeline fills them anew for each file."""
 _SHOWN = 12
 
 
@@ -80,6 +83,7 @@ def _has_variable(tree: Any) -> bool:
 
 
 def _name(variable: str) -> str:
+    variable = re.sub(r"^<path:[^#]+#", "<", variable)
     words = re.findall(r"[\w.]+" if variable[0] == "$" else r"\w[\w. -]*", variable)
     return str(words[0] if variable[0] == "$" else words[0].strip("_ "))
 
@@ -90,6 +94,8 @@ class Variables:
     def __init__(self, texts: Sequence[Text], namespace: str) -> None:
         self._texts, self._namespace = texts, namespace
         self._ports: dict[str, int] = {}
+        self._jobs: dict[tuple[str, str], list[str]] = {}
+        """The files that use each made-up name of a Job."""
         self._shown: dict[str, str] = {}
         self._made_up: dict[str, None] = {}
         self._of_charts: dict[str, dict[Default, None]] = {}
@@ -131,6 +137,10 @@ class Variables:
                 return tree
             value, guessed = self._value(tree, type_, field)
             value = bounded(value, obj, path) if guessed else value
+            if guessed and field in _OWN_NAMES and not source.sources:
+                files = self._jobs.setdefault((field, value), [])
+                files += [source.name] * (source.name not in files)
+                value += f"-{files.index(source.name) + 1}" * (source.name != files[0])
             found.append(Filled(path, variables, value, guessed))
             return value
 

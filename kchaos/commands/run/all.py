@@ -243,7 +243,7 @@ def _run(one: Planned, run: str, budget: BudgetOption, options: RunOptions, send
         if not one.with_properties:
             job = job._replace(question=_without_properties(job.question))
         corpus = list({entry.file: entry for entry in (*job.question.corpus, *one.corpus)}.values())
-        runs = next(objects(job.question.texts, (*WORKLOADS, "Template")), None)
+        runs = next(objects((text for text in job.question.texts if not text.context), (*WORKLOADS, "Template")), None)
         part = one.part and one.part._replace(rest=runs is None)  # before rendering, that was an estimate
         question = job.question._replace(command=one.command, baseline=one.baseline, part=part, corpus=corpus)
         job = with_news(job._replace(question=question), relayed(run, send))

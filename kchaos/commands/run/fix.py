@@ -74,7 +74,7 @@ def places(texts: Sequence[Text], out: Path) -> FixLocations:
     }
     rendered = [text.name for text in texts if text.name != "-" and text.name not in files]
     root, names = diff_paths(files, str(Path.cwd())) if files else ("", {})
-    made = [text for text in texts if text.data and text.name in rendered and text.only is None]
+    made = [text for text in texts if text.data and text.name in rendered and text.only is None and not text.context]
     if len(made) == 1 and made[0].commands == (f"kubectl kustomize {shlex.quote(made[0].name)}",):  # patches go on top
         base, commands = (
             Path(os.path.relpath(made[0].name, out / FIX)).as_posix(),

@@ -29,6 +29,8 @@ class Pool(NamedTuple):
     labels: dict[str, str]
     by: str
     objects: list[Obj]
+    place: int = 0
+    """For a named host, a number that decides its zone."""
 
 
 def missing_pools(objects: Sequence[Obj], nodes: Sequence[NodeSpec]) -> list[Pool]:
@@ -39,17 +41,41 @@ def missing_pools(objects: Sequence[Obj], nodes: Sequence[NodeSpec]) -> list[Poo
         wanted, terms = _selection(obj)
         if not _valid(terms):
             continue
-        labels = wanted | _labels_for(terms[0]) if terms else wanted
-        if not labels or any(_matches(wanted, terms, one) for one in have):
+        if not (wanted or terms) or any(_matches(wanted, terms, one) for one in have):
             continue
-        fits = next((pool for pool in found if _matches(wanted, terms, _node(pool.labels))), None)
-        if fits is not None:
-            fits.objects.append(obj)
-        elif dns_subdomain(labels.get(HOSTNAME, "node")):
-            continue  # no node can have this name
-        elif not any(key in labels for key in KUBELET_LABELS) and _matches(wanted, terms, _node(labels)):
-            found.append(Pool(labels, label(obj), [obj]))
+        choices = _choices(wanted, terms)
+        for labels in filter(None, choices):
+            place = {key: labels[key] for key in (HOSTNAME, ZONE) if key in labels and len(choices) > 1}
+            fits = next((pool for pool in found if _matches(place | wanted, terms, _node(pool.labels))), None)
+            if fits is not None:
+                fits.objects.append(obj)
+            elif dns_subdomain(labels.get(HOSTNAME, "node")):
+                continue  # no node can have this name
+            elif not any(key in labels for key in KUBELET_LABELS) and _matches(wanted, terms, _node(labels)):
+                found.append(Pool(labels, label(obj), [obj], _place(choices, found)))
     return found
+
+
+def _choices(wanted: dict[str, str], terms: list[Obj]) -> list[dict[str, str]]:
+    """Return labels for each host or zone that the terms name, or else for the first term."""
+    for key in (HOSTNAME, ZONE):
+        named = {
+            value: _labels_for(term) | {key: value} | wanted
+            for term in terms
+            for one in term.get("matchExpressions") or ()
+            if one["key"] == key and one["operator"] == "In" and key not in wanted
+            for value in one.get("values") or ()
+        }
+        if len(named) > 1:
+            return list(named.values())
+    return [wanted | _labels_for(terms[0]) if terms else wanted]
+
+
+def _place(choices: Sequence[dict[str, str]], found: Sequence[Pool]) -> int:
+    """Spread named hosts over the zones, above all those of one workload: no file says that they fail together."""
+    hosts = {pool.labels[HOSTNAME]: pool.place for pool in reversed(found) if HOSTNAME in pool.labels}
+    beside = [hosts[one[HOSTNAME]] for one in choices if one.get(HOSTNAME) in hosts]
+    return max(beside) + 1 if beside else len(hosts)
 
 
 def nodes_of(
@@ -63,7 +89,7 @@ def nodes_of(
     custom = {key: value for key, value in pool.labels.items() if key not in (HOSTNAME, ZONE, REGION)}
     region = pool.labels.get(REGION, like.region)
     if HOSTNAME in pool.labels:
-        zone, size = pool.labels.get(ZONE, like.zone), needed(pool.objects)
+        zone, size = pool.labels.get(ZONE, zone_name(pool.place % zones, zones)), needed(pool.objects)
         cpu, memory = str(int(like.cpu) * size), f"{int(like.memory.removesuffix('Gi')) * size}Gi"
         return (
             NodeSpec(
@@ -109,7 +135,8 @@ def _selection(obj: Obj) -> tuple[dict[str, str], list[Obj]]:
         "nodeSelectorTerms",
         default=[],
     )
-    return {key: str(value) for key, value in (spec.get("nodeSelector") or {}).items()}, terms
+    named = {HOSTNAME: spec["nodeName"]} if spec.get("nodeName") and obj["kind"] != "Pod" else {}
+    return {key: str(value) for key, value in (named | (spec.get("nodeSelector") or {})).items()}, terms
 
 
 def _valid(terms: list[Obj]) -> bool:

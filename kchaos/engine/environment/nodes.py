@@ -54,6 +54,7 @@ class ClusterNodes(NamedTuple):
     """The minor version of the newest kubelet, if the nodes tell it. The control plane is no older."""
     assumed: tuple[str, ...] = ()
     """The labels and devices that nodes have only because something requires them."""
+    zones_by_default: bool = False
 
 
 class TopologyFile(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -114,7 +115,7 @@ def nodes_from_counts(
     why = "" if nodes else SIZED
     added = frozenset(one.name for one in topology.nodes[count:])
     labels = dict.fromkeys(f"{key}={value}" for pool in pools for key, value in pool.labels.items())
-    return ClusterNodes(topology, (), shape + why, not nodes, added, assumed=(*labels, *devices))
+    return ClusterNodes(topology, (), shape + why, not nodes, added, "", (*labels, *devices), not (nodes or zones))
 
 
 def _devices(objects: Sequence[Obj]) -> dict[str, str]:

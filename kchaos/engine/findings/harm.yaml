@@ -44,6 +44,8 @@ rules:
     load: [KC325]
     node loss: [KC329, KC352, KC361]
     dependency down: [KC241, KC339]
+  other:
+    deploy: [KC376]
   loses requests:
     deploy: [KC205, KC216, KC218, KC335, KC360]
 

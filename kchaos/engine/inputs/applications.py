@@ -11,19 +11,21 @@ from pathlib import Path
 
 from kchaos.engine.inputs.deploy import charts, helm, kustomize
 from kchaos.engine.inputs.deploy.bounds import git_root, join, possible_roots, real_path
+from kchaos.engine.inputs.deploy.cluster_facts import ClusterSigns
 from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, WORKLOADS, is_file, objects, read_file, source_of
 from kchaos.engine.inputs.deploy.find import LEADERS, Finder, Part
 from kchaos.engine.inputs.deploy.gaps import gap
 from kchaos.engine.inputs.deploy.inventory import EXCLUDED
+from kchaos.engine.inputs.deploy.known import generators_in
 from kchaos.engine.inputs.deploy.kustomizations import included
-from kchaos.engine.inputs.deploy.neighbours import has_foreign_budget, neighbours
+from kchaos.engine.inputs.deploy.neighbours import has_foreign_budget, in_their_namespace, neighbours, node_pools
 from kchaos.engine.inputs.deploy.other_variants import other_variants
 from kchaos.engine.inputs.deploy.plain import PARTS
 from kchaos.engine.inputs.deploy.programs import Unrenderable
 from kchaos.engine.inputs.deploy.render import deployers, own_texts, read_files, with_deployed
 from kchaos.engine.inputs.deploy.repository import Repository, top_of
 from kchaos.engine.inputs.deploy.units import Application, Build, Chart, Files, HelmOptions, Unit, Upgrading
-from kchaos.engine.inputs.deploy.variants import NO_STAGE, stage_of
+from kchaos.engine.inputs.deploy.variants import NO_STAGE, is_for_another, stage_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.source import RENDERED, Deployed, Text
 
@@ -38,7 +40,9 @@ class Found:
 
     def __init__(self, repository: Repository, variants: bool) -> None:
         self.repository, self.has_all, self._given = repository, variants, repository.given
-        self._finder = Finder(repository, variants)
+        self._finder, self._signs = Finder(repository, variants), ClusterSigns(repository)
+        files = (file for one in self._finder.parts for file in one.files)
+        self._installers = {file.path.as_posix(): file.installer for file in files if file.installer}
 
     @cached_property
     def parts(self) -> list[Part]:
@@ -68,7 +72,8 @@ class Found:
     def named(self, parts: Sequence[Part], taken: Sequence[str]) -> list[Application]:
         """Return an application for each part, with a name that is not taken."""
         running = sorted(parts, key=lambda one: one.place)
-        places, names = Counter(one.place for one in running), Counter(taken)
+        places = Counter(one.place for one in running if one.unit.variant != one.cluster or not one.cluster)
+        names = Counter(taken)
         found = []
         for one in running:
             name = Path(os.path.relpath(one.place, self._given)).as_posix()
@@ -117,12 +122,28 @@ class Found:
         if reasons:
             why = "; ".join(f"{_some(paths)} ({why})" for why, paths in reasons.items())
             remarks.append(Text(self._given.as_posix(), b"", why, hint="name a path to read it"))
-        return remarks
+        for file, name in self._installers.items():
+            why = f"faults and checks of {name}: its installer counts as context"
+            remarks += [Text(file, b"", why, hint="name the file to test it")]
+        deploys = any(one.workloads or one.managed for one in self._finder.parts)
+        return [*remarks, *(text._replace(unknown=not deploys) for text in self._generators)]
+
+    @cached_property
+    def _generators(self) -> list[Text]:
+        return list(generators_in(self._given, self.repository.wanted))
+
+    def is_beside(self, other: Part, part: Part) -> bool:
+        """Return whether ``other`` may be in the cluster of a part."""
+        shared = other.managed and other.reads <= self._finder.clusters.get(part.cluster, set())
+        alone = not part.cluster and len(self._finder.clusters.keys() - {""}) < 2
+        return other.unit.cluster == part.unit.cluster and (other.cluster in ("", part.cluster) or shared or alone)
 
     @cached_property
     def separate(self) -> bool:
         """Return whether the folder holds several applications, rather than the pieces of one."""
         running = [one for one in self.parts if one.workloads]
+        if running and len({one.cluster for one in self.parts} - {""}) > 1:
+            return True
         if len(running) < 2:
             return False
         managed = any(one.managed for one in running)
@@ -170,16 +191,38 @@ class Found:
         for place, texts in groups.items():
             paths = dict.fromkeys(Path((text.sources[0] if text.sources else text).name) for text in texts)
             piece = self._finder.part(part.unit._replace(sources=(Files(tuple(paths), place),)))
-            yield piece._replace(unit=part.unit._replace(sources=tuple(texts), variables=None))
+            yield piece._replace(unit=part.unit._replace(sources=tuple(texts), variables=None), cluster=part.cluster)
 
     def texts(self, application: Application | None, upgrading: Upgrading | None = None) -> list[Text]:
         """Render one application, or the whole folder as one. Raises InvalidScenario."""
         options = self.repository.options
         self.repository.options = options._replace(upgrading=upgrading or options.upgrading)
         try:
-            return self._texts(application)
+            return [each for text in self._texts(application) for each in self._with_context(text)]
         finally:
             self.repository.options = options
+
+    def _with_context(self, text: Text) -> list[Text]:
+        """Return a text, with the objects of installers apart."""
+        names = {one.name for one in text.sources or [text]}
+        if not text.data or text.only is not None or names.isdisjoint(self._installers):
+            return [text]
+        if len(names) == 1:
+            return [text._replace(context=True)]
+        parts = {True: "", False: ""}
+        for part in NEXT_DOCUMENT.split(text.data.decode()):
+            parts[source_of(part) in self._installers] += part
+        return [text._replace(data=data.encode(), context=context) for context, data in parts.items() if data]
+
+    def _with_facts(self, texts: list[Text], own: Sequence[Part], beside: Sequence[Part]) -> list[Text]:
+        """Add what the repository says about the cluster of some parts."""
+        root = self.repository.root
+        names = "/".join(f"{os.path.relpath(one.place, root)}/{one.cluster}/{one.unit.cluster}" for one in own)
+        near = set[Path]().union(*(one.reads for one in (*own, *beside) if one.managed or one in own))
+        far = self._finder.passed.union(*(one.reads for one in self._finder.parts if one.managed or one.cluster))
+        far -= {path for one in beside for path in one.reads}
+        facts = self._signs.facts(texts, lambda at: at in near or not (at in far or is_for_another(at, names, root)))
+        return [text._replace(cluster=facts) if text.data else text for text in texts] if facts else texts
 
     def _texts(self, application: Application | None) -> list[Text]:
         repository, followed, around = self.repository, self._finder.followed, self.parts
@@ -201,10 +244,16 @@ class Found:
             for unit in application.units
             for text in with_deployed(own_texts(unit, repository), repository, followed)
         ]
-        texts = self._in_their_namespace(texts)
-        others = [one for one in around if one.unit not in application.units and not self.has_all]
-        others = [one for one in others if one.unit.cluster == application.units[0].cluster]
-        return each_once([*texts, *neighbours(texts, others, repository)])
+        texts = in_their_namespace(texts, repository)
+        first, name = application.units[0], application.name
+        part = next((one for one in around if one.unit == first), None) or self._finder.part(first)
+        others = [one for one in around if one.unit not in application.units and self.is_beside(one, part)]
+        others.sort(key=lambda one: one.cluster != part.cluster)
+        texts += neighbours(texts, [] if self.has_all else others, repository)
+        if self.has_all:  # no stage was passed over
+            others = [one for one in others if one.cluster or not is_for_another(one.place, name, self._given)]
+        texts += node_pools(others if application.workloads else (), repository)
+        return self._with_facts(each_once(texts), [part], others)
 
     def _whole(self) -> list[Text]:
         repository, parts = self.repository, self._finder.parts
@@ -222,23 +271,12 @@ class Found:
             else:
                 groups.append(own_texts(unit, repository))
         texts = [text for own in groups for text in with_deployed(own, repository, self._finder.followed)]
+        if self._generators and not (repository.top.has_objects() or repository.options.compares):
+            made = self._generators[0]
+            raise InvalidScenario(f"nothing to run: {made.skipped}", location=Location(made.name), hint=made.hint)
         if not (parts or self.skipped or repository.options.compares):
             raise InvalidScenario("no .yaml, .yml or .json file in this folder", location=Location(str(self._given)))
-        return each_once([*self._in_their_namespace(texts), *self.skipped])
-
-    def _in_their_namespace(self, texts: list[Text]) -> list[Text]:
-        """In a whole checkout, guess the pipeline's -n if only Services or Ingresses name a namespace."""
-        managed = any(text.deployed and text.deployed.managed for text in texts)
-        if managed or self.repository.options.namespace != "default" or not os.path.lexists(self._given / ".git"):
-            return texts
-        spaces = {one.namespace for one in objects(texts, ("Service", "Ingress"))} - {""}
-        if len(spaces) != 1 or {one.namespace for one in objects(texts, WORKLOADS)} != {""}:
-            return texts
-        if (space := spaces.pop()) == "default" or not re.fullmatch(r"[a-z0-9-]+", space):
-            return texts
-        why = f"the namespace default: a Service or Ingress is in {space}, so its workloads are guessed to be there"
-        remark = Text(self._given.as_posix(), b"", why, hint="-n names another")
-        return [*(text._replace(home=space) for text in texts), remark]
+        return self._with_facts(each_once([*in_their_namespace(texts, repository), *self.skipped]), parts, ())
 
 
 def find_applications(

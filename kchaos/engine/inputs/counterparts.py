@@ -185,7 +185,7 @@ class Counterparts:
                 others = [
                     side.part
                     for side in self._now
-                    if side is not old.match and not side.variant and side.part.unit.cluster == old.part.unit.cluster
+                    if side is not old.match and not side.variant and self.new.is_beside(side.part, old.part)
                 ]
                 yield from (
                     (space, name, others) for kind, space, name in sorted(old.only_here - gained) if kind == "Service"
@@ -323,6 +323,8 @@ def _sign_of_use(name: Name, tree: Tree) -> _Sign | None:
     kind, space, own = name
     if kind in FOR_ALL:
         return _Sign(kind, "", "(?i)volumeClaim")
+    if kind == "NodePool":
+        return _Sign(kind, "", "")
     if kind == _DEFINITION:
         return _Sign(kind, "", r"\.Capabilities")
     if kind in BY_SELECTOR:

@@ -17,6 +17,7 @@ from typing import Any
 
 from kchaos.engine.inputs.deploy import fetch
 from kchaos.engine.inputs.deploy.application_sets import applications
+from kchaos.engine.inputs.deploy.argo_plugins import as_source
 from kchaos.engine.inputs.deploy.bounds import is_within, join, within
 from kchaos.engine.inputs.deploy.documents import (
     SUFFIXES,
@@ -38,7 +39,7 @@ from kchaos.engine.inputs.deploy.repository import Repository
 from kchaos.engine.inputs.deploy.units import Build, Chart, Files, RemoteChart, RemoteFolder, Tree, Unit, Unknown
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.models.api.tree import as_mapping, get, merge
-from kchaos.models.manifests.source import Deployed
+from kchaos.models.manifests.source import Deployed, Text
 
 _KNOWN = {
     "helm": """valueFiles values valuesObject parameters fileParameters releaseName namespace ignoreMissingValueFiles
@@ -105,7 +106,7 @@ class _Application:
         self.unrendered: list[Path] = []
         """What it names but kchaos could not render. That must not be tested as it lies there."""
 
-    def sources(self, above: str) -> Iterator[Files | Build | Chart | Unknown]:
+    def sources(self, above: str) -> Iterator[Files | Build | Chart | Unknown | Text]:
         spec = self._one.spec
         several = {f"sources[{at}]": one for at, one in enumerate(items(spec, "sources"))}
         single = {"source": spec.get("source") or get(spec, "sourceHydrator", "drySource")}
@@ -115,6 +116,9 @@ class _Application:
                 continue  # it only lends values
             try:
                 yield self._read()
+                if name := word(self._source, "plugin", "name"):
+                    why = f"the plugin {name} of Argo CD: kchaos has rendered what it wraps, without filling in secrets"
+                    yield Text(self._one.file, b"", why, hint=f"{self.command} | kchaos run -", line=self._one.line)
             except (InvalidScenario, HarnessError) as error:
                 self.unrendered += [path for one in self._folders for path in (one, *one.glob("*"))]
                 yield unknown(error, f"{above}.{field}.{self._field}".rstrip("."))
@@ -130,7 +134,7 @@ class _Application:
     def _read(self) -> Files | Build | Chart:
         url, path, chart = (word(self._source, key) for key in ("repoURL", "path", "chart"))
         if chart or url.startswith("oci://"):
-            self._check_fields()
+            self._tool()
             url = url if "://" in url else f"oci://{url}"
             chart = "" if word(self._source, "repoURL").startswith("oci://") and url.endswith(f"/{chart}") else chart
             return self._chart(RemoteChart(url, chart, word(self._source, "targetRevision")), self._repository.root)
@@ -146,21 +150,28 @@ class _Application:
         self._folders = [folder]
         for name in (".argocd-source.yaml", f".argocd-source-{self.name}.yaml"):
             self._source = merge(self._source, mapping_in(within(join(folder, name), root)))
-        self._check_fields()
-        stated = next((key for key in _KNOWN if any(as_mapping(self._source.get(key)).values())), "")
+        stated = self._tool()
         if stated == "kustomize" or (not stated and kustomization_in(folder, root)):
             return Build(folder, root, self._edits(folder))
         if stated == "helm" or (not stated and is_file(folder / "Chart.yaml")):
             return self._chart(folder, root)
         return Files(tuple(self._files(folder, root)), folder)
 
-    def _check_fields(self) -> None:
+    def _tool(self) -> str:
+        """Return the tool that the source asks for, if any. A plugin is replaced by the tool that it wraps."""
         if self._source.get("plugin") is not None:
-            raise self._refuse("plugin", "a plugin of Argo CD renders it, and kchaos runs none")
+            wanted = word(self._source, "plugin", "name")
+            found = [as_source(spec, self._filled) for name, spec in self._repository.plugins if name == wanted]
+            if not (wanted and found and found[0] and found.count(found[0]) == len(found)):
+                raise self._refuse("plugin", "a plugin of Argo CD renders it, and kchaos runs none")
+            tool, fields = found[0]
+            self._source = {**self._source, tool: fields}
+            return tool
         for tool, known in _KNOWN.items():
             for key, value in as_mapping(self._source.get(tool)).items():
                 if value and key not in known.split():
                     raise self._refuse(f"{tool}.{key}", f"`{tool}.{key}` is not applied")
+        return next((key for key in _KNOWN if any(as_mapping(self._source.get(key)).values())), "")
 
     def _filled(self, text: str) -> str:
         """Substitute Argo CD's build environment. The commit is not known."""
@@ -176,6 +187,7 @@ class _Application:
             "SOURCE_TARGET_REVISION": word(self._source, "targetRevision"),
         }
         known = {f"ARGOCD_APP_{key}": value for key, value in values.items()}
+        known |= {f"ARGOCD_ENV_{word(one, 'name')}": word(one, "value") for one in items(self._source, "plugin", "env")}
         return _VARIABLE.sub(lambda found: found[1] or known.get(found[2] or found[3], ""), text)
 
     def _files(self, folder: Path, root: Path) -> Iterator[Path]:

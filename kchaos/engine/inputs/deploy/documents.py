@@ -142,6 +142,13 @@ def _documents_with(text: Text, kinds: Collection[str]) -> Iterator[tuple[int, s
             line += document.count("\n")
 
 
+def own_kinds(text: str) -> Iterator[str]:
+    """Yield the kinds of a text's objects. Those that they only refer to are left out, where the layout shows it."""
+    for document in NEXT_DOCUMENT.split(text):
+        top = _TOP_KIND.findall(document)
+        yield from top if top and not top[0].endswith(("List", "Template")) else KIND.findall(document)
+
+
 def source_of(document: str) -> str:
     """Return the name in the ``# Source:`` comment above a rendered document, if it has one."""
     found = _SOURCE.match(document)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -19,6 +20,7 @@ from kchaos.engine.inputs.deploy.documents import (
     objects,
     read,
     read_file,
+    syntax_mistakes,
     word,
 )
 from kchaos.engine.inputs.deploy.helmfile import releases as helmfile
@@ -28,7 +30,7 @@ from kchaos.engine.inputs.deploy.plain import PlainFiles
 from kchaos.engine.inputs.deploy.render import deployers, in_order, is_new, own_texts, units_of
 from kchaos.engine.inputs.deploy.repository import Repository
 from kchaos.engine.inputs.deploy.units import Build, Chart, Files, RemoteChart, Unit, Unknown
-from kchaos.engine.inputs.deploy.variants import NO_STAGE, PRODUCTION, STAGING, rank, stage_of, stem
+from kchaos.engine.inputs.deploy.variants import NO_STAGE, PRODUCTION, STAGING, cluster_of, rank, stage_of, stem
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.harness.system.cache import cache_folder
 from kchaos.models.manifests.source import Deployed, Text
@@ -53,6 +55,8 @@ class Part(NamedTuple):
     workloads: int
     identity: tuple[str, ...] = ()
     """What its kustomizations do to names."""
+    cluster: str = ""
+    """The folder that its cluster starts from, if the layout shows one."""
 
     @property
     def managed(self) -> bool:
@@ -83,6 +87,8 @@ class Finder:
         """The objects whose units are among the parts, or are other variants."""
         self.variants: dict[str, str] = {}
         """What is not taken, and what is instead."""
+        self.clusters: dict[str, set[Path]] = {}
+        """What is read for each cluster."""
         self.skipped = [pair for one in self._top.all() for pair in one.skipped]
         self.parts = self._find()
 
@@ -114,6 +120,7 @@ class Finder:
         others += [one for one in tools if not self._is_covered(one, gone)]
         released = {path for one in others for path in one.reads if path != one.place}
         others = [one for one in others if one.unit.deployed.tool != "helm" or one.place not in released]
+        others = [one._replace(cluster=cluster_of(one.place, self._repository.root, 2)) for one in others]
         parts = self._one_of_each([*others, *managed])
         parts = parts if self._all else self._without_strays(parts, managed)
         running = {str(path) for one in parts for path in (one.place, *one.place.parents)}
@@ -230,6 +237,7 @@ class Finder:
         found: list[Part] = []
         owners: dict[str, Part] = {}
         seen: set[str] = set()
+        roots = Counter(one.unit.deployed.object for _, parts, _ in trees for one in parts if _is_root(one))
         for holder, parts, reads in sorted(trees, key=lambda one: (stage_of(self._name(one[0].place)), -len(one[1]))):
             ids = [one.unit.deployed.object for one in parts if not one.unit.deployed.parent]
             twins = [owners[one] for one in ids if one in owners]
@@ -238,9 +246,23 @@ class Finder:
                 self._pass_over(holder.place, twins[0].place, reads | holder.reads)
             else:
                 owners |= {one.unit.deployed.object: holder for one in parts}
+                cluster = cluster_of(holder.place, self._repository.root, 3)
+                cluster = cluster or self._name(holder.place) * any(roots[one] > 1 for one in ids)
+                self.clusters.setdefault(cluster, set()).update(reads)
+                parts = [self._in_cluster(one, cluster, found) for one in parts]
                 found += [one for one in parts if is_new(one.unit, seen, 0)]
                 self._taken |= reads
         return found
+
+    def _in_cluster(self, part: Part, cluster: str, found: Sequence[Part]) -> Part:
+        """Place a part. If another cluster has it too, but with other classes or pools, it is judged once more."""
+        same = (one for one in found if one.place == part.place and one.unit.deployed[:2] == part.unit.deployed[:2])
+        if (first := next(same, None)) and part.workloads and cluster and first.cluster not in ("", cluster):
+            differing = filter(None, map(self._files.get, self.clusters[cluster] ^ self.clusters[first.cluster]))
+            edited = not self._all and first.unit[1:4] != part.unit[1:4]
+            if edited or any(file.kinds & {"StorageClass", "NodePool"} for file in differing):
+                part = part._replace(unit=part.unit._replace(variant=cluster))
+        return part._replace(cluster=cluster)
 
     def _follow(self, holder: Part, above: Sequence[Declared], seen: set[str], depth: int) -> Iterator[Part]:
         if (key := repr((holder.unit, [(one.id, one.text.deployed) for one in above]))) not in self._led:
@@ -292,6 +314,8 @@ class Finder:
                     paths += [path for path in one.files if is_within(path, source.root)]
                     found += [path for path in one.charts if is_within(path, source.root)]
                     reads.update((one.file, *one.helpers))
+                    if one.tree.get("generators"):
+                        paths += [path for path in one.helpers if "Secret" in self._files.get(path, File(path)).kinds]
                     more += (one.remote and (self._all or bool(self._repository.options.fetch))) or _is_broken(one)
                     more += top.folder in one.below  # a circle
                     identity += filter(None, (word(one.tree, key) for key in ("namespace", "namePrefix", "nameSuffix")))
@@ -312,6 +336,9 @@ class Finder:
         here = (one for one in places if not one.is_relative_to(cache_folder()))
         place = next(here, Path(unit.deployed.file))
         workloads = more + sum(one.workloads for one in files)
+        if self._all and not workloads:  # or --all would pass over its mistake
+            texts = (read_file(one.path) for one in files if one.path in paths and one.kinds and not one.installer)
+            workloads = int(any(syntax_mistakes(one for one in texts if not re.search(rb"\{[{%]|\0", one.data))))
         return Part(unit, place, tuple(files), frozenset((*reads, *paths)), workloads, tuple(identity))
 
     def _may_have_pods(self, chart: Path, folders: Sequence[Path]) -> bool:
@@ -395,10 +422,12 @@ class Finder:
 
         def is_variant(at: int, of: int) -> bool:
             one, other = parts[at], parts[of]
+            if "" != one.cluster != other.cluster != "" and stage_of(one.cluster) in (PRODUCTION, NO_STAGE):
+                return False
             if stems[at] == stems[of] and labels[at] != labels[of] and stages[at] != NO_STAGE:
                 return True
             if one.unit.deployed.object and one.unit.deployed[:2] == other.unit.deployed[:2]:  # in another cluster
-                shared = {path for path in cores[at] if path in cores[of] or path.name.startswith("gotk-")}
+                shared = cores[at] & cores[of]
                 if shared and all(file.path in shared for file in one.files if file.workloads):
                     return one.unit.deployed.object == other.unit.deployed.object
             if cores[at].isdisjoint(cores[of]):
@@ -434,6 +463,10 @@ def _plain(place: Path, files: Iterable[File]) -> Unit:
 
 def _leaders(files: Iterable[File]) -> list[File]:
     return [one for one in files if not one.deployers.isdisjoint(LEADERS)]
+
+
+def _is_root(part: Part) -> bool:
+    return part.unit.deployed.tool == "flux" and not part.unit.deployed.parent
 
 
 def _is_loose_pod(part: Part) -> bool:

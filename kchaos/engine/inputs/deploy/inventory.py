@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from kchaos.engine.inputs.deploy.bounds import git_root, is_within, possible_roots, real_path
-from kchaos.engine.inputs.deploy.documents import KIND, SUFFIXES, WORKLOADS, is_file, is_folder, read_file
+from kchaos.engine.inputs.deploy.documents import KIND, SUFFIXES, WORKLOADS, is_file, is_folder, own_kinds, read_file
 from kchaos.engine.inputs.deploy.helm import defined_kinds
 from kchaos.engine.inputs.deploy.helmfile.releases import is_helmfile
 from kchaos.engine.inputs.deploy.kustomizations import Kustomization, kustomization_in
@@ -58,6 +58,8 @@ class File(NamedTuple):
     """Those of its kinds that deploy something else."""
     defines: tuple[str, ...] = ()
     """The API versions of its CRDs."""
+    installer: str = ""
+    """The program that it installs, if it is only context. Then its workloads are not counted."""
 
 
 @dataclass
@@ -139,13 +141,14 @@ def look_at(path: Path) -> File:
     if not pairs:
         meant = encryption_tool(data)[0] or (not (kinds and versions) and _HALF_AN_OBJECT.search(text))
         return File(path, frozenset(["Unreadable"] if meant else []))
-    creators = {kind: by.deploys for version, kind in pairs if (by := pod_creator(version, kind))}
+    own = list(own_kinds(text))
+    creators = {kind: by.deploys for version, kind in pairs if kind in own and (by := pod_creator(version, kind))}
     # Autoscalers and policies name kinds of workloads too, but have no containers.
-    built_in = min(sum(kind in WORKLOADS for kind in kinds), text.count("containers"))
+    built_in = min(sum(kind in WORKLOADS for kind in own), text.count("containers"))
     return File(
         path,
         frozenset(kinds),
-        built_in + sum(creators.get(kind) is False for kind in kinds),
+        built_in + sum(creators.get(kind) is False for kind in own),
         frozenset(kind for kind, deploys in creators.items() if deploys),
         tuple(defined_kinds(text)),
     )

@@ -6,14 +6,18 @@ Source: api/types/kustomization.go and api/internal/builtins/ of https://github.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping
+import re
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from kchaos.engine.inputs.deploy.bounds import is_within, join
-from kchaos.engine.inputs.deploy.documents import is_file, is_folder, items, mapping_in, word
+from kchaos.engine.inputs.deploy.documents import documents, is_file, is_folder, items, mapping_in, read, word
 from kchaos.engine.inputs.deploy.fetch import is_remote
 from kchaos.engine.inputs.deploy.units import Tree
+from kchaos.models.api.tree import as_mapping, get
+from kchaos.models.manifests.encrypted import is_opaque
+from kchaos.models.manifests.source import Text
 
 KUSTOMIZATION = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 LISTS = ("resources", "bases", "components")
@@ -26,6 +30,8 @@ _NAME_FILES = (
     *("configmapgenerator", "secretgenerator", "path", "paths", "files", "envs", "env", "targetfilepath"),
 )
 """The keys that lead to names of files, also in the settings of built-in plugins. kustomize ignores their case."""
+_OPTION = "kustomize.config.k8s.io/"
+_VARIABLE = re.compile(r"(?m)^(?!sops_)([\w.-]+)=")
 
 
 class Kustomization(NamedTuple):
@@ -80,6 +86,11 @@ def with_files(tree: Any, change: Callable[[str, str], str], above: str = "") ->
     return {"path": change(tree, above)} if above == ".patches" else change(tree, above)
 
 
+def is_ksops(plugin: Any) -> bool:
+    """Return whether a generator is that of ksops."""
+    return word(plugin, "kind").lower() in ("ksops", "ksops-exec")
+
+
 def is_inline(entry: str) -> bool:
     """Return whether an entry is an object, and so can't be a URL or the name of a file."""
     return ("\n" in entry or entry.startswith("{")) and not entry.lstrip().lower().startswith("http")
@@ -105,6 +116,10 @@ def kustomization_in(folder: Path, root: Path, edits: Mapping[str, Any] | None =
         return name
 
     with_files(tree, note)
+    for name in names(tree, "generators"):
+        readable = not is_inline(name) and is_file(path := join(folder, name)) and is_within(path, root)
+        for plugin in filter(is_ksops, documents(read(path).data if readable else name.encode())):
+            with_files([plugin, *items(plugin, "secretFrom")], note)
     helpers += [name for one in items(tree, "helmCharts") for name in values_files(one)]
     others = [join(folder, name) for name in helpers]
     charts = [local_chart(folder, tree, one) for one in items(tree, "helmCharts")]
@@ -149,3 +164,29 @@ def included(top: Kustomization, root: Path) -> list[Kustomization]:
                 seen.add(os.path.realpath(folder))
                 found += filter(None, [kustomization_in(folder, root)])
     return found
+
+
+def made_by_ksops(plugin: Tree, read: Callable[[str], Text]) -> Iterator[Text | Tree]:
+    """Yield the files that count as resources, and entries of ``secretGenerator`` for all else. SOPS hides no names."""
+    for text in map(read, names(plugin, "files")):
+        found = [as_mapping(one) for one in documents(text.data)]
+        if _OPTION.encode() in text.data and all(one.get("kind") == "Secret" and not is_opaque(one) for one in found):
+            yield from (_secret(one, as_mapping(one.get("data")) | as_mapping(one.get("stringData"))) for one in found)
+        else:
+            yield text
+    for one in items(plugin, "secretFrom"):
+        keys = [Path(name.partition("=")[0]).name for name in names(one, "files", "binaryFiles")]
+        for text in map(read, names(one, "envs")):
+            keys += _VARIABLE.findall(text.data.decode("utf-8", "replace"))
+        yield _secret(one, dict.fromkeys(keys, "encrypted"))
+
+
+def _secret(secret: Tree, data: Tree) -> Tree:
+    notes = get(secret, "metadata", "annotations")
+    return {
+        **{key: word(secret, "metadata", key) for key in ("name", "namespace")},
+        "type": word(secret, "type"),
+        "behavior": word(notes, f"{_OPTION}behavior"),
+        "literals": [f"{key}={'{}' if key.startswith('.docker') else value}" for key, value in data.items()],
+        "options": {"disableNameSuffixHash": word(notes, f"{_OPTION}needs-hash") != "true"},
+    }

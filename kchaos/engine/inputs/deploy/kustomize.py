@@ -41,8 +41,10 @@ from kchaos.engine.inputs.deploy.kustomizations import (
     included,
     is_elsewhere,
     is_inline,
+    is_ksops,
     kustomization_in,
     local_chart,
+    made_by_ksops,
     names,
     values_files,
     with_files,
@@ -52,6 +54,7 @@ from kchaos.engine.inputs.deploy.units import Build, Chart, HelmOptions, RemoteC
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.installing import how_to_install
 from kchaos.models.api.tree import as_mapping, get
+from kchaos.models.manifests.encrypted import is_opaque
 from kchaos.models.manifests.load import load
 from kchaos.models.manifests.parts import parts
 from kchaos.models.manifests.source import RENDERED, Created, Deployed, Text
@@ -276,10 +279,22 @@ class _Copy:
             if edits := self._options.compares and list(_for_other_objects(one, root)):
                 self.gaps[gaps:] = [depending_on(text, edits) for text in self.gaps[gaps:]]
         for key in PLUGINS:
-            tree[key] = [json.dumps(with_files(each, change)) for each in self._plugins(one, key, root)]
+            plugins = list(self._plugins(one, key, root))
+            tree[key] = [json.dumps(with_files(each, change)) for each in plugins if not is_ksops(each)]
+            for plugin in filter(is_ksops, plugins):
+                self._add_made(tree, staged, made_by_ksops(plugin, lambda name: self._input(one, name, "sops", root)))
         self.overrides.append(own)
         self.write(staged, tree, top=not above)
         return staged
+
+    def _add_made(self, tree: Tree, staged: Path, made: Iterable[Text | Tree]) -> None:
+        for each in made:
+            if not isinstance(each, Text):
+                tree["secretGenerator"] = [*items(tree, "secretGenerator"), each]
+            elif (found := documents(each.data)) and all(word(one, "kind") and not is_opaque(one) for one in found):
+                tree["resources"] = [*items(tree, "resources"), self.add(staged, each)]
+            elif each.data:  # the loader says that its names can't be read
+                self.gaps.append(each)
 
     def _entry(self, staged: Path, key: str, name: str, root: Path, above: tuple[Kustomization, ...]) -> str:
         one, outer = above[-1], root
@@ -323,7 +338,7 @@ class _Copy:
         return text
 
     def _plugins(self, one: Kustomization, key: str, root: Path) -> Iterator[Tree]:
-        """Yield the settings of the built-in plugins. Others are programs, and are not run."""
+        """Yield the settings of the built-in plugins and of ksops. Others are programs, and are not run."""
         hint = f"kustomize build --enable-alpha-plugins --enable-exec {shlex.quote(str(one.folder))} | kchaos run -"
         for name in names(one.tree, key):
             path, where = join(one.folder, name), line_with(one.file, key)
@@ -340,6 +355,8 @@ class _Copy:
                 kind, meta = word(plugin, "kind"), {"name": word(plugin, "metadata", "name")}
                 if plugin.get("apiVersion") == "builtin" and not re.search("Helm|List$", kind):
                     yield {**plugin, "metadata": {**meta, "namespace": word(plugin, "metadata", "namespace")}}
+                elif is_ksops(plugin):
+                    yield plugin
                 elif key == "validators" or _ONLY_SECRETS.search(kind):
                     self.gaps.append(Text(where.file, b"", f"the plugin {kind} is not run", line=where.line))
                 else:

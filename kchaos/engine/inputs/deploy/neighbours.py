@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
+import os
+import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from kchaos.engine.inputs.deploy.documents import WORKLOADS, Declared, is_file, objects, read, word
-from kchaos.engine.inputs.deploy.find import Part
-from kchaos.engine.inputs.deploy.render import own_texts
+from kchaos.engine.inputs.deploy.find import LEADERS, Part
+from kchaos.engine.inputs.deploy.plain import PARTS
+from kchaos.engine.inputs.deploy.render import deployers, own_texts, with_deployed
 from kchaos.engine.inputs.deploy.repository import Repository
 from kchaos.models.api.selectors import required_labels
 from kchaos.models.api.tree import as_mapping, get
@@ -35,6 +38,7 @@ BY_SELECTOR = (*_FOR_PODS, *_FOR_A_NAMESPACE)
 """These are taken only from parts without workloads."""
 FOR_ALL = ("StorageClass", "PersistentVolume")
 """These can matter to an application whose files do not name them."""
+_LINKED = (*WORKLOADS, *PARTS, "ServiceAccount", "Ingress", "HorizontalPodAutoscaler")
 
 
 def neighbours(texts: Sequence[Text], others: Sequence[Part], repository: Repository) -> list[Text]:
@@ -42,6 +46,16 @@ def neighbours(texts: Sequence[Text], others: Sequence[Part], repository: Reposi
     found = list(_beside(texts, others, repository))
     claims = any(kind == "PersistentVolumeClaim" for text in found for kind, _ in text.only or ())
     return [*found, *(_beside([*texts, *found], others, repository) if claims else ())]
+
+
+def node_pools(others: Sequence[Part], repository: Repository) -> Iterator[Text]:
+    """Yield the NodePools of Karpenter that the other parts deploy."""
+    for part in (part for part in others if any("NodePool" in file.kinds for file in part.files)):
+        texts = own_texts(part.unit, repository)
+        for text in with_deployed(texts, repository, deployers(texts, LEADERS)):
+            found = (one for one in objects([text], ["NodePool"]) if "karpenter.sh/" in word(one.tree, "apiVersion"))
+            if only := frozenset((one.kind, one.name) for one in found):
+                yield text._replace(only=only)
 
 
 def has_foreign_budget(own: Sequence[Declared]) -> bool:
@@ -92,12 +106,13 @@ def _may_have(kinds: frozenset[str], path: Path, sought: set[tuple[str, str]], t
     return any(name in data for name in names) or (templates and b".Values" in data)
 
 
-def _references(tree: Any) -> Iterator[tuple[str, str]]:
+def _references(tree: Any, **more: str) -> Iterator[tuple[str, str]]:
+    """Yield the kinds and names that a spec refers to. ``more`` has further fields, with their kinds."""
     for one in tree if isinstance(tree, list) else [tree]:
         for key, value in as_mapping(one).items():
-            if key in _NAMED_BY and (name := word(value) or word(value, "name")):
-                yield _NAMED_BY[key], name
-            yield from _references(value)
+            if (kind := _NAMED_BY.get(key) or more.get(key)) and (name := word(value) or word(value, "name")):
+                yield kind, name
+            yield from _references(value, **more)
 
 
 def _labels(workload: Declared) -> dict[str, Any]:
@@ -113,3 +128,42 @@ def _selects(one: Declared, workload: Declared) -> bool:
     return bool(selector or (selector == {} and one.kind != "Service")) and all(
         labels.get(key) == value for key, value in wanted.items()
     )
+
+
+def in_their_namespace(texts: list[Text], repository: Repository) -> list[Text]:
+    """Return the texts with the namespace that they are guessed to be applied in.
+
+    In a comparison, a namespace that one object lacks may be the very mistake of the change.
+    """
+    folder, checkout = repository.given.as_posix(), os.path.lexists(repository.given / ".git")
+    if repository.options.namespace != "default" or any(text.deployed and text.deployed.managed for text in texts):
+        return texts
+    found = list(objects(texts, _LINKED)) if any(b"namespace" in text.data for text in texts) else []
+    spaces = {one.namespace for one in found if one.kind in ("Service", "Ingress")} - {""}
+    only_routes = checkout and len(spaces) == 1 and {one.namespace for one in found if one.kind in WORKLOADS} == {""}
+    links = [] if only_routes or repository.options.compares else _links(found)
+    spaces = spaces if only_routes else {named.namespace for _, named in links}
+    if len(spaces) != 1 or (space := spaces.pop()) == "default" or not re.fullmatch(r"[a-z0-9-]+", space):
+        return texts
+    if only_routes:
+        why = f"the namespace default: a Service or Ingress is in {space}, so its workloads are guessed to be there"
+        return [*(text._replace(home=space) for text in texts), Text(folder, b"", why, hint="-n names another")]
+    bare = links[0][0]
+    ident = f"{bare.kind}/{space}/{bare.name}"
+    return [text._replace(home=space, guessed_for=ident if text is bare.text else "") for text in texts]
+
+
+def _links(found: Sequence[Declared]) -> list[tuple[Declared, Declared]]:
+    """Return pairs of an object without a namespace and one with it, of which one needs the other."""
+    links, workloads = [], [one for one in found if one.kind in WORKLOADS]
+    by_name: dict[tuple[str, str], list[Declared]] = {}
+    for one in found:
+        by_name.setdefault((one.kind, one.name), []).append(one)
+    for one in found if len({bool(one.namespace) for one in found}) > 1 else ():
+        needs = [by_name.get(pair, []) for pair in _references(one.spec, service="Service")]
+        needs += [] if one.kind in WORKLOADS else [[other for other in workloads if _selects(one, other)]]
+        for others in needs:
+            if all((other.namespace or "default") != (one.namespace or "default") for other in others):
+                pairs = ((other, one) if one.namespace else (one, other) for other in others)
+                links += [pair for pair in pairs if not pair[0].namespace]
+    return links

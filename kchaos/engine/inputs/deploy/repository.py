@@ -9,12 +9,15 @@ from functools import cached_property
 from pathlib import Path
 
 from kchaos.engine.inputs.deploy import fetch, kustomize
+from kchaos.engine.inputs.deploy.argo_plugins import definitions
 from kchaos.engine.inputs.deploy.bounds import git_root, is_within, join, possible_roots, real_path
 from kchaos.engine.inputs.deploy.documents import Declared, is_file, items, objects, read, word
-from kchaos.engine.inputs.deploy.inventory import Folder, Patterns, scan
+from kchaos.engine.inputs.deploy.inventory import NEVER_FOLDERS, File, Folder, Patterns, scan
+from kchaos.engine.inputs.deploy.known import installer_in
 from kchaos.engine.inputs.deploy.kustomizations import GENERATORS
-from kchaos.engine.inputs.deploy.scripts import created_in
-from kchaos.engine.inputs.deploy.units import Asked, Build, HelmOptions, RemoteFolder
+from kchaos.engine.inputs.deploy.plain import PARTS
+from kchaos.engine.inputs.deploy.scripts import created_in, files_below
+from kchaos.engine.inputs.deploy.units import Asked, Build, HelmOptions, RemoteFolder, Tree
 from kchaos.engine.inputs.deploy.variants import stage_of
 from kchaos.models.manifests.source import Created, Text
 
@@ -44,7 +47,33 @@ class Repository:
     @cached_property
     def top(self) -> Folder:
         """Return what is below the given folder."""
-        return scan(self.given, self.root, self.wanted, self.options.all_files, self.options.rules)
+        top = scan(self.given, self.root, self.wanted, self.options.all_files, self.options.rules)
+        files = [file for one in top.all() for file in one.files]
+        if os.path.lexists(self.given / ".git") or any(file.deployers for file in files):
+            installers = {file.path: name for file in files if (name := installer_in(file))}
+            if any(file.workloads or file.deployers for file in files if file.path not in installers):
+                for one in top.all():
+                    one.files = [_as_context(file, installers.get(file.path)) for file in one.files]
+        return top
+
+    @cached_property
+    def surroundings(self) -> Path:
+        """Return the folder that tells of the cluster. A repository says nothing of its examples and tests."""
+        between = Path(os.path.relpath(self.given, self.root)).parts
+        return self.given if any(NEVER_FOLDERS.fullmatch(name) or name == "docs" for name in between) else self.root
+
+    @cached_property
+    def _yaml(self) -> list[Path]:
+        return [join(self.given, real_path(path)) for path in files_below(self.surroundings, self.wanted, r".*\.ya?ml")]
+
+    def yaml_with(self, *words: bytes) -> Iterator[Text]:
+        """Yield the YAML files of any sort that have one of the words."""
+        return (text for text in map(read, self._yaml) if any(one in text.data for one in words))
+
+    @cached_property
+    def plugins(self) -> list[tuple[str, Tree]]:
+        """Return the plugins of Argo CD that it defines, each after its name."""
+        return list(definitions(self.yaml_with(b"generate:")))
 
     @cached_property
     def whole(self) -> Folder:
@@ -139,6 +168,12 @@ class Repository:
         if (kind, name) not in self._declared:
             self._declared[kind, name] = [one for one in self._search(kind, name) if name in ("", one.name)]
         return self._declared[kind, name]
+
+
+def _as_context(file: File, installer: str | None) -> File:
+    """Return an installer's file without what would make it an application, or tie others together."""
+    kinds = file.kinds - {*PARTS, "ResourceQuota"}
+    return file._replace(kinds=kinds, workloads=0, installer=installer) if installer else file
 
 
 def _name(url: str) -> tuple[str, ...]:

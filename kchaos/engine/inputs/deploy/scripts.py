@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
 
@@ -15,7 +15,7 @@ from kchaos.models.manifests.source import Created
 
 MAX_FOLDERS, MAX_BYTES = 2000, 1 << 20
 _PIPELINES = (".github", ".circleci")
-_SCRIPT = re.compile(r"(?i).*\.(tf|tofu|sh|bash|mk)|(make|just|jenkins)file|(taskfile|\.gitlab-ci)\.ya?ml")
+_SCRIPT = r"(?i).*\.(tf|tofu|sh|bash|mk)|(make|just|jenkins)file|(taskfile|\.gitlab-ci)\.ya?ml"
 _FOR_TESTS = re.compile(r"(?i)(?<![a-z])(tests?|e2e|kind|minikube)(?![a-z])")
 _KINDS = {
     **{kind.lower(): kind for kind in ("Secret", "ConfigMap", "ServiceAccount", "PersistentVolumeClaim", "Service")},
@@ -32,7 +32,7 @@ _NAME = re.compile(r"[a-z0-9][a-z0-9.-]*")
 
 def created_in(root: Path, wanted: Callable[[Path], bool]) -> Iterator[Created]:
     """Yield what is created under a literal name. A namespace that is not literal may be any."""
-    for path in _scripts(root, wanted):
+    for path in files_below(root, wanted, _SCRIPT, _PIPELINES):
         text = _COMMENT.sub("", read_file(path).data.decode("utf-8", "replace"))
         why = replace_controls(f"{os.fsencode(path.relative_to(root).as_posix()).decode(errors='replace')} creates it")
         for kind, space, name in (*_resources(text), *_commands(text)):
@@ -40,19 +40,21 @@ def created_in(root: Path, wanted: Callable[[Path], bool]) -> Iterator[Created]:
                 yield Created(re.escape(name), why, _KINDS[kind], space if _NAME.fullmatch(space) else "")
 
 
-def _scripts(root: Path, wanted: Callable[[Path], bool]) -> Iterator[Path]:
+def files_below(
+    root: Path, wanted: Callable[[Path], bool], pattern: str, pipelines: Sequence[str] = ()
+) -> Iterator[Path]:
     """Yield the files nearest to the top first. What sets up tests and examples creates nothing in a real cluster."""
     folders = [(root, list[Patterns]())]
     for folder, above in islice(folders, MAX_FOLDERS):
         ignores = [*above, *Patterns.of(folder / ".gitignore")]
-        in_pipeline = any(part in _PIPELINES for part in folder.relative_to(root).parts)
+        in_pipeline = any(part in pipelines for part in folder.relative_to(root).parts)
         for path in sorted(folder.iterdir()) if os.access(folder, os.R_OK | os.X_OK) else ():
             name, inner = path.name, is_folder(path)
             if inner:
-                hidden = name[0] == "." and name not in _PIPELINES
+                hidden = name[0] == "." and name not in pipelines
                 fits = not (hidden or name in FOREIGN_FOLDERS or NEVER_FOLDERS.fullmatch(name))
             else:
-                fits = bool(_SCRIPT.fullmatch(name)) or (in_pipeline and name.endswith((".yml", ".yaml")))
+                fits = bool(re.fullmatch(pattern, name)) or (in_pipeline and name.endswith((".yml", ".yaml")))
             if (
                 not fits
                 or _FOR_TESTS.search(name)

@@ -1,8 +1,12 @@
-"""Tells by their names which folders, files and releases are stages of one thing, and which is production."""
+"""Tells by names what is a stage of one thing, which is production, and what is for which cluster."""
 
 from __future__ import annotations
 
+import os
 import re
+from pathlib import Path
+
+from kchaos.engine.inputs.deploy.documents import is_file, is_folder
 
 PRODUCTION, STAGING, NO_STAGE, DEVELOPMENT = range(4)
 """In order of preference."""
@@ -12,6 +16,7 @@ _WORDS = {
     PRODUCTION: "production|prod|prd|live",
 }
 _STAGE = re.compile(r"(?i)(?<![a-z0-9])(?:" + "|".join(f"({words})" for words in _WORDS.values()) + r")(?![a-z0-9])")
+_SHARED = re.compile(r"[._].*|all|apps?|bases?|common|components|global|infra(structure)?|overlays|shared|flux-system")
 
 
 def stage_of(name: str) -> int:
@@ -27,3 +32,22 @@ def stem(name: str) -> str:
 def rank(name: str) -> float:
     """Return the place among names of one stem, where ``web`` is the production of ``web-staging``."""
     return PRODUCTION + 0.5 if stage_of(name) == NO_STAGE else stage_of(name)
+
+
+def cluster_of(place: Path, root: Path, depth: int) -> str:
+    """Return the folder that Flux is bootstrapped in, or ``clusters/NAME`` if that has at most ``depth`` parts."""
+    name = Path(os.path.relpath(place, root))
+    for one in (name, *name.parents):
+        listed = one.parent.name == "clusters" and len(one.parts) <= depth and is_folder(root / one)
+        if is_file(root / one / "flux-system/gotk-sync.yaml") or (listed and not _SHARED.fullmatch(one.name)):
+            return one.as_posix()
+    return ""
+
+
+def is_for_another(file: Path, own: str, root: Path) -> bool:
+    """Return whether a path's folders name another stage or cluster than the paths in ``own`` do."""
+    clusters = {one.name for one in root.glob("clusters/*") if not _SHARED.fullmatch(one.name)}
+    folders = set(Path(os.path.relpath(file, root)).parts[: -1 if is_file(file) else None]) - set(own.split("/"))
+    stages = {stage_of(one) for one in folders - clusters if not re.search("local-(path|storage|pv|static)", one)}
+    stages -= {NO_STAGE, PRODUCTION if stage_of(own) == NO_STAGE else stage_of(own)}
+    return bool(stages or (len(clusters) > 1 and folders & clusters))

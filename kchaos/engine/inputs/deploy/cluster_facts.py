@@ -1,0 +1,152 @@
+"""What the rest of a repository says about an application's cluster: its storage classes, and whether it has zones."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterator, Sequence
+from functools import cached_property, reduce
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from kchaos.engine.inputs.deploy.bounds import is_within, join
+from kchaos.engine.inputs.deploy.documents import documents, is_file, items, mapping_in, objects, read, word
+from kchaos.engine.inputs.deploy.known import known
+from kchaos.engine.inputs.deploy.kustomizations import values_files
+from kchaos.engine.inputs.deploy.render import deployers, units_of
+from kchaos.engine.inputs.deploy.repository import Repository
+from kchaos.engine.inputs.deploy.units import Chart, Tree
+from kchaos.models.api.storage_classes import DEFAULT_CLASS_MARK, VolumeType, volume_type_of_class, volume_type_of_name
+from kchaos.models.api.tree import as_mapping, get, merge
+from kchaos.models.controllers.volumes_decide import NO_PROVISIONER
+from kchaos.models.manifests.source import ClusterFacts, ShownClass, Text
+
+_USES_STORAGE = re.compile(rb"""olumeClaim|storage["']?:""")
+_CLASS_NAME = re.compile(rb"""(?m)^[^#\n]*storageClass(?:Name)?["']?: +["']?([a-z0-9][a-z0-9.-]*)""")
+STATED, BY_A_CHART, NO_DEFAULT = range(3)
+
+
+class _Class(NamedTuple):
+    shown: ShownClass
+    default: int
+    """What makes it the default, the surest first."""
+    declared: bool = True
+    """False if the type of its volumes only follows from its name."""
+
+
+class ClusterSigns:
+    """Searches a repository once, for all its applications."""
+
+    def __init__(self, repository: Repository) -> None:
+        self._repository = repository
+
+    def facts(self, texts: Sequence[Text], counts: Callable[[Path], bool]) -> ClusterFacts | None:
+        """Return what holds for an application. ``counts`` says whether a file is for its cluster."""
+        usual, says, single = self._readme
+        classes, default = list[ShownClass](), None
+        if any(_USES_STORAGE.search(text.data) for text in texts):
+            found = [one for one in self._classes if counts(Path(one.shown.source))]
+            declared = {one.shown.name: one.shown.sort for one in found if one.declared}
+            for name in sorted({name.decode() for text in texts for name in _CLASS_NAME.findall(text.data)}):
+                shown = _agreed([one.shown for one in found if one.declared and one.shown.name == name])
+                classes += [ShownClass(name, VolumeType.NODE, says)] if single else filter(None, [shown])
+            if (best := min((one.default for one in found), default=NO_DEFAULT)) != NO_DEFAULT:
+                marked = [one for one in found if one.default == best]
+                sorts = (None if one.declared else declared.get(one.shown.name) for one in marked)
+                default = _agreed([one.shown._replace(sort=next(sorts) or one.shown.sort) for one in marked])
+            else:
+                default = ShownClass(usual, VolumeType.NODE, says) if usual else self._only_local_path(counts)
+            if single:
+                default = ShownClass(default.name if default else "standard", VolumeType.NODE, says)
+        zones = any(b"kubernetes.io/zone" in text.data for text in texts)
+        facts = ClusterFacts(tuple(classes), default, "" if zones else says)
+        return facts if any(facts) else None
+
+    @cached_property
+    def _readme(self) -> tuple[str, str, bool]:
+        """Return the default class of the distribution that it names, what it says, and whether there is one node."""
+        top, rules = self._repository.surroundings, self._repository.options.rules
+        for path in (top / name for name in ("README.md", "readme.md", "Readme.md")):
+            if is_file(file := rules(path)) and not file.is_symlink() and os.access(file, os.R_OK):
+                text, table = read(file).data.decode("utf-8", "replace"), known()
+                name = next((name for name in table.distributions if re.search(rf"(?i)\b{name}\b", text)), "")
+                single = re.search(table.single_node, text, re.IGNORECASE) is not None
+                if (name or single) and not re.search(table.other_clusters, text, re.IGNORECASE):
+                    says = f"{path.name} speaks of {'a single node' if single else name}"
+                    return table.distributions.get(name, ""), says, single
+        return "", "", False
+
+    def _only_local_path(self, counts: Callable[[Path], bool]) -> ShownClass | None:
+        """Guess that local-path is the default if no other class of disks is named."""
+        named = {name: file for name, file in self._named if counts(Path(file))}
+        disks = [name for name in named if volume_type_of_name(name) is not VolumeType.SHARED]
+        return ShownClass(disks[0], VolumeType.NODE, named[disks[0]]) if disks == ["local-path"] else None
+
+    @cached_property
+    def _named(self) -> list[tuple[str, str]]:
+        texts = self._repository.yaml_with(b"storageClass")
+        return [(name.decode(), text.name) for text in texts for name in _CLASS_NAME.findall(text.data)]
+
+    @cached_property
+    def _classes(self) -> list[_Class]:
+        found, charts = list[_Class](), {one.chart: one for one in known().storage_charts}
+        for text in self._repository.yaml_with(b"StorageClass"):
+            for tree in (*(one.tree for one in objects([text], ["StorageClass"])), *_patches(text)):
+                name, by = word(tree, "metadata", "name"), word(tree, "provisioner")
+                given = {"provisioner": by or name, "parameters": as_mapping(tree.get("parameters"))}
+                marked = word(tree, "metadata", "annotations", DEFAULT_CLASS_MARK) == "true"
+                sort = VolumeType.NODE if by == NO_PROVISIONER else volume_type_of_class(given)
+                found.append(_Class(ShownClass(name, sort, text.name), STATED if marked else NO_DEFAULT, bool(by)))
+        for text in self._repository.yaml_with(*map(str.encode, charts)):
+            for name, layers in self._releases(text):
+                if chart := charts.get(name.rstrip("/").rpartition("/")[2]):
+                    values: Tree = reduce(merge, map(self._values, layers), {})
+                    stated = word(values, *chart.default_key.split("."))
+                    own = word(values, *chart.name_key.split(".")) or chart.name
+                    how = STATED if stated == "true" else BY_A_CHART if chart.is_default and not stated else NO_DEFAULT
+                    found.append(_Class(ShownClass(own, volume_type_of_name(chart.name), text.name), how))
+        return [one for one in found if re.fullmatch(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?", one.shown.name)]
+
+    def _values(self, layer: object) -> Tree:
+        root = self._repository.root
+        return mapping_in(layer) if isinstance(layer, Path) and is_within(layer, root) else as_mapping(layer)
+
+    def _releases(self, text: Text) -> Iterator[tuple[str, Sequence[object]]]:
+        """Yield the chart and the values of each release in a file."""
+        for one in deployers([text], ["HelmRelease", "Application"]):
+            sources = (source for unit in units_of([one], self._repository, ()) for source in unit.sources)
+            if charts := [source for source in sources if isinstance(source, Chart)]:
+                yield from ((at.name or at.url, by.values) for by in charts if not isinstance(at := by.chart, Path))
+            elif one.kind == "Application":  # its chart is in another git repository
+                helm = get(one.spec, "source", "helm")
+                inline = [*documents(word(helm, "values").encode()), get(helm, "valuesObject")]
+                yield from [(word(one.spec, "source", "path"), inline)] if any(inline) else []
+            elif "valuesFrom" not in one.spec:
+                yield word(one.spec, "chart", "spec", "chart"), [one.spec.get("values")]
+        folder = Path(text.name).parent
+        for tree in documents(text.data) if re.search(rb"(?m)^(helmCharts|dependencies|releases):", text.data) else ():
+            for entry in (*items(tree, "helmCharts"), *items(tree, "releases")):  # of kustomize and helmfile
+                given = (*values_files(entry), get(entry, "valuesInline"), *items(entry, "values"))
+                layers = [join(folder, each) if word(each) else each for each in given]
+                yield word(entry, "chart") or word(entry, "name"), layers
+            for entry in items(tree, "dependencies"):
+                key = word(entry, "alias") or word(entry, "name")
+                yield word(entry, "name"), [self._values(folder / "values.yaml").get(key)]
+
+
+def _agreed(found: Sequence[ShownClass]) -> ShownClass | None:
+    return found[0] if len({one.sort for one in found}) == 1 else None
+
+
+def _patches(text: Text) -> Iterator[Tree]:
+    """Yield what inline patches say of classes. The base that they change may not be at hand."""
+    for tree in documents(text.data) if b"is-default-class" in text.data else ():
+        holder = get(tree, "spec") or tree
+        for entry in (*items(holder, "patches"), *items(holder, "patchesStrategicMerge")):
+            given, target = word(entry) or word(entry, "patch"), word(entry, "target", "name")
+            for patch in documents(given.encode()) if "is-default-class" in given else ():
+                notes: Any = get(patch, "metadata", "annotations")
+                for step in items(patch):
+                    if "is-default-class" in str(step):
+                        notes = as_mapping(get(step, "value")) or {DEFAULT_CLASS_MARK: get(step, "value")}
+                yield {"metadata": {"name": target or word(patch, "metadata", "name"), "annotations": notes}}
