@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from kchaos.models.api.storage_classes import VolumeType
+if TYPE_CHECKING:
+    from kchaos.models.api.storage_classes import VolumeType
 
 RENDERED = " (rendered)"
 """Follows the name of a file in the name of what a tool made of it."""

@@ -159,11 +159,13 @@ def _links(found: Sequence[Declared]) -> list[tuple[Declared, Declared]]:
     by_name: dict[tuple[str, str], list[Declared]] = {}
     for one in found:
         by_name.setdefault((one.kind, one.name), []).append(one)
-    for one in found if len({bool(one.namespace) for one in found}) > 1 else ():
+    spaces = {one.namespace for one in found}
+    for one in found if "" in spaces and len(spaces) > 1 and "default" not in spaces else ():
         needs = [by_name.get(pair, []) for pair in _references(one.spec, service="Service")]
         needs += [] if one.kind in WORKLOADS else [[other for other in workloads if _selects(one, other)]]
         for others in needs:
-            if all((other.namespace or "default") != (one.namespace or "default") for other in others):
+            if all(other.namespace != one.namespace for other in others):
                 pairs = ((other, one) if one.namespace else (one, other) for other in others)
                 links += [pair for pair in pairs if not pair[0].namespace]
-    return links
+    usual = {one.kind for one in found if not one.namespace} & {"Secret", "ConfigMap"}
+    return [pair for pair in links if pair[1].kind not in usual]  # else that one is likelier to be misplaced
