@@ -39,7 +39,7 @@ class Rendered(NamedTuple):
 
 def loaded_with(request: RunRequest, texts: Sequence[Text], stand_ins: StandIns, all_hooks: bool = True) -> Loaded:
     """Load one side. Equal values of Secrets get equal stand-ins on all sides."""
-    customs = request.settings.custom_resources
+    customs, texts = request.settings.custom_resources, [text for text in texts if not text.context]
     loaded = load(texts, request.namespace, request.features, customs, stand_ins=stand_ins, all_hooks=all_hooks)
     return request.operated(loaded, load(request.context, request.namespace, request.features))
 
