@@ -35,6 +35,8 @@ nav:
       - applications/properties.md
       - applications/campaigns.md
       - applications/upgrades.md
+      - applications/rendering.md
+      - applications/custom-resources.md
       - applications/versions.md
       - applications/reports.md
       - applications/findings.md

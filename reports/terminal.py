@@ -196,7 +196,9 @@ def _left_out(result: Result, console: Console) -> None:
     parts.append("what was assumed, tried and not modelled" if result.not_modelled else "what was assumed and tried")
     lines = [one for one in result.not_modelled if one.startswith(NO_REQUESTS)]  # else the table would mislead
     lines += [summary.what_ran(result)] if result.members else []  # nothing else shows that the store was etcd
-    lines += [f"note: {one.message}" + (f" ({one.hint})" if one.rule <= "KC308" else "") for one in favours]
+    lines += [
+        f"note: {one.message}" + (f" ({one.hint})" if one.hint and one.rule <= "KC308" else "") for one in favours
+    ]
     console.print(
         Text("\n".join(["", *lines, f"With -v, and in the report: {'; '.join(parts)}"]), style="dim"), soft_wrap=True
     )

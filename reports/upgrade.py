@@ -76,7 +76,7 @@ def remarks(upgrade: UpgradeResult) -> list[str]:
     """Return what was assumed, and what was not run."""
     lists = {
         "not judged, because they were unknown before and are untouched": [*map(_subject, upgrade.unknown_before)],
-        "the content of these custom resources is not judged": [*map(named, upgrade.unvalidated)],
+        "the content of these custom resources is not simulated": [*map(named, upgrade.unvalidated)],
         "changed, but no application includes them": upgrade.skipped_files,
         "not run, because their objects are the same": upgrade.unchanged,
     }

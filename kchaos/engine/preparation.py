@@ -17,6 +17,7 @@ from kchaos.engine.inputs.needs import ReadNeeds
 from kchaos.engine.inputs.property_rules import merge_properties
 from kchaos.engine.inputs.settings.read import Settings
 from kchaos.engine.inputs.size_limit import refuse_too_many, refuse_too_much_load
+from kchaos.engine.lint.custom_references import custom_reference_notes
 from kchaos.engine.lint.idle import idle_notes
 from kchaos.engine.lint.jobs import job_notes, unbounded_runs
 from kchaos.engine.lint.late_jobs import late_job_notes
@@ -28,6 +29,7 @@ from kchaos.engine.lint.placement import placement_notes
 from kchaos.engine.lint.programs import program_notes
 from kchaos.engine.lint.routes import route_notes
 from kchaos.engine.lint.settings import mismatched_settings, unknown_namespaces, unknown_workloads
+from kchaos.engine.lint.traces import trace_notes
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
 from kchaos.engine.lint.webhooks import mismatched_webhooks
 from kchaos.engine.request import Listener, Prepared, RunRequest
@@ -141,6 +143,8 @@ class InputNotes:
             *(() if is_large(system) else placement_notes(loaded, prepared.cluster_nodes, booted, public)),
             *directory_notes(loaded.manifests, booted),
             *route_notes(loaded, system, booted),
+            *custom_reference_notes(loaded, context),
+            *trace_notes(loaded, request.texts),
             *(one for one in idle_notes(loaded, booted) if one.level != "info" or one.object not in woken),
             *mismatched_webhooks(settings, [*loaded.manifests, *context.manifests]),
             *unknown_workloads(settings, booted, loaded),

@@ -39,7 +39,7 @@ class Rehearsals:
 
     def __init__(self, question: RunRequest, prepared: Prepared) -> None:
         self._question, self._stand_ins = question, prepared.loaded.stand_ins
-        self._rendered: dict[tuple[bool, bool, int], list[Text]] = {}
+        self._rendered: dict[tuple[bool, bool, bool, int], list[Text]] = {}
         self._latest: tuple[Sequence[Edit], list[Finding]] | None = None
 
     @cached_property
@@ -75,7 +75,7 @@ class Rehearsals:
         calls = count()
 
         def rendered(how: Upgrading) -> list[Text]:
-            if (key := (how.by_helm, how.next_version, next(calls))) not in self._rendered:
+            if (key := (how.by_helm, how.next_version, bool(how.defaults), next(calls))) not in self._rendered:
                 self._rendered[key] = render(how)
             return self._edited(self._rendered[key], edits)
 

@@ -31,7 +31,7 @@ from kchaos.models.security.webhook_calls import Dialogue
 from kchaos.models.strategies.base import Strategy
 
 _BLOCKING = (field.UNSUPPORTED, field.REQUIRED, field.TOO_LONG, field.TOO_MANY, field.TYPE_INVALID)
-_NOT_CHECKED = (
+NOT_CHECKED = (
     "some validation rules were not checked because the object was invalid; "
     "correct the existing errors to complete validation"
 )
@@ -161,7 +161,7 @@ class CustomStrategy(Strategy):
         if not self._rules:
             return errors
         if any(one.type in _BLOCKING for one in errors):
-            return [*errors, invalid(NO_PATH, None, _NOT_CHECKED)]
+            return [*errors, invalid(NO_PATH, None, NOT_CHECKED)]
         verdict = Verdict(ratchet=True)
         verdict.check(self._rules, new, old, "")
         self._remarks = (new, list(dict.fromkeys(verdict.warnings)))  # so that the rules run only once

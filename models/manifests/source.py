@@ -76,6 +76,8 @@ class Release(NamedTuple):
     """The owner's values files."""
     helpers: tuple[Text, ...] = ()
     """The files with the chart's named templates."""
+    definitions: tuple[Text, ...] = ()
+    """The files in its crds/ for the kinds that it renders."""
 
     @property
     def id(self) -> tuple[str, str, str]:

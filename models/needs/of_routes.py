@@ -9,28 +9,13 @@ from typing import Any
 from kchaos.models.api.ids import given_name, given_namespace, named
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.loaded import Manifest
+from kchaos.models.manifests.references import references_of, values_at
 from kchaos.models.needs.graph import OUTSIDE, Edge, Evidence
 from kchaos.models.needs.services import Services
 from kchaos.models.programs.catalogue import NeededTo
 
-_BACKENDS = ("spec.rules.*.backendRefs.*.name",)
-_HOOKS = ("webhooks.*.clientConfig.service.name",)
-_DESTINATIONS = tuple(f"spec.{protocol}.*.route.*.destination.host" for protocol in ("http", "tcp", "tls"))
-_HOSTS = (["host"], ["hostnames", "*"], ["hosts", "*"], ["virtualhost", "fqdn"], ["match"])
-_PATHS = (["path"], ["matches", "*", "path", "value"], ["match", "*", "uri", "prefix"], ["conditions", "*", "prefix"])
-_OF_THE_CLUSTER = ("Validating", "Mutating", "APIService", "CustomResourceDefinition")
-FIELDS = {
-    "Ingress": ("spec.defaultBackend.service.name", "spec.rules.*.http.paths.*.backend.service.name"),
-    **dict.fromkeys(("HTTPRoute", "GRPCRoute", "TCPRoute", "TLSRoute", "UDPRoute"), _BACKENDS),
-    "Route": ("spec.to.name", "spec.alternateBackends.*.name"),
-    **dict.fromkeys(("IngressRoute", "IngressRouteTCP", "HTTPProxy"), ("spec.routes.*.services.*.name",)),
-    "VirtualService": _DESTINATIONS,
-    "ValidatingWebhookConfiguration": _HOOKS,
-    "MutatingWebhookConfiguration": _HOOKS,
-    "APIService": ("spec.service.name",),
-    "CustomResourceDefinition": ("spec.conversion.webhook.clientConfig.service.name",),
-}
-"""The fields that name a Service, by kind. A ``namespace`` or ``kind`` beside one counts."""
+_HOSTS = ("host", "hostnames.*", "hosts.*", "virtualhost.fqdn", "match")
+_PATHS = ("path", "matches.*.path.value", "match.*.uri.prefix", "conditions.*.prefix")
 
 
 def route_needs(manifests: Iterable[Manifest], services: Services, namespace: str) -> Iterator[Edge]:
@@ -41,21 +26,16 @@ def route_needs(manifests: Iterable[Manifest], services: Services, namespace: st
     for manifest in manifests:
         obj, kind = manifest.obj, manifest.obj["kind"]
         own = given_namespace(obj) or namespace
-        source = manifest.id if kind.startswith(_OF_THE_CLUSTER) else f"{kind}/{own}/{given_name(obj)}"
-        if kind == "VirtualService" and get(obj, "spec", "gateways") in (None, [], ["mesh"]):
-            continue
-        for field in FIELDS.get(kind, ()):
-            for path, (*above, ref, name) in _find(field.split("."), "", (obj,)):
-                if not isinstance(name, str) or ref.get("kind", "Service") != "Service":
-                    continue
-                host = f"{name}.{ref['namespace']}" if ref.get("namespace") else name
-                ignored = any(get(one, "failurePolicy") == "Ignore" for one in above)
-                to: NeededTo = "optional" if ignored else "answer"
-                place = manifest.place(path)
-                evidence = Evidence("a webhook" if "clientConfig" in path else "a backend", place.file, place.line)
-                target = services.resolve(host, own)[0] or OUTSIDE + host
-                address = "" if kind.startswith(_OF_THE_CLUSTER) else _address(above) or named(source)
-                yield Edge(source, target, to, "proved", (evidence,), address=address, hosts=_hosts(above))
+        for found in references_of(manifest, "routes", "calls"):
+            (*above, ref, name), called = found.trail, found.role == "calls"
+            source = manifest.id if called else f"{kind}/{own}/{given_name(obj)}"
+            host = f"{name}.{ref['namespace']}" if ref.get("namespace") else re.sub(r"^\w+://|:\d+$", "", name)
+            to: NeededTo = "optional" if any(get(one, "failurePolicy") == "Ignore" for one in above) else "answer"
+            place = manifest.place(found.path)
+            evidence = Evidence("a webhook" if "clientConfig" in found.path else "a backend", place.file, place.line)
+            target = services.resolve(host, own)[0] or OUTSIDE + host
+            address = "" if called else _address(above) or named(source)
+            yield Edge(source, target, to, "proved", (evidence,), address=address, hosts=_hosts(above))
 
 
 def _hosts(trail: list[Any]) -> tuple[str, ...]:
@@ -70,17 +50,5 @@ def _address(trail: list[Any]) -> str:
     return hosts[0] + path.partition("(")[0].rstrip("/*") if hosts else ""
 
 
-def _texts(trail: list[Any], fields: Iterable[list[str]]) -> Iterator[str]:
-    return (str(text) for one in trail for field in fields for _, (*_, text) in _find(field, "", (one,)) if text)
-
-
-def _find(steps: list[str], path: str, trail: tuple[Any, ...]) -> Iterator[tuple[str, tuple[Any, ...]]]:
-    """Yield each path that fits, with all that lies on it."""
-    tree = trail[-1]
-    if not steps:
-        yield path.removeprefix("."), trail
-    elif steps[0] == "*":
-        for index, item in enumerate(tree if isinstance(tree, list) else ()):
-            yield from _find(steps[1:], f"{path}[{index}]", (*trail, item))
-    elif isinstance(tree, dict) and steps[0] in tree:
-        yield from _find(steps[1:], f"{path}.{steps[0]}", (*trail, tree[steps[0]]))
+def _texts(trail: list[Any], fields: Iterable[str]) -> Iterator[str]:
+    return (str(text) for one in trail for field in fields for text in values_at(one, field))

@@ -31,8 +31,9 @@ rules:
   cannot deploy:
     always: [KC206, KC303, KC309, KC316, KC343, KC344, KC350, KC363]
     deploy: [KC204, KC250, KC251, KC252, KC257, KC258, KC321, KC328, KC333, KC336, KC358, KC359]
+    rare: [KC371]
   needs a person:
-    always: [KC069, KC207, KC208, KC229, KC317, KC318, KC319, KC326, KC330, KC338, KC365, KC366]
+    always: [KC069, KC207, KC208, KC229, KC317, KC318, KC319, KC326, KC330, KC338, KC365, KC366, KC370]
     deploy: [KC255, KC334, KC337]
   blocks maintenance:
     drain: [KC203, KC226, KC354]

@@ -12,6 +12,7 @@ from kchaos.models.manifests.hooks import hook_of
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.previews import releases_among
 from kchaos.models.manifests.redact import hashed
+from kchaos.models.manifests.references import references_of
 from kchaos.models.security.rbac import Rbac
 
 if TYPE_CHECKING:
@@ -27,7 +28,7 @@ class Creators:
     """Explains missing objects. ``missing`` has the names of all of them."""
 
     def __init__(self, custom: Sequence[Manifest], pods: Sequence[Pods], rbac: Rbac, missing: Sequence[str]) -> None:
-        self._custom = [(one.obj, [given_name(one.obj), *_texts(one.obj.get("spec"))]) for one in custom]
+        self._custom = [(one, [given_name(one.obj), *_texts(one.obj.get("spec"))]) for one in custom]
         self._operated = [one.obj for one in custom if one.pods or one.recipe]
         self._pods = [(one, _settings(one, "command", "args")) for one in pods]
         self._rbac, self._missing = rbac, missing
@@ -35,7 +36,10 @@ class Creators:
     def naming(self, need: Need, users: Sequence[Pods]) -> str:
         """Describe a custom resource or another workload that names the object, or return ""."""
         space = users[0].space
-        for obj, texts in self._custom:
+        for custom, texts in self._custom:
+            obj, made = custom.obj, [ref.name for ref in references_of(custom, "makes") if ref.kind == need.kind]
+            if made and all(made) and need.name not in made and not custom.filled:
+                continue
             # data-postgres-0 of HelmRelease postgres
             operated = need.name.startswith(f"{given_name(obj)}-") and obj in self._operated  # db-app of Cluster db
             claimed = need.how == "claim" and given_name(obj) in need.name and not _MAKES_NO_CLAIM.search(obj["kind"])

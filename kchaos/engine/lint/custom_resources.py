@@ -1,4 +1,4 @@
-"""Report custom resources whose pods are not in the input, or whose definition does not fit or comes late."""
+"""Report custom resources whose pods are not in the input, or whose definition comes late."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from kchaos.check.diagnosis import Evidence
 from kchaos.check.property import Traits
 from kchaos.models.api.ids import given_name, label
-from kchaos.models.api.tree import get, mappings
+from kchaos.models.api.tree import get
 from kchaos.models.manifests.custom_resources import group_kind, pod_creator, signs_of_pods
 from kchaos.models.manifests.deployers import unread_note
 from kchaos.models.manifests.load import Loaded, Manifest
@@ -43,34 +43,6 @@ def operators(unknown: Iterable[Manifest]) -> Iterator[Note]:
         yield Note("KC311", "unknown", one.file, one.line, f"{kind} {name}: {text}", hint, one.id).caused_by(
             "", why=text
         )
-
-
-def unknown_fields(loaded: Loaded) -> Iterator[Note]:
-    """Report the fields of a custom resource's spec that its definition in the input lacks. A recipe checks its own."""
-    if not loaded.custom:
-        return
-    from kchaos.models.crd.pruning import pruned  # most runs need not load them
-    from kchaos.models.crd.structure import schema_of
-
-    schemas = {
-        (f"{get(one.obj, 'spec', 'group')}/{version.get('name')}", get(one.obj, "spec", "names", "kind")): schema
-        for one in (*loaded.manifests, *loaded.custom)
-        if one.obj["kind"] == _DEFINITION
-        for version in mappings(one.obj, "spec", "versions")
-        if (schema := get(schema_of(version), "properties", "spec"))
-    }
-    for one in (one for one in loaded.custom if not one.recipe):
-        unknown: list[str] = []
-        if schema := schemas.get((one.obj["apiVersion"], one.obj["kind"])):
-            pruned(one.obj.get("spec"), schema, "spec", unknown)
-        for path in unknown:
-            *above, _, key = ["", *path.split(".")]
-            up = get(schema, *(step for name in above[2:] for step in ("properties", name)), "properties", key)
-            hint = f"move it up, to {'.'.join([*above[1:], key])}" if up and above[1:] else "correct it, or remove it"
-            text = (
-                f"unknown field {path}, according to its CRD: kubectl and helm 4 refuse the object, and others drop it"
-            )
-            yield one.note("KC304", "warning", path, text, hint)
 
 
 def defined_too_late(loaded: Loaded) -> Iterator[Note]:

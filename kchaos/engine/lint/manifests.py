@@ -10,7 +10,8 @@ from types import MappingProxyType
 from kchaos.engine.inputs.needs import edges_in
 from kchaos.engine.lint.autoscalers import autoscaler_notes
 from kchaos.engine.lint.cluster_classes import classes
-from kchaos.engine.lint.custom_resources import operators, unknown_fields
+from kchaos.engine.lint.custom_resources import operators
+from kchaos.engine.lint.definitions import definition_notes
 from kchaos.engine.lint.external_pods import PodSources, pod_sources
 from kchaos.engine.lint.network_policies import policy_notes
 from kchaos.engine.lint.rbac import roles
@@ -93,7 +94,7 @@ def manifest_notes(
     )
     told = {one.object for one in loaded.notes if one.level in ("error", "unknown")}  # by its recipe
     out += operators(one for one in unknown if one.id not in told)
-    out += unknown_fields(loaded)
+    out += definition_notes(loaded, context, {one.object for one in out if one.rule == "KC309"})
     out += _unapplied_policies(booted, by_id)
     out += unknown_webhooks(loaded.manifests, context, webhooks)
     out += lone_gatekeepers(stored)

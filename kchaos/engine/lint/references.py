@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
@@ -11,8 +12,9 @@ from kchaos.canonical import encode
 from kchaos.check.verdict import former
 from kchaos.engine.environment.volume_claims import generated_claims, near_claim
 from kchaos.engine.lint.creators import Creators, made_elsewhere
+from kchaos.engine.lint.custom_references import Existing, keys_of
 from kchaos.engine.lint.ports import port_notes
-from kchaos.hints import closest, meant_by, words_in
+from kchaos.hints import closest, did_you_mean, meant_by, words_in
 from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get, mappings
@@ -127,21 +129,25 @@ def _missing(
     reported: dict[tuple[str, str, str, str], None] = {}
     writers = Creators((), [one for one in pods if one.manifest], rbac, ())
     generated = generated_claims([*context, *(m.obj for m in manifests)])
+    known = Existing(loaded._replace(manifests=(*manifests, *(Manifest(obj, "", 0, None) for obj in context))))
     for one in pods:
         if one.manifest is None:
             continue
+        yield from _sub_paths(one, known, writers)
         for need in needs_of(one):
             found = existing.get((need.kind, one.space), {}).get(need.name)
-            if found is None:
-                if need.name not in ALWAYS.get(need.kind, ()) and not (
-                    need.kind == CLAIM and generated.fullmatch(f"{one.space}/{need.name}")
-                ):
-                    gaps.setdefault(
-                        (need.kind, one.space, need.name), _MissingObject(one.space, need, [])
-                    ).users.append(one)
-            elif need.key and (need.kind, one.space, need.name, need.key) not in reported:
+            usual = need.name in ALWAYS.get(need.kind, ())
+            usual = usual or (need.kind == CLAIM and bool(generated.fullmatch(f"{one.space}/{need.name}")))
+            if found is None and not usual:
+                gap = gaps.setdefault((need.kind, one.space, need.name), _MissingObject(one.space, need, []))
+                gap.users.append(one)
+            if need.key and (need.kind, one.space, need.name, need.key) not in reported:
                 reported[need.kind, one.space, need.name, need.key] = None
-                yield from _key(one, need, found, writers)
+                if found is not None:
+                    yield from _key(one, need, keys_of(found), writers)
+                elif keys := known.keys(need.kind, one.space, need.name):  # its controller may be told to keep others
+                    lacking = (note for note in _key(one, need, keys, writers) if note.level != "info")
+                    yield from (note._replace(level="warning") for note in lacking)
     creators = Creators(loaded.custom, [one for one in pods if one.manifest], rbac, [name for _, _, name in gaps])
     open_: dict[str, list[Note]] = {}
     for (kind, _, _), gap in gaps.items():
@@ -180,8 +186,43 @@ def _summarised(kind: str, notes: Sequence[Note]) -> Iterator[Note]:
         yield note._replace(message=summary, hint="pass them with --context, or add them") if rest[1:] else note
 
 
-def _key(one: Pods, need: Need, found: Obj, writers: Creators) -> Iterator[Note]:
-    keys = [key for part in ("data", "binaryData", "stringData") for key in get(found, part, default={})]
+def _sub_paths(one: Pods, known: Existing, writers: Creators) -> Iterator[Note]:
+    """Report a subPath that is no file or folder of a volume whose content is known."""
+    volumes = {volume.get("name"): volume for volume in mappings(one.spec, "volumes")}
+    for path, container in one.containers():
+        for index, mount in enumerate(mappings(container, "volumeMounts")):
+            at, wanted = f"{path}.volumeMounts[{index}].subPath", posixpath.normpath(mount.get("subPath") or ".")
+            if one.manifest is None or wanted in (".", "..data") or one.manifest.text(at) != mount["subPath"]:
+                continue
+            files = _files(one, volumes.get(mount.get("name"), {}), known, writers)
+            if files and not any(f"{posixpath.normpath(file)}/".startswith(f"{wanted}/") for file in files):
+                text = (
+                    f"{one.display_name} mounts the subPath {wanted} of volume {mount['name']}, which has only "
+                    f"{', '.join(files[:8])}{', …' * (len(files) > 8)}: it gets an empty directory there, or can't "
+                    "start if its image has a file of that name"
+                )
+                hint = did_you_mean(wanted, files, "write one of those, add that key, or remove the mount")
+                note = one.manifest.note("KC319", "warning", at, text, hint).caused_by(MISSPELT)
+                yield note._replace(root=f"{note.object} subPath")
+
+
+def _files(one: Pods, volume: Obj, known: Existing, writers: Creators) -> list[str]:
+    """Return the paths in a volume; none if some are not known."""
+    files: list[str] = []
+    for source in mappings(volume, "projected", "sources") or [volume]:
+        field, part = next((pair for pair in source.items() if isinstance(pair[1], dict)), ("", dict[str, str]()))
+        kind = {"configMap": "ConfigMap", "secret": "Secret"}.get(field, "")
+        need = Need(kind, part.get("secretName") or part.get("name", ""), "", "volume")
+        if items := mappings(part, "items") or [part] * (field in ("serviceAccountToken", "clusterTrustBundle")):
+            files += (str(item.get("path")) for item in items)
+        elif (keys := known.keys(kind, one.space, need.name)) and not writers.may_fill(need, one):
+            files += keys
+        else:
+            return []
+    return files
+
+
+def _key(one: Pods, need: Need, keys: list[str], writers: Creators) -> Iterator[Note]:
     if need.key in keys or one.manifest is None:
         return
     summary = (
@@ -256,7 +297,7 @@ RULES = (
     Rule(
         "KC319",
         "references-exist",
-        "The ConfigMaps, Secrets, service accounts and claims that pods need exist.",
+        "The objects, keys and subPaths that pods and custom resources need exist.",
         DOCS + "tasks/configure-pod-container/configure-pod-configmap/#restrictions",
     ),
     Rule(

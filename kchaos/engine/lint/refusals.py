@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 
 from kchaos.check.diagnosis import advised
+from kchaos.engine.lint.definitions import written_path
 from kchaos.engine.simulation.boot import WEBHOOK_KINDS, Boot, Refusal
 from kchaos.models.api.errors import aggregate
 from kchaos.models.api.ids import object_id
@@ -33,6 +34,7 @@ def refusal_notes(booted: Boot, by_id: Mapping[str, Manifest]) -> Iterator[Note]
             )
         summary = f"the API server refuses {obj['kind']} {obj['metadata'].get('name', '')}: {_plain(text)}"
         one = by_id.get(ident)
+        path = written_path(one, path) if one else path
         note = one.note("KC309", "error", path, summary) if one else Note("KC309", "error", "", 0, summary)
         yield note._replace(object=ident).diagnosed(diagnosis.having(quoted=re.findall(r'["`]([^"`\s]+)["`]', text)))
 

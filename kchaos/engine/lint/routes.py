@@ -1,10 +1,12 @@
-"""Report Ingresses and HTTPRoutes that lead nowhere, and say what is assumed about the way in."""
+"""Report Ingresses and other routes that lead nowhere, and say what is assumed about the way in."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
 
+from kchaos.engine.lint.creators import made_elsewhere
+from kchaos.engine.lint.custom_references import Existing, port_named
 from kchaos.engine.lint.network_policies import RULE as POLICIES
 from kchaos.engine.lint.network_policies import service_ports_of, with_verb
 from kchaos.engine.simulation.boot import Boot, System
@@ -20,9 +22,11 @@ from kchaos.models.entrance.ingress import NO_CLASS
 from kchaos.models.entrance.pod_balancers import pod_balancers
 from kchaos.models.entrance.routes import ANY_HOST, DEFAULT, EXACT, PATTERN, Problem, Route, Target, describe_hosts
 from kchaos.models.entrance.routing import Routing
+from kchaos.models.manifests.custom_resources import simulated_as
 from kchaos.models.manifests.load import Loaded
 from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.manifests.pod_templates import Pods, pods_of
+from kchaos.models.manifests.references import references_of
 from kchaos.models.network.admits import admits, blocks, selecting_policies
 from kchaos.models.network.policy import Subject
 
@@ -37,12 +41,14 @@ def route_notes(loaded: Loaded, system: System, booted: Boot) -> Iterator[Note]:
     routing = Routing(objects, system.inputs.get("custom", ()))
     manifests = {one.id: one for one in loaded.manifests}
     manifests |= {custom_id(one.obj): one for one in loaded.custom if of_gateway_api(one.obj)}
+    others = list(_other_routes(loaded, routing))
+    manifests = {one.id: one for one in loaded.custom} | manifests
     operated = any(one.pods for one in loaded.custom)
     unread = [f"Service {given_name(one.obj)}, which these files lack" for one in loaded.custom if one.unread]
     found = [*routing.problems, *_twice(routing), *_ignored(routing)]
     found += _carriers(routing, [one for one in routing.routes if one.source in manifests])
     found += _balancers(routing, system)
-    for rule, problems in ((RULE, found), (POLICIES, list(_blocked(routing, objects)))):
+    for rule, problems in ((RULE, found), (POLICIES, list(_blocked(routing, others, objects)))):
         for one in sorted(dict.fromkeys(problems), key=lambda one: one.level != "error"):
             if (manifest := manifests.get(one.source)) is None:
                 continue
@@ -50,6 +56,24 @@ def route_notes(loaded: Loaded, system: System, booted: Boot) -> Iterator[Note]:
             if (operated and hint == NOT_IN_FILES) or any(words in text for words in unread):
                 level, text, hint = "info", f"{text}: an operator may create it", ""
             yield manifest.note(rule, level, one.field, text, hint, one.source)
+
+
+def _other_routes(loaded: Loaded, routing: Routing) -> Iterator[Route]:
+    """Yield the routes of the kinds that carry no simulated requests, and add their mistakes to those of the rest."""
+    existing = Existing(loaded)
+    for one in (one for one in loaded.custom if not simulated_as(one.obj)):
+        for ref in (ref for ref in references_of(one, "routes") if ref.name):
+            key, (port_at, port), known = f"{ref.space}/{ref.name}", port_named(one, ref), len(routing.problems)
+            made = ref.name in existing.of("Service", ref.space) or made_elsewhere(loaded, f"Service/{key}", one)
+            if key not in routing.backends.services and (made or existing.is_foreign(one, ref)):
+                continue
+            target = routing.backends.target(one.id, "", key, port)
+            field = port_at if key in routing.backends.services else ref.path
+            routing.problems[known:] = [
+                each._replace(field=field, text=each.text.removesuffix(" (BackendNotFound)"))
+                for each in routing.problems[known:]
+            ]
+            yield Route(one.id, ref.path, "", "", ANY_HOST, DEFAULT, "", (target,))
 
 
 def _name(ident: str) -> str:
@@ -129,13 +153,13 @@ def _balancers(routing: Routing, system: System) -> Iterator[Problem]:
             yield Problem(f"Service/{key}", "spec.type", text, "", "info")
 
 
-def _blocked(routing: Routing, objects: Sequence[Obj]) -> Iterator[Problem]:
+def _blocked(routing: Routing, others: Sequence[Route], objects: Sequence[Obj]) -> Iterator[Problem]:
     """Report backends that NetworkPolicies close to the controller."""
     policies = [one for one in objects if one["kind"] == "NetworkPolicy" and one.get("spec")]
-    if not policies or not routing.routes:
+    if not policies or not (routing.routes or others):
         return
     pods = {object_id(one.owner): one for one in pods_of((obj, None) for obj in objects)}
-    for route in routing.routes:
+    for route in (*routing.routes, *others):
         controller = routing.controllers.get(route.owner)
         proxy = pods[controller.workloads[0]] if controller is not None else None
         for target in (one for one in route.targets if one.valid and one.service):
@@ -179,7 +203,7 @@ RULES = (
     Rule(
         "KC326",
         "routes-resolve",
-        "Every route of an Ingress or Gateway leads to a Service that exists, and no host and path is claimed twice.",
+        "Every route leads to a Service that exists, and no host and path is claimed twice.",
         DOCS + "concepts/services-networking/ingress/",
     ),
 )

@@ -6,8 +6,9 @@ import re
 from collections.abc import Iterator, Mapping
 
 from kchaos.check.property import Traits
-from kchaos.models.api.ids import label
-from kchaos.models.api.tree import leaves
+from kchaos.models.api.ids import label, object_id
+from kchaos.models.api.tree import get, leaves
+from kchaos.models.api.workloads import ROLLED
 from kchaos.models.datastores.detect import UNKNOWN, Lifetime, store
 from kchaos.models.deploy.phases import HELM_HOOK
 from kchaos.models.deploy.readiness import needed_id
@@ -32,7 +33,9 @@ def differences(one: Loaded, other: Loaded) -> dict[str, list[str]]:
 
 
 def drawn_notes(loaded: Loaded, drawn: Mapping[str, list[str]], by_helm: bool) -> Iterator[Note]:
-    """Yield a note for each Secret and ConfigMap whose content is drawn. A drawn annotation is on purpose."""
+    """Yield a note for each Secret and ConfigMap whose content is drawn, and say which pods that restarts."""
+    restarted = {one.id: paths for one in loaded.manifests if (paths := _in_template(one, drawn.get(one.id, [])))}
+    explained: set[str] = set()
     for one in loaded.manifests:
         fields = [path for path in drawn.get(one.id, ()) if path.startswith(("data.", "stringData."))]
         ignored = tuple(map(".".join, ignored_fields(one.deployed.options if one.deployed else (), one.obj)))
@@ -47,9 +50,27 @@ def drawn_notes(loaded: Loaded, drawn: Mapping[str, list[str]], by_helm: bool) -
         level = "error" if database else "info" if all(map(_HARMLESS.search, keys)) else "warning"
         when = "upgrade" if by_helm else "sync, since Argo CD has no `lookup`"
         summary = f"{', '.join(keys[:3])} of {label(one.obj)} is drawn anew at each {when}: {effect}"
+        readers = pods_of((each.obj, each) for each in loaded.manifests if each.id in restarted)
+        users = [it.owner for it in readers if any(needed_id(it.owner, need) == one.id for need in needs_of(it))]
+        summary += f". The pods of {', '.join(map(label, users[:3]))} restart each time" if users else ""
+        explained.update(map(object_id, users))
         advice = "state the value, or name a Secret that exists" + ("; or keep it with `lookup`" if by_helm else "")
         part = fields[0].partition(".")[0]
         yield one.note(RULE, level, f'{part}["{keys[0]}"]', summary, advice)._replace(cause=f"content of {one.id}")
+    for one in (one for one in loaded.manifests if one.id in restarted and one.id not in explained):
+        setting = next((path for path in restarted[one.id] if path.startswith("spec.template.spec.")), "")
+        path, when = setting or restarted[one.id][0], "upgrade" if by_helm else "sync of a new commit"
+        summary = f"{path} of {label(one.obj)} differs at each rendering, so each {when} restarts its pods"
+        advice = "state the value" if setting else "use a checksum of the settings, to restart only when they change"
+        # Under helm, a drawn annotation is a documented way to force a restart.
+        yield one.note(RULE, "info" if by_helm and not setting else "warning", path, summary, advice)
+
+
+def _in_template(one: Manifest, paths: list[str]) -> list[str]:
+    if one.obj["kind"] not in ROLLED or get(one.obj, "spec", "updateStrategy", "type") == "OnDelete":
+        return []
+    ignored = tuple(map(".".join, ignored_fields(one.deployed.options if one.deployed else (), one.obj)))
+    return [path for path in paths if path.startswith("spec.template.") and not path.startswith(ignored)]
 
 
 def _databases(loaded: Loaded, secret: Manifest, keys: list[str]) -> Iterator[str]:

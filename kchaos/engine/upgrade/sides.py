@@ -3,21 +3,26 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
-from functools import cache
+from collections.abc import Iterator, Sequence
+from functools import cache, partial
 from typing import Any, NamedTuple
 
 import msgspec
 
 from kchaos.engine.inputs.deploy.units import Upgrading
+from kchaos.engine.lint.custom_references import lost_references
+from kchaos.engine.lint.definitions import refused_updates
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot
 from kchaos.engine.simulation.system import PROPERTIES
 from kchaos.engine.upgrade.drawn import differences, drawn_notes
 from kchaos.engine.upgrade.regressions import touched_gaps
+from kchaos.engine.upgrade.reused_values import old_defaults, reuse_notes
 from kchaos.errors import InvalidScenario
-from kchaos.models.api.ids import label, object_id
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.ids import given_namespace, label, object_id
+from kchaos.models.api.tree import Obj, merge
+from kchaos.models.deploy.phases import HELM_HOOK, SUCCEEDED
+from kchaos.models.deploy.release import listed
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.operated import operated
@@ -27,6 +32,7 @@ from kchaos.models.needs.plan import COMING, NEEDS, Stored, stored
 _FIXED = ("volumeClaimTemplates", "serviceName", "podManagementPolicy")
 _ONLY_IN_UPGRADES = re.compile(rb"(?i)\b(lookup|IsUpgrade|IsInstall|Revision)\b")
 """An edit of a template with these may not show in what an install renders."""
+_DRAWS = re.compile(rb"\{\{[^}]*\b(rand[A-Z]\w+|uuidv4|now|shuffle|gen[A-Z]\w+|htpasswd|bcrypt)\b")
 _FILLED_IN = ("persistentvolumeclaims", "services")
 
 
@@ -97,6 +103,14 @@ def unsupported_changes(old: Loaded, new: Loaded) -> Iterator[Note]:
                 yield one.written.note("KC350", "error", "", text, hint, made.resource)
 
 
+def custom_changes(request: RunRequest, old: Loaded, new: Loaded, context: Loaded) -> Iterator[Note]:
+    """Yield what is wrong with custom resources only in view of their old version."""
+    by_helm = request.upgrade.deployer in ("", "helm3", "helm4")
+    yield from unsupported_changes(old, new)
+    yield from refused_updates(old, new, [one.obj for one in context.manifests], by_helm)
+    yield from lost_references(old, new, context, request.upgrade.old.moved if request.upgrade.old else ())
+
+
 def with_hooks(request: RunRequest, texts: Sequence[Text], loaded: Loaded) -> Loaded:
     """Return what was loaded, with the hooks that an install does not run."""
     return loaded_with(request, texts, loaded.stand_ins) if any(one.rule == "KC313" for one in loaded.notes) else loaded
@@ -119,31 +133,54 @@ def as_upgrade(
         return Rendered(new)
     of_argo = all(text.deployed is not None and text.deployed.tool == "argo-cd" for text in charts)
     by_helm = request.upgrade.deployer not in ("argo-cd", "kubectl") and not of_argo
+    how = Upgrading(cache(partial(_installed, request, old, booted)), by_helm, next_version)
 
-    @cache
-    def installed() -> Sequence[Obj]:
-        tables = booted.image.store.tables if booted is not None else {}
-        filled = {object_id(obj): obj for name in _FILLED_IN for obj in tables.get(name, {}).values()}
-        manifests = load(old, request.namespace, request.features, redacted=False).manifests
-        return list(({one.id: one.obj for one in manifests} | filled).values())
-
-    def rendered(render: Callable[[Upgrading], list[Text]]) -> Loaded:
-        texts = render(Upgrading(installed, by_helm, next_version))
+    def rendered(how: Upgrading) -> Loaded:
+        texts = render(how)
         known = {text.skipped for text in request.texts}
         if failure := next((text.skipped for text in texts if text.unknown and text.skipped not in known), ""):
             raise InvalidScenario(failure)
         return loaded_with(request, texts, new.stand_ins)
 
     try:
-        first = rendered(render)
-        values = (path for paths in differences(new, first).values() for path in paths)
+        first = rendered(how)
+        values = [path for paths in differences(new, first).values() for path in paths]
         again = any(path.startswith(("data.", "stringData.")) for path in values)
-        drawn = differences(first, rendered(render)) if again else {}
+        again = again or (any(path.startswith("spec.template.") for path in values) and _may_draw(charts))
+        drawn = differences(first, rendered(how._replace(days_later=2))) if again else {}
     except InvalidScenario as error:
         why = " ".join(error.message.split())[:300]
         summary = f"the chart does not render for an upgrade, so it is upgraded to what an install renders: {why}"
         return Rendered(new, [Note("KC308", "info" if next_version else "warning", charts[0].name, 0, summary)])
-    return Rendered(first, list(drawn_notes(new, drawn, by_helm)))
+    notes = list(drawn_notes(new, drawn, by_helm))
+    if by_helm and request.upgrade.deployer != "flux" and (defaults := old_defaults(old, request.texts)):
+        reusing = partial(render, how._replace(defaults=tuple(defaults.items())))
+        notes += reuse_notes(reusing, partial(loaded_with, request, stand_ins=new.stand_ins), first, request.texts)
+    return Rendered(first, notes)
+
+
+def _may_draw(charts: Sequence[Text]) -> bool:
+    """Return whether a template calls a function whose result varies, or is not at hand."""
+    helpers = (one for text in charts if text.release for one in text.release.helpers)
+    files = {one.data for one in (*helpers, *(one for text in charts for one in (*text.sources, *text.overrides)))}
+    return not all(text.sources for text in charts) or any(map(_DRAWS.search, files))
+
+
+def _installed(request: RunRequest, old: Sequence[Text], booted: Boot | None) -> list[Obj]:
+    """Return what ``lookup`` finds of the context and the old version. helm marks all but hooks as its own."""
+    tables = booted.image.store.tables if booted is not None else {}
+    filled = {object_id(obj): obj for name in _FILLED_IN for obj in tables.get(name, {}).values()}
+    loaded, found = load([*request.context, *old], request.namespace, request.features, redacted=False), dict(filled)
+    for one in (*loaded.manifests, *loaded.custom):
+        chart, hooks = one.origin and one.origin.chart(one.node), listed(one.obj, HELM_HOOK)
+        added: Obj = {"namespace": one.home} if one.home and not given_namespace(one.obj) else {}
+        if chart and not hooks:
+            name, space, _ = chart.release.id
+            added["annotations"] = {"meta.helm.sh/release-name": name, "meta.helm.sh/release-namespace": space}
+            added["labels"] = {"app.kubernetes.io/managed-by": "Helm"}
+        if not hooks or SUCCEEDED not in listed(one.obj, "helm.sh/hook-delete-policy"):
+            found[one.id] = merge(filled.get(one.id, one.obj), {"metadata": added})
+    return list(found.values())
 
 
 def is_unchanged(request: RunRequest) -> bool:

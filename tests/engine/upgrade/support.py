@@ -80,6 +80,19 @@ def postgres(size="1Gi", instances=2):
     return obj("Cluster", "db", api="postgresql.cnpg.io/v1", spec={"instances": instances, "storage": {"size": size}})
 
 
+def lane(notes=None, **spec):
+    return obj("Lane", "first", notes, "roads.example.com/v1", spec=spec)
+
+
+def definition(**fields):
+    """Return the CRD of a Lane, with more fields."""
+    spec = {"type": "object", "required": ["width"], "properties": {"width": {"type": "integer"}, **fields}}
+    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+    spec = {"group": "roads.example.com", "scope": "Namespaced", "names": {"kind": "Lane", "plural": "lanes"}}
+    spec["versions"] = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
+    return obj("CustomResourceDefinition", "lanes.roads.example.com", api="apiextensions.k8s.io/v1", spec=spec)
+
+
 def configured(objects, **stated):
     """Return the files of some objects with a kchaos.yaml."""
     return {"app.yaml": yaml.safe_dump_all(objects), "kchaos.yaml": yaml.safe_dump(stated)}

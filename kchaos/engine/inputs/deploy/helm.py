@@ -7,18 +7,19 @@ import re
 import shlex
 import shutil
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from kchaos.engine.inputs.chart_values import hidden_sets, overridden_sets, with_variables, without_values
 from kchaos.engine.inputs.deploy import charts, fetch, kept_charts, what_if
-from kchaos.engine.inputs.deploy.as_upgrade import copy_for_upgrade
+from kchaos.engine.inputs.deploy.as_upgrade import asks_any_cluster, copy_for_upgrade
 from kchaos.engine.inputs.deploy.bounds import is_within, join, within
 from kchaos.engine.inputs.deploy.documents import NEXT_DOCUMENT, documents, is_file, read, syntax_mistakes, word
 from kchaos.engine.inputs.deploy.gaps import depending_on
 from kchaos.engine.inputs.deploy.programs import ProgramFailed, absent, run
-from kchaos.engine.inputs.deploy.units import Chart, HelmOptions, Tree
+from kchaos.engine.inputs.deploy.units import Chart, HelmOptions, Tree, Upgrading
 from kchaos.errors import InvalidScenario, Location
 from kchaos.harness.system.cache import cache_folder
 from kchaos.installing import how_to_install
@@ -74,10 +75,11 @@ def defined_kinds(text: str) -> Iterator[str]:
                 yield from (f"{group[1]}/{version}", f"{group[1]}/{version}/{kind[1]}")
 
 
-def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> list[Text]:
+def render(release: Chart, options: HelmOptions, named: Sequence[str] = (), looks_up: bool = True) -> list[Text]:
     """Return a text for each template. ``named`` are the user's own values files. Raises InvalidScenario, HarnessError.
 
     A dependency that is not at hand is unknown, and the chart is rendered without it if that works.
+    ``looks_up`` is false for a deployer that renders without a cluster.
     """
     local = isinstance(release.chart, Path)
     folder = release.chart if isinstance(release.chart, Path) else fetch.chart(release.chart, options.fetch)
@@ -93,13 +95,20 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
     values = [*(_values(one, folder, release.root) for one in release.values if one), *map(_named, named)]
     with TemporaryDirectory(prefix="helm") as work:
         ready = charts.complete(folder, release.root if local else folder, Path(work), options.fetch, release.defaults)
+        root, copy = ready.folder if ready.folder != folder or not local else release.root, Path(work, "upgrade")
+        output = None
         if options.upgrading is not None:
-            root = ready.folder if ready.folder != folder or not local else release.root
             upgrading = options.upgrading._replace(next_version=options.upgrading.next_version and local)
-            copy_for_upgrade(ready.folder, root, Path(work, "upgrade"), upgrading)
-            ready = ready._replace(folder=Path(work, "upgrade"))
+            copy_for_upgrade(ready.folder, root, copy, upgrading, release.namespace)
+            if (defaults := dict(upgrading.defaults).get(folder.as_posix())) is not None:
+                (copy / "values.yaml").write_bytes(defaults)
+            ready = ready._replace(folder=copy)
+        elif looks_up and asks_any_cluster(ready.folder):
+            copy_for_upgrade(ready.folder, root, copy, Upgrading(tuple, days_later=0), release.namespace, revision=1)
+            with suppress(ProgramFailed):  # a chart that sees a cluster may demand more of it than the files show
+                output = _template(release, folder, ready._replace(folder=copy), values, options, Path(work))
         try:
-            rendered, made_from = _template(release, folder, ready, values, options, Path(work))
+            rendered, made_from = output or _template(release, folder, ready, values, options, Path(work))
             texts = [text._replace(made_from=made_from) for text in split_sources(rendered, folder)]
         except InvalidScenario as error:
             if isinstance(error, ProgramFailed):
@@ -133,7 +142,7 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
         sets = [value for _, value in release.sets if value.partition(".")[0] in keys]
         gaps = [depending_on(text, passed_on, sets) for text in gaps]
         gaps = [text._replace(created=(_of_dependencies(release, folder, keys, passed_on),)) for text in gaps]
-    about = _described(release, folder, values)
+    about = _described(release, folder, values)._replace(definitions=tuple(_definitions(ready.crds, rendered)))
     texts = [
         text._replace(
             commands=commands, sources=tuple(map(read, filter(is_file, template))), overrides=overrides, release=about
@@ -146,6 +155,16 @@ def render(release: Chart, options: HelmOptions, named: Sequence[str] = ()) -> l
         unset = [one for one in unset if one.key not in re.split("[ ,=]", stated)]
         texts = [text._replace(placeholders=used_by(text, unset)) for text in texts]
     return texts + gaps
+
+
+def _definitions(paths: Sequence[Path], rendered: bytes) -> Iterator[Text]:
+    """Yield the files in crds/ that define a rendered kind. Of their other documents, only empty lines are left."""
+    used = {kind.decode() for kind in re.findall(rb"(?m)^kind: *[\"']?(\w+)", rendered)} if paths else set()
+    for text in (read(path) for path in paths if path.suffix in (".yaml", ".yml") and "templates" not in path.parts):
+        parts = NEXT_DOCUMENT.split(text.data.decode("utf-8", "replace"))
+        kept = (one if (kind := _NAMES.search(one)) and kind[1] in used else "\n" * one.count("\n") for one in parts)
+        if (data := "".join(kept)).strip():
+            yield text._replace(data=data.encode())
 
 
 def _of_dependencies(

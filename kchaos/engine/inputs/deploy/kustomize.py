@@ -367,7 +367,7 @@ class _Copy:
         )
         try:
             by = Deployed("kustomize", name, where.file, where.line)
-            return [text._replace(deployed=by) for text in helm.render(chart, self._options)]
+            return [text._replace(deployed=by) for text in helm.render(chart, self._options, looks_up=False)]
         except (InvalidScenario, HarnessError) as error:
             return [gap(error, where, chart)._replace(created=_ANYTHING)]
 

@@ -100,7 +100,7 @@ def _rendered(source: Build | Chart, unit: Unit, repository: Repository) -> list
     options = repository.options
     if options.upgrading is not None and unit.deployed.tool == "argo-cd":
         options = options._replace(upgrading=options.upgrading._replace(by_helm=False))
-    texts, hooks = helm.render(source, options), list[Text]()
+    texts, hooks = helm.render(source, options, looks_up=unit.deployed.tool != "argo-cd"), list[Text]()
     if source.post and unit.deployed.tool == "flux":  # helm 3 gives no hooks to a post-renderer
         texts, hooks = _documents(texts, hooks=False), _documents(texts, hooks=True)
     for edits in source.post:

@@ -29,6 +29,10 @@ class Upgrading(NamedTuple):
     by_helm: bool = True
     """False for a deployer that only runs `helm template`."""
     next_version: bool = False
+    days_later: int = 1
+    """How far ``now`` is ahead, so that a time in the output differs however fast helm is."""
+    defaults: tuple[tuple[str, bytes], ...] = ()
+    """What replaces the values.yaml of the charts in these folders."""
 
 
 class HelmOptions(NamedTuple):

@@ -1,0 +1,134 @@
+"""Report what custom resources name and the files lack. Their routes to Services are in ``routes``.
+
+Issuers, stores and Secrets mostly come from elsewhere, so it takes a sign of a mistake to make a warning.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+
+from kchaos.hints import did_you_mean, is_slip, meant_by, words_in
+from kchaos.models.api.ids import given_name, given_namespace, label
+from kchaos.models.api.tree import Obj, as_mapping, get, leaves
+from kchaos.models.api.workloads import ROLLED
+from kchaos.models.entrance.backends import NOT_IN_FILES, port_of
+from kchaos.models.manifests.custom_resources import simulated_as
+from kchaos.models.manifests.loaded import Loaded, Manifest
+from kchaos.models.manifests.notes import MISSPELT, Note
+from kchaos.models.manifests.references import Reference, references_of
+
+_SUBSETS = "subsets"
+
+
+def keys_of(obj: Obj) -> list[str]:
+    """Return the keys of a ConfigMap or Secret."""
+    return [key for part in ("data", "binaryData", "stringData") for key in as_mapping(obj.get(part))]
+
+
+def port_named(one: Manifest, ref: Reference) -> tuple[str, int | str]:
+    """Return the path and the port of a reference to a Service; 0 if there is none, or only a placeholder."""
+    path, port = ref.beside(ref.field.port)
+    if not isinstance(port, int | str) or not re.fullmatch(r"[a-z\d-]+", one.text(path)):
+        return path, 0
+    return path, int(port) if str(port).isdecimal() else port
+
+
+class Existing:
+    """The objects in the files, and those that their custom resources have made."""
+
+    def __init__(self, *sides: Loaded) -> None:
+        self._by_kind: dict[str, list[tuple[str, str, Obj | Reference]]] = {}
+        for one in (one for side in sides for one in (*side.manifests, *side.custom)):
+            entry = (given_namespace(one.obj) or one.home, given_name(one.obj), one.obj)
+            self._by_kind.setdefault(one.obj["kind"], []).append(entry)
+            for ref in references_of(one, "makes"):
+                self._by_kind.setdefault(ref.kind, []).append((ref.space, ref.name, ref))
+
+    def of(self, kind: str, space: str) -> dict[str, list[Obj | Reference]]:
+        """Return by name what there is of a kind in a namespace, or in any."""
+        found: dict[str, list[Obj | Reference]] = {}
+        for where, name, source in self._by_kind.get(kind, ()):
+            if name and (where == space or not (where and space)):
+                found.setdefault(name, []).append(source)
+        return found
+
+    def keys(self, kind: str, space: str, name: str) -> list[str] | None:
+        """Return the keys of an object, or None if they are not known. Something else fills an empty one."""
+        sources = self.of(kind, space).get(name, ())
+        known = [one.made_keys() if isinstance(one, Reference) else keys_of(one) or None for one in sources]
+        return None if not known or None in known else list(dict.fromkeys(key for keys in known for key in keys or ()))
+
+    def is_foreign(self, one: Manifest, ref: Reference) -> bool:
+        """Return whether a route seems to lead to another application's Service.
+
+        Then nothing here runs in its namespace, or its name is like none here and the route has a sound backend too.
+        """
+        here = [name for kind in ("Service", *ROLLED) for name in self.of(kind, ref.space)]
+        alike = meant_by(ref.name, here) or any(words_in(name)[:1] == words_in(ref.name)[:1] for name in here)
+        sound = any(other.name in self.of("Service", other.space) for other in references_of(one, "routes"))
+        return ref.name not in self.of("Service", "") and (not here or (sound and not alike))
+
+
+def _uses(loaded: Loaded) -> Iterator[tuple[Manifest, Reference]]:
+    found = ((one, ref) for one in loaded.custom for ref in references_of(one, "uses", "routes"))
+    found = ((one, ref) for one, ref in found if ref.role == "uses" or not simulated_as(one.obj))
+    return ((one, ref) for one, ref in found if ref.name and ref.name in one.text(ref.path))  # no placeholder
+
+
+def _warning(one: Manifest, path: str, text: str, hint: str) -> Note:
+    rule = "KC326" if any(references_of(one, "routes")) else "KC319"
+    return one.note(rule, "warning", path, f"{label(one.obj)} {text}", hint).caused_by(MISSPELT)
+
+
+def _meant(ref: Reference, existing: Existing, loaded: Loaded) -> str:
+    """Return a similar name of as many words that no reference has, or one that is a letter away."""
+    names = (name for name in existing.of(ref.kind, ref.space) if len(words_in(name)) == len(words_in(ref.name)))
+    near = meant_by(ref.name, names, 0.8)
+    if near and not is_slip(ref.name, near):
+        return "" if any((other.kind, other.name) == (ref.kind, near) for _, other in _uses(loaded)) else near
+    return near
+
+
+def custom_reference_notes(loaded: Loaded, context: Loaded) -> Iterator[Note]:
+    """Report misspelt names, and keys, subsets and ports that their objects lack. One remark lists the rest."""
+    existing, assumed = Existing(loaded, context), dict[str, tuple[Manifest, str]]()
+    for one, ref in (pair for pair in _uses(loaded) if pair[1].role == "uses" or existing.is_foreign(*pair)):
+        what, sources = f"{ref.kind} {ref.name}", existing.of(ref.kind, ref.space).get(ref.name, [])
+        (key_at, key), (port_at, port) = ref.beside(ref.field.key), port_named(one, ref)
+        keys = existing.keys(ref.kind, ref.space, ref.name)
+        if keys is not None and isinstance(key, str) and re.fullmatch(r"[\w.-]+", key) and key not in keys:
+            text = f"needs the key {key} of {what}, which has no such key"
+            if ref.kind == _SUBSETS:
+                text = f"routes to the subset {key} of {ref.name}, which its DestinationRule lacks: those requests fail"
+            yield _warning(one, key_at, text, did_you_mean(key, keys, f"it has {', '.join(keys[:8]) or 'none'}"))
+        elif any(isinstance(it, dict) and get(it, "spec", "ports") and not port_of(it, port) for it in sources):
+            yield _warning(one, port_at, f"names port {port}, which {what} does not have", "write one of its ports")
+        elif sources or ref.kind == _SUBSETS:
+            continue
+        elif near := _meant(ref, existing, loaded):
+            yield _warning(one, ref.path, f"names {what}, which is not in these files", f"did you mean {near}?")
+        else:
+            assumed.setdefault(what, (one, ref.path))
+    for one, path in list(assumed.values())[:1]:
+        names = ", ".join(list(assumed)[:6]) + (f" and {len(assumed) - 6} more" if len(assumed) > 6 else "")
+        text = f"custom resources name what is not in these files, and is assumed to exist: {names}"
+        yield one.note("KC312", "info", path, text)
+
+
+def lost_references(
+    old: Loaded, new: Loaded, context: Loaded, moved: Collection[tuple[str, str, str]]
+) -> Iterator[Note]:
+    """Report the references that led to an object in the old files, and no longer do."""
+    was, now = Existing(old, context), Existing(new, context)
+    before = [(one.id, ref, ref.name in was.of(ref.kind, ref.space)) for one, ref in _uses(old)]
+    elsewhere = {(ref.kind, ref.name) for _, ref, found in before if not found} | {each[::2] for each in moved}
+    for one, ref in (pair for pair in _uses(new) if pair[1].role == "uses" or now.is_foreign(*pair)):
+        if ref.name in now.of(ref.kind, ref.space) or (ref.kind, ref.name) in elsewhere or ref.kind == _SUBSETS:
+            continue
+        kept = {value for _, value in leaves(one.obj.get("spec"))} - {ref.name}
+        own = (each for ident, each, found in before if found and ident == one.id and each.name not in kept)
+        had = next((each for each in own if each.path == ref.path or each[:4] == ref[:4]), None)
+        if had and had.kind == ref.kind and not _meant(ref, now, new):
+            since = "which the change removes" if had[:4] == ref[:4] else f"which these files lack, unlike {had.name}"
+            yield _warning(one, ref.path, f"names {ref.kind} {ref.name}, {since}", NOT_IN_FILES)

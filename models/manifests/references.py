@@ -1,0 +1,128 @@
+"""The objects that an object names or has made, by the table in references.yaml."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+from typing import Any, Literal, NamedTuple
+
+import msgspec
+import yaml
+
+from kchaos.models.api.ids import given_name, given_namespace
+from kchaos.models.api.tree import get
+from kchaos.models.manifests.custom_resources import group_kind
+from kchaos.models.manifests.loaded import Manifest
+from kchaos.models.manifests.redact import HASH
+
+Role = Literal["routes", "calls", "uses", "makes"]
+_HOST = re.compile(r"(?:https?://)?([a-z\d-]+)(?:\.([a-z\d-]+)\.svc(?:\.cluster\.local)?)?(?::\d+)?")
+_NAME = re.compile(r"(?:([a-z\d-]+)/)?([a-z\d.-]+)")
+
+
+class _Field(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    to: str = "Service"
+    port: str = ""
+    key: str = ""
+    host: bool = False
+    anywhere: bool = False
+    default: bool = False
+    suffixes: tuple[str, ...] = ("",)
+    keys: tuple[str, ...] = ()
+    unless: tuple[str, ...] = ()
+
+
+class _Row(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    groups: tuple[str, ...]
+    kinds: tuple[str, ...]
+    only_with: dict[str, list[str]] = {}
+    routes: dict[str, _Field] = {}
+    calls: dict[str, _Field] = {}
+    uses: dict[str, _Field] = {}
+    makes: dict[str, _Field] = {}
+
+
+class Reference(NamedTuple):
+    """The field at ``path``. ``trail`` has all that lies on the way to it, from the object to the value."""
+
+    role: Role
+    kind: str
+    space: str
+    """Empty if any namespace will do."""
+    name: str
+    """Empty if the value is no object's name: a placeholder, a host outside, or Traefik's ``api@internal``."""
+    path: str
+    trail: tuple[Any, ...]
+    field: _Field
+
+    def beside(self, path: str) -> tuple[str, Any]:
+        """Return the whole path and the value of a field beside the name."""
+        return f"{self.path.rpartition('.')[0]}.{path}", get(self.trail[-2], *path.split("."))
+
+    def made_keys(self) -> list[str] | None:
+        """Return the keys of what is made, or None if they are not known."""
+        obj, conditions = self.trail[0], (one.partition("=") for one in self.field.unless)
+        if not self.field.keys or any(
+            value in ("", one) for path, _, value in conditions for one in values_at(obj, path)
+        ):
+            return None
+        found = (one for path in self.field.keys for one in values_at(obj, path))
+        return [str(key) for one in found for key in (one if isinstance(one, dict) else [one])]
+
+
+@cache
+def _table() -> dict[str, _Row]:
+    data = Path(__file__).with_name("references.yaml").read_bytes()
+    rows = msgspec.convert(yaml.load(data, getattr(yaml, "CSafeLoader", yaml.SafeLoader)), list[_Row])
+    return {f"{group}/{kind}": row for row in rows for group in row.groups for kind in row.kinds}
+
+
+def references_of(manifest: Manifest, *roles: Role) -> Iterator[Reference]:
+    """Yield an object's references in some roles. A route only *uses* what it sends no requests from outside to."""
+    obj = manifest.obj
+    if "." not in obj["apiVersion"] or (row := _table().get(group_kind(obj))) is None:
+        return
+    inner = any(all(one in usual for one in values_at(obj, path)) for path, usual in row.only_with.items())
+    listed: dict[Role, dict[str, _Field]] = {"routes": row.routes, "calls": row.calls, "uses": row.uses}
+    listed["makes"] = row.makes
+    for role, pattern, field in ((role, *pair) for role, fields in listed.items() for pair in fields.items()):
+        found = [one for one in _find(pattern.split("."), "", (obj,)) if isinstance(one[1][-1], str) and one[1][-1]]
+        for path, trail in found or [("metadata.name", (obj, given_name(obj)))] * field.default:
+            kind, space, name = _named(manifest, path, trail, field)
+            kind = field.to if role == "makes" else kind
+            actual: Role = "uses" if role == "routes" and (inner or kind != "Service") else role
+            for suffix in field.suffixes if actual in roles else ():
+                yield Reference(actual, kind, space, name and name + suffix, path, trail, field)
+
+
+def _named(manifest: Manifest, path: str, trail: tuple[Any, ...], field: _Field) -> tuple[str, str, str]:
+    def written(key: str) -> str:
+        text = str(get(trail[-2], key, default=""))  # all below KEDA's triggers is hashed, even these names
+        return manifest.text(f"{above}.{key}") if HASH.fullmatch(text) else text
+
+    above, _, last = path.rpartition(".")
+    kind, text = (last == "name" and written("kind")) or field.to, written(last) or str(trail[-1])
+    found = (_HOST if field.host else _NAME).fullmatch(text)
+    space, name = found.groups("")[:: -1 if field.host else 1] if found else ("", "")
+    anywhere = field.anywhere or "Cluster" in kind or manifest.obj["kind"].startswith("Cluster")
+    own = "" if anywhere else given_namespace(manifest.obj) or manifest.home
+    return kind, space or written("namespace") or own, name
+
+
+def values_at(tree: Any, pattern: str) -> Iterator[Any]:
+    """Yield the values that are set at a path such as ``rules.*.host``."""
+    return (trail[-1] for _, trail in _find(pattern.split("."), "", (tree,)) if trail[-1])
+
+
+def _find(steps: list[str], path: str, trail: tuple[Any, ...]) -> Iterator[tuple[str, tuple[Any, ...]]]:
+    """Yield each path that fits, with all that lies on it."""
+    tree = trail[-1]
+    if not steps:
+        yield path.removeprefix("."), trail
+    elif steps[0] == "*":
+        for index, item in enumerate(tree if isinstance(tree, list) else ()):
+            yield from _find(steps[1:], f"{path}[{index}]", (*trail, item))
+    elif isinstance(tree, dict) and steps[0] in tree:
+        yield from _find(steps[1:], f"{path}.{steps[0]}", (*trail, tree[steps[0]]))
