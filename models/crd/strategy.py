@@ -11,27 +11,29 @@ from copy import copy
 from functools import cached_property
 from typing import Any
 
+from kchaos.models.api.defaults import with_defaults
 from kchaos.models.api.gotext import plain, quote, same_json, type_name
+from kchaos.models.api.ids import given_name
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.api.validation import field
-from kchaos.models.api.validation.field import Errors, invalid
+from kchaos.models.api.validation.field import Errors, invalid, unsupported
 from kchaos.models.api.validation.metadata import check_metadata_update, check_object_meta, finalizer_domain
 from kchaos.models.api.validation.names import dns_subdomain
 from kchaos.models.crd.conversion import converted
 from kchaos.models.crd.embedded import check_embedded, decoded
-from kchaos.models.crd.kinds import holds, storage_version
+from kchaos.models.crd.kinds import holds, kind_of, storage_version
 from kchaos.models.crd.pruning import as_written, defaulted, pruned
 from kchaos.models.crd.rules import Rules, Verdict
 from kchaos.models.crd.structure import EMBEDDED, LIST_TYPE, NOTHING, all_schemas, schema_of
 from kchaos.models.crd.values import NO_PATH, check_value, list_errors
 from kchaos.models.openapi.discovery import version_order
 from kchaos.models.openapi.kind import Kind
-from kchaos.models.openapi.typed import DecodeError, decode_metadata
+from kchaos.models.openapi.typed import DecodeError, decode_metadata, decode_typed
 from kchaos.models.security.webhook_calls import Dialogue
 from kchaos.models.strategies.base import Strategy
 
 _BLOCKING = (field.UNSUPPORTED, field.REQUIRED, field.TOO_LONG, field.TOO_MANY, field.TYPE_INVALID)
-NOT_CHECKED = (
+_NOT_CHECKED = (
     "some validation rules were not checked because the object was invalid; "
     "correct the existing errors to complete validation"
 )
@@ -161,7 +163,7 @@ class CustomStrategy(Strategy):
         if not self._rules:
             return errors
         if any(one.type in _BLOCKING for one in errors):
-            return [*errors, invalid(NO_PATH, None, NOT_CHECKED)]
+            return [*errors, invalid(NO_PATH, None, _NOT_CHECKED)]
         verdict = Verdict(ratchet=True)
         verdict.check(self._rules, new, old, "")
         self._remarks = (new, list(dict.fromkeys(verdict.warnings)))  # so that the rules run only once
@@ -231,6 +233,27 @@ class CustomStrategy(Strategy):
             obj if obj["apiVersion"] == api_version else pruned(answer, root, "", [])
             for obj, answer in zip(objects, answers, strict=True)
         ]
+
+
+def judge(definition: Obj, obj: Obj, old: Obj | None) -> tuple[Errors, list[str]]:
+    """Return the errors and unknown fields of a creation or an update, outside the metadata. The CRD must be valid."""
+    crd = with_defaults(decode_typed(definition["apiVersion"], definition["kind"], definition)[0])
+    served = {f"{crd['spec']['group']}/{one['name']}": one for one in crd["spec"]["versions"] if one.get("served")}
+    if obj["apiVersion"] not in served:
+        return [unsupported("apiVersion", obj["apiVersion"], list(served))], []
+    strategy = CustomStrategy(kind_of(crd, served[obj["apiVersion"]]))
+
+    def prepared(tree: Obj) -> tuple[Obj, list[str]]:
+        decoded, unknown = strategy.decode({**tree, "metadata": {"name": str(given_name(tree))}})
+        decoded["metadata"] |= {"resourceVersion": "1", "namespace": "default" * strategy.kind.resource.namespaced}
+        return strategy.prepare_create(strategy.default(decoded), 0.0), unknown
+
+    try:
+        new, unknown = prepared(obj)
+        errors = strategy.validate_update(new, prepared(old)[0], "") if old else strategy.validate_create(new)
+    except DecodeError as error:
+        return [invalid("spec", "object", str(error))], []
+    return [one for one in errors if one.detail != _NOT_CHECKED and not one.path.startswith("metadata")], unknown
 
 
 def _with_status(obj: Obj, source: Obj) -> Obj:

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from kchaos.models.manifests.loaded import Loaded
 
 DOCS = "https://kubernetes.io/docs/"
+RENDERING = "docs/applications/rendering.md"
 OPERATORS = "docs/applications/operators.md"
 
 

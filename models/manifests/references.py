@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
-from typing import Any, Literal, NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 import yaml
@@ -17,7 +17,6 @@ from kchaos.models.manifests.custom_resources import group_kind
 from kchaos.models.manifests.loaded import Manifest
 from kchaos.models.manifests.redact import HASH
 
-Role = Literal["routes", "calls", "uses", "makes"]
 _HOST = re.compile(r"(?:https?://)?([a-z\d-]+)(?:\.([a-z\d-]+)\.svc(?:\.cluster\.local)?)?(?::\d+)?")
 _NAME = re.compile(r"(?:([a-z\d-]+)/)?([a-z\d.-]+)")
 
@@ -47,7 +46,7 @@ class _Row(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Reference(NamedTuple):
     """The field at ``path``. ``trail`` has all that lies on the way to it, from the object to the value."""
 
-    role: Role
+    role: str
     kind: str
     space: str
     """Empty if any namespace will do."""
@@ -64,12 +63,10 @@ class Reference(NamedTuple):
     def made_keys(self) -> list[str] | None:
         """Return the keys of what is made, or None if they are not known."""
         obj, conditions = self.trail[0], (one.partition("=") for one in self.field.unless)
-        if not self.field.keys or any(
-            value in ("", one) for path, _, value in conditions for one in values_at(obj, path)
-        ):
-            return None
+        is_open = any(value in ("", one) for path, _, value in conditions for one in values_at(obj, path))
         found = (one for path in self.field.keys for one in values_at(obj, path))
-        return [str(key) for one in found for key in (one if isinstance(one, dict) else [one])]
+        keys = [str(key) for one in found for key in (one if isinstance(one, dict) else [one])]
+        return keys if self.field.keys and not is_open else None
 
 
 @cache
@@ -79,20 +76,19 @@ def _table() -> dict[str, _Row]:
     return {f"{group}/{kind}": row for row in rows for group in row.groups for kind in row.kinds}
 
 
-def references_of(manifest: Manifest, *roles: Role) -> Iterator[Reference]:
+def references_of(manifest: Manifest, *roles: str) -> Iterator[Reference]:
     """Yield an object's references in some roles. A route only *uses* what it sends no requests from outside to."""
     obj = manifest.obj
     if "." not in obj["apiVersion"] or (row := _table().get(group_kind(obj))) is None:
         return
     inner = any(all(one in usual for one in values_at(obj, path)) for path, usual in row.only_with.items())
-    listed: dict[Role, dict[str, _Field]] = {"routes": row.routes, "calls": row.calls, "uses": row.uses}
-    listed["makes"] = row.makes
+    listed = {"routes": row.routes, "calls": row.calls, "uses": row.uses, "makes": row.makes}
     for role, pattern, field in ((role, *pair) for role, fields in listed.items() for pair in fields.items()):
         found = [one for one in _find(pattern.split("."), "", (obj,)) if isinstance(one[1][-1], str) and one[1][-1]]
         for path, trail in found or [("metadata.name", (obj, given_name(obj)))] * field.default:
             kind, space, name = _named(manifest, path, trail, field)
             kind = field.to if role == "makes" else kind
-            actual: Role = "uses" if role == "routes" and (inner or kind != "Service") else role
+            actual = "uses" if role == "routes" and (inner or kind != "Service") else role
             for suffix in field.suffixes if actual in roles else ():
                 yield Reference(actual, kind, space, name and name + suffix, path, trail, field)
 

@@ -51,7 +51,8 @@ DNS = "{toEndpoints: [{matchLabels: {io.kubernetes.pod.namespace: kube-system}}]
 CALLER = pods(box="env: [{name: SHOP_URL, value: 'http://shop.sales.svc.cluster.local'}]")
 TO_HOME = "{toEndpoints: [{matchLabels: {'k8s:io.kubernetes.pod.namespace': home}}]}"
 COCKROACH = pods("db", "cockroachdb/cockroach:v24.1.0", "args: [start], " + PROBE.replace("/api", "'/health?ready=1'"))
-SCHEMA = "{properties: {spec: {properties: {size: {type: integer}, disk: {properties: {class: {type: string}}}}}}}"
+FIELDS = "{size: {type: integer}, disk: {type: object, properties: {class: {type: string}}}}"
+SCHEMA = f"{{type: object, properties: {{spec: {{type: object, properties: {FIELDS}}}}}}}"
 DEFINITION = obj(
     "apiextensions.k8s.io/v1",
     "CustomResourceDefinition",

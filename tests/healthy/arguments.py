@@ -57,6 +57,8 @@ A new pod needs the ReadWriteOnce disk of the old one. In these runs it got the 
 SPARE = """
 A rollout of pods that may not share a node needs one node more than there are pods. The files do not say if there is
 one; `--nodes` does."""
+SUB_PATH = """
+A chart mounts an optional file that its ConfigMap lacks. The pod gets an empty directory, which its program ignores."""
 SPREAD = """
 A spread constraint without matchLabelKeys counts old and new pods together, so a rollout can leave a zone empty."""
 NO_DEADLINE = """
@@ -68,6 +70,7 @@ A note about the files rather than the run: they refer to something that they do
 your cluster (`--context`)."""
 
 ARGUMENTS = (
+    Argument("KC319", "mounts the subPath", "a mount without a key", SUB_PATH),
     Argument("KC202", "slow-start", "ready too early", NO_PROBE),
     Argument("KC202", "during image-pull-failure", "image", IMAGE),
     Argument("KC202", "during drain of .* and drain of", "two drains", TWO_DRAINS),

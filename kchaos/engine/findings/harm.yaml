@@ -52,6 +52,7 @@ rules:
 generic:
   "replicate the single pod or disk of {names}, or accept it": [one pod, one database, one pod with a disk,
     meant to run alone, Recreate with one pod, held by a dead node, a disk in a lost zone, a disk on a lost node]
+  "add the key that {names} mounts by subPath, or remove that mount": [spare mount]
   "add a readinessProbe to {names}": [ready too early]
   "add a preStop hook to {names}": [ends at SIGTERM]
   "allow a slow start of {names} with a startupProbe": [killed while it starts, too little time to start]

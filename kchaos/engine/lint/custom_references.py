@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 
+from kchaos.harness.words import listed
 from kchaos.hints import did_you_mean, is_slip, meant_by, words_in
 from kchaos.models.api.ids import given_name, given_namespace, label
 from kchaos.models.api.tree import Obj, as_mapping, get, leaves
@@ -85,9 +86,8 @@ def _meant(ref: Reference, existing: Existing, loaded: Loaded) -> str:
     """Return a similar name of as many words that no reference has, or one that is a letter away."""
     names = (name for name in existing.of(ref.kind, ref.space) if len(words_in(name)) == len(words_in(ref.name)))
     near = meant_by(ref.name, names, 0.8)
-    if near and not is_slip(ref.name, near):
-        return "" if any((other.kind, other.name) == (ref.kind, near) for _, other in _uses(loaded)) else near
-    return near
+    used = near and any((other.kind, other.name) == (ref.kind, near) for _, other in _uses(loaded))
+    return "" if used and not is_slip(ref.name, near) else near
 
 
 def custom_reference_notes(loaded: Loaded, context: Loaded) -> Iterator[Note]:
@@ -111,14 +111,11 @@ def custom_reference_notes(loaded: Loaded, context: Loaded) -> Iterator[Note]:
         else:
             assumed.setdefault(what, (one, ref.path))
     for one, path in list(assumed.values())[:1]:
-        names = ", ".join(list(assumed)[:6]) + (f" and {len(assumed) - 6} more" if len(assumed) > 6 else "")
-        text = f"custom resources name what is not in these files, and is assumed to exist: {names}"
+        text = f"custom resources name what is not in these files, and is assumed to exist: {listed([*assumed], 6)}"
         yield one.note("KC312", "info", path, text)
 
 
-def lost_references(
-    old: Loaded, new: Loaded, context: Loaded, moved: Collection[tuple[str, str, str]]
-) -> Iterator[Note]:
+def lost_references(old: Loaded, new: Loaded, context: Loaded, moved: Collection[tuple[str, ...]]) -> Iterator[Note]:
     """Report the references that led to an object in the old files, and no longer do."""
     was, now = Existing(old, context), Existing(new, context)
     before = [(one.id, ref, ref.name in was.of(ref.kind, ref.space)) for one, ref in _uses(old)]

@@ -10,8 +10,7 @@ from types import MappingProxyType
 from kchaos.engine.inputs.needs import edges_in
 from kchaos.engine.lint.autoscalers import autoscaler_notes
 from kchaos.engine.lint.cluster_classes import classes
-from kchaos.engine.lint.custom_resources import operators
-from kchaos.engine.lint.definitions import definition_notes
+from kchaos.engine.lint.custom_resources import definition_notes, operators
 from kchaos.engine.lint.external_pods import PodSources, pod_sources
 from kchaos.engine.lint.network_policies import policy_notes
 from kchaos.engine.lint.rbac import roles

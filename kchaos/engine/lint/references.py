@@ -143,11 +143,9 @@ def _missing(
                 gap.users.append(one)
             if need.key and (need.kind, one.space, need.name, need.key) not in reported:
                 reported[need.kind, one.space, need.name, need.key] = None
-                if found is not None:
-                    yield from _key(one, need, keys_of(found), writers)
-                elif keys := known.keys(need.kind, one.space, need.name):  # its controller may be told to keep others
-                    lacking = (note for note in _key(one, need, keys, writers) if note.level != "info")
-                    yield from (note._replace(level="warning") for note in lacking)
+                keys = keys_of(found) if found else known.keys(need.kind, one.space, need.name)
+                for note in _key(one, need, keys, writers) if keys is not None else ():  # a controller may keep others
+                    yield note._replace(level="warning") if note.level == "error" and not found else note
     creators = Creators(loaded.custom, [one for one in pods if one.manifest], rbac, [name for _, _, name in gaps])
     open_: dict[str, list[Note]] = {}
     for (kind, _, _), gap in gaps.items():
@@ -202,8 +200,10 @@ def _sub_paths(one: Pods, known: Existing, writers: Creators) -> Iterator[Note]:
                     "start if its image has a file of that name"
                 )
                 hint = did_you_mean(wanted, files, "write one of those, add that key, or remove the mount")
-                note = one.manifest.note("KC319", "warning", at, text, hint).caused_by(MISSPELT)
-                yield note._replace(root=f"{note.object} subPath")
+                optional = {*files} <= {each.get("subPath") for each in container["volumeMounts"]}  # no file is left
+                note = one.manifest.note("KC319", "warning", at, text, hint)
+                note = note.caused_by("spare mount" if optional else MISSPELT)
+                yield note._replace(root=f"{note.object} subPath", cause=f"subPath {wanted}")
 
 
 def _files(one: Pods, volume: Obj, known: Existing, writers: Creators) -> list[str]:

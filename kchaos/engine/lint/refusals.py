@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 
 from kchaos.check.diagnosis import advised
-from kchaos.engine.lint.definitions import written_path
+from kchaos.engine.lint.custom_resources import written_path
 from kchaos.engine.simulation.boot import WEBHOOK_KINDS, Boot, Refusal
 from kchaos.models.api.errors import aggregate
 from kchaos.models.api.ids import object_id

@@ -69,10 +69,7 @@ def _other_routes(loaded: Loaded, routing: Routing) -> Iterator[Route]:
                 continue
             target = routing.backends.target(one.id, "", key, port)
             field = port_at if key in routing.backends.services else ref.path
-            routing.problems[known:] = [
-                each._replace(field=field, text=each.text.removesuffix(" (BackendNotFound)"))
-                for each in routing.problems[known:]
-            ]
+            routing.problems[known:] = [each._replace(field=field) for each in routing.problems[known:]]
             yield Route(one.id, ref.path, "", "", ANY_HOST, DEFAULT, "", (target,))
 
 

@@ -10,7 +10,7 @@ from typing import Any
 from kchaos.models.api.ids import label
 from kchaos.models.api.tree import FieldPath, at
 from kchaos.models.manifests.loaded import Loaded, Manifest, path_text
-from kchaos.models.manifests.notes import Note, Rule
+from kchaos.models.manifests.notes import RENDERING, Note, Rule
 from kchaos.models.manifests.redact import is_secret_name
 from kchaos.models.manifests.source import Text
 
@@ -49,12 +49,12 @@ def trace_notes(loaded: Loaded, texts: Sequence[Text]) -> Iterator[Note]:
 
 
 def _note(one: Manifest, path: FieldPath, trace: str, hint: str) -> Note:
-    """Of the value, only a short number is shown: the rest may be a password."""
+    """Of the value, only a short number is shown: the rest may be a password. The template is at fault."""
     name = str((path[-1] == "value" and at(one.obj, (*path[:-1], "name"))) or path_text(path))
     if one.obj["kind"] == "Secret" or is_secret_name(name) or not re.search(r"\(\w+64=\d{1,5}\)", trace):
         trace = re.sub(r"(?s)(?<=[=\[]).+(?=.)|^[\d.]+", "…", trace)
     text = f"{name} of {label(one.obj)} is rendered with {trace}, which a template has printed in place of a value"
-    return one.note("KC370", "warning", path_text(path), text, hint)._replace(set_by="")  # the template is at fault
+    return one.note("KC370", "warning", path_text(path), text, hint)._replace(set_by="", cause=f"{trace} in {name}")
 
 
 def _texts(tree: Any, path: FieldPath) -> Iterator[FieldPath]:
@@ -65,11 +65,4 @@ def _texts(tree: Any, path: FieldPath) -> Iterator[FieldPath]:
         yield path
 
 
-RULES = (
-    Rule(
-        "KC370",
-        "no-template-traces",
-        "No field holds what a template prints for an absent value, or for one of another type.",
-        "https://pkg.go.dev/fmt#hdr-Format_errors",
-    ),
-)
+RULES = (Rule("KC370", "no-template-traces", "No field holds what a template prints for a wrong value.", RENDERING),)

@@ -1,6 +1,6 @@
 """The rules that compare the files of two versions. They are checked only with --from."""
 
-from kchaos.models.manifests.notes import Rule
+from kchaos.models.manifests.notes import RENDERING, Rule
 
 WEAKENS_CHECK, NO_LONGER_PARSES, NOT_LISTED, NEW_NAMES, STOPPED = (f"KC{number}" for number in range(362, 367))
 REUSED_VALUES = "KC371"
@@ -8,12 +8,7 @@ _MANUAL = "docs/applications/pull-requests.md"
 RULES = (
     Rule(WEAKENS_CHECK, "check-not-weakened", "A change does not loosen the settings by which it is checked.", _MANUAL),
     Rule(NO_LONGER_PARSES, "still-parses", "A mounted file that was valid JSON, YAML or TOML still is.", _MANUAL),
-    Rule(
-        REUSED_VALUES,
-        "renders-with-old-values",
-        "A new chart renders with the values of the old release.",
-        "https://helm.sh/docs/helm/helm_upgrade/",
-    ),
+    Rule(REUSED_VALUES, "reuses-values", "A new chart renders with the values of the old release.", RENDERING),
     Rule(NOT_LISTED, "new-file-listed", "The kustomization beside a new manifest lists it.", _MANUAL),
     Rule(NEW_NAMES, "names-resolve", "A change leaves no new reference that leads nowhere in the repository.", _MANUAL),
     Rule(STOPPED, "keeps-running", "A change stops no whole application, and no workload by a side effect.", _MANUAL),

@@ -34,12 +34,12 @@ def differences(one: Loaded, other: Loaded) -> dict[str, list[str]]:
 
 def drawn_notes(loaded: Loaded, drawn: Mapping[str, list[str]], by_helm: bool) -> Iterator[Note]:
     """Yield a note for each Secret and ConfigMap whose content is drawn, and say which pods that restarts."""
-    restarted = {one.id: paths for one in loaded.manifests if (paths := _in_template(one, drawn.get(one.id, [])))}
+    rolled = (one for one in loaded.manifests if one.obj["kind"] in ROLLED)
+    rolled = (one for one in rolled if get(one.obj, "spec", "updateStrategy", "type") != "OnDelete")
+    restarted = {one.id: paths for one in rolled if (paths := _synced(one, drawn, "spec.template."))}
     explained: set[str] = set()
     for one in loaded.manifests:
-        fields = [path for path in drawn.get(one.id, ()) if path.startswith(("data.", "stringData."))]
-        ignored = tuple(map(".".join, ignored_fields(one.deployed.options if one.deployed else (), one.obj)))
-        fields = [path for path in fields if not path.replace("stringData.", "data.", 1).startswith(ignored)]
+        fields = _synced(one, drawn, "data.", "stringData.")
         hook = annotation(one.obj, HELM_HOOK)
         if not fields or (hook and by_helm and "upgrade" not in hook):
             continue
@@ -66,11 +66,10 @@ def drawn_notes(loaded: Loaded, drawn: Mapping[str, list[str]], by_helm: bool) -
         yield one.note(RULE, "info" if by_helm and not setting else "warning", path, summary, advice)
 
 
-def _in_template(one: Manifest, paths: list[str]) -> list[str]:
-    if one.obj["kind"] not in ROLLED or get(one.obj, "spec", "updateStrategy", "type") == "OnDelete":
-        return []
+def _synced(one: Manifest, drawn: Mapping[str, list[str]], *below: str) -> list[str]:
     ignored = tuple(map(".".join, ignored_fields(one.deployed.options if one.deployed else (), one.obj)))
-    return [path for path in paths if path.startswith("spec.template.") and not path.startswith(ignored)]
+    paths = (path for path in drawn.get(one.id, ()) if path.startswith(below))
+    return [path for path in paths if not path.replace("stringData.", "data.", 1).startswith(ignored)]
 
 
 def _databases(loaded: Loaded, secret: Manifest, keys: list[str]) -> Iterator[str]:

@@ -11,7 +11,7 @@ from kchaos.engine.lint.traces import trace_notes
 from kchaos.engine.upgrade.declared import REUSED_VALUES
 from kchaos.engine.upgrade.drawn import differences
 from kchaos.models.api.ids import label
-from kchaos.models.api.tree import as_mapping
+from kchaos.models.api.tree import leaves
 from kchaos.models.manifests.loaded import Loaded
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.source import Text
@@ -33,16 +33,11 @@ def old_defaults(old: Sequence[Text], new: Sequence[Text]) -> dict[str, bytes]:
     was, now = charts(old), charts(new)
     was = dict(zip(now, was.values(), strict=True)) if len(was) == len(now) == 1 else was  # whatever its folder is
     pairs = ((folder, was[name][1], data) for name, (folder, data) in now.items() if name in was)
-    return {
-        folder: before
-        for folder, before, after in pairs
-        if before != after and _adds_keys(*(next(iter(documents(data)), None) for data in (before, after)))
-    }
+    return {folder: before for folder, before, after in pairs if before != after and _keys(after) - _keys(before)}
 
 
-def _adds_keys(old: object, new: object) -> bool:
-    had = as_mapping(old)
-    return any(key not in had or _adds_keys(had[key], value) for key, value in as_mapping(new).items())
+def _keys(values: bytes) -> set[str]:
+    return {path for tree in documents(values.replace(b": {}", b": 0")) for path, _ in leaves(tree)}  # {} has no leaf
 
 
 def reuse_notes(

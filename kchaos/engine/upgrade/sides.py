@@ -10,8 +10,6 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kchaos.engine.inputs.deploy.units import Upgrading
-from kchaos.engine.lint.custom_references import lost_references
-from kchaos.engine.lint.definitions import refused_updates
 from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot
 from kchaos.engine.simulation.system import PROPERTIES
@@ -101,14 +99,6 @@ def unsupported_changes(old: Loaded, new: Loaded) -> Iterator[Note]:
             if (was := values.pop((made.resource, what), value)) != value:
                 text = f"the operator of {label(one.written.obj)} can't change {what} from {was} to {value}"
                 yield one.written.note("KC350", "error", "", text, hint, made.resource)
-
-
-def custom_changes(request: RunRequest, old: Loaded, new: Loaded, context: Loaded) -> Iterator[Note]:
-    """Yield what is wrong with custom resources only in view of their old version."""
-    by_helm = request.upgrade.deployer in ("", "helm3", "helm4")
-    yield from unsupported_changes(old, new)
-    yield from refused_updates(old, new, [one.obj for one in context.manifests], by_helm)
-    yield from lost_references(old, new, context, request.upgrade.old.moved if request.upgrade.old else ())
 
 
 def with_hooks(request: RunRequest, texts: Sequence[Text], loaded: Loaded) -> Loaded:

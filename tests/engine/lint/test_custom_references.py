@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from kchaos.engine.lint.custom_references import custom_reference_notes, lost_references
-from kchaos.engine.lint.definitions import refused_updates
+from kchaos.engine.lint.custom_resources import refused_updates
 from kchaos.engine.lint.manifests import manifest_notes
 from kchaos.engine.lint.routes import route_notes
 from kchaos.engine.simulation.boot import boot
@@ -148,5 +148,5 @@ def test_a_reference_that_no_longer_resolves(new, moved, count):
 def test_a_rule_about_the_old_value():
     fixed = definition(width={"type": "integer", "x-kubernetes-validations": [{"rule": "self >= oldSelf"}]})
     one, two = (read([fixed, lane(width=width)]) for width in (1, 2))
-    assert [note.diagnosis.field for note in refused_updates(two, one, [], False)] == ["spec.width"]
-    assert not list(refused_updates(one, two, [], False))
+    assert [note.diagnosis.field for note in refused_updates(two, one, read([]), "")] == ["spec.width"]
+    assert not list(refused_updates(one, two, read([]), ""))
