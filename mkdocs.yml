@@ -37,6 +37,7 @@ nav:
       - applications/upgrades.md
       - applications/rendering.md
       - applications/custom-resources.md
+      - applications/deployers.md
       - applications/versions.md
       - applications/reports.md
       - applications/findings.md
@@ -96,6 +97,7 @@ nav:
       - reference/etcd-run.md
       - reference/operator.md
       - reference/outages.md
+      - reference/deployers.md
       - reference/combinations.md
       - reference/clients.md
   - "How it works, and how far to trust it":
@@ -149,3 +151,4 @@ nav:
           - adr/0033-drawn-applications.md
           - adr/0034-pull-requests.md
           - adr/0035-one-ranking.md
+          - adr/0036-deployers.md

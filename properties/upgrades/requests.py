@@ -18,11 +18,13 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED
 from kchaos.models.autoscaling.autoscalers import autoscaler_of
 from kchaos.models.deploy.release import Version
+from kchaos.models.manifests.operated import is_recreated
 from kchaos.models.manifests.pod_templates import Pods, pods_of, serving_ports
 from kchaos.models.network.traffic import RATE
 from kchaos.properties.causes import because
 from kchaos.properties.disruption import Handlers
 from kchaos.properties.upgrades.base import DuringUpgrade, some
+from kchaos.properties.upgrades.deletions import deletion, shared_cause
 
 NEW_SELECTOR = "selector changes first"
 
@@ -60,16 +62,17 @@ class Requests(DuringUpgrade):
         return {**super().marks(), "members": self._members}
 
     def _members(self, mark: Mark) -> Iterable[Violation]:
-        """Report a workload whose last pod stops after new pods have preempted it."""
+        """Report a workload whose last pod stops after new pods have preempted it, or by its operator."""
         ident = mark.data["workload"]
         down = not mark.data["serving"] and self.ready_before(ident) and ident in self.after.objects
-        if (
-            down
-            and self.runs == 1
-            and not self.disturbed
-            and ident not in self._stopped
-            and (why := self.preempted(ident))
-        ):
+        if not down or self.runs != 1 or self.disturbed or ident in self._stopped:
+            return
+        if is_recreated(self.before.objects.get(ident), self.after.objects[ident]):
+            self._stopped.add(ident)
+            summary = "none of its pods serves during the upgrade: for this change, its operator stops them all first"
+            advice = advised("recreated by its operator", "plan for the outage; more pods do not prevent it")
+            yield self.violation(mark.t, ident, summary, advice, False)
+        elif why := self.preempted(ident):
             self._stopped.add(ident)
             summary = "none of its pods serves during the upgrade"
             several = self.ready_before(ident) > 1 and not self.settings_of(ident).get("outage_s")
@@ -116,6 +119,7 @@ class Requests(DuringUpgrade):
             self._measure(mark.t)
             yield from (self._lost(ident, gap) for ident, gap in self._gaps.items() if gap.share or gap.lost_s >= 1)
             yield from self._names(mark.t)
+            yield from self._recreated()
             self._gaps = {}
 
     def _lost(self, ident: str, gap: _Gap) -> Violation:
@@ -130,13 +134,30 @@ class Requests(DuringUpgrade):
             gap.first_s, ident, summary, advised(cause.kind, cause.advice), bool(gap.share) or not minor, "", **figures
         )
 
+    def _recreated(self) -> Iterator[Violation]:
+        """Report the workloads that are deleted although the new version has them, and Services that stay deleted."""
+        for ident, mark in self.did("pruned", "replaced").items():
+            if ident not in self.after.objects or not (shared_cause(mark) or mark.data.get("each_time")):
+                continue
+            lasting = ident.partition("/")[0] in (*ROLLED, "Service") and self.live(ident) is None
+            if lasting or (ident.partition("/")[0] in ROLLED and self.ready_before(ident)):
+                how, advice = deletion(mark, self.release(mark))
+                several = self.ready_before(ident) > 1 and not self.settings_of(ident).get("outage_s")
+                certain = (lasting or several) and not mark.data.get("each_time")
+                summary = f"{how}: " + (
+                    "this upgrade does not bring it back" if lasting else "all its pods stop at once"
+                )
+                yield self.violation(
+                    mark.t, ident, summary, advised("recreated", advice), certain, cause=shared_cause(mark)
+                )
+
     def _names(self, t: float) -> Iterator[Violation]:
         """Report the Services that are pruned while pods call them."""
         for ident, mark in self.did("pruned").items():
             old = [caller for caller, services in self.before.calls.items() if ident in services]
             old = [caller for caller in old if self.ready_before(caller) and caller in self.after.objects]
             still = [caller for caller in old if ident in self.after.calls.get(caller, ())]
-            if old:
+            if old and self.live(ident) is None:
                 callers, when = still or old, "from then on" if still else "until its old pods are replaced"
                 summary = f"{named(ident)} is pruned, but the settings of {some(map(named, callers))} name it"
                 advice = f"keep {named(ident)} beside the new one for one more release"

@@ -138,6 +138,8 @@ def operation(data: Mapping[str, Any]) -> str:
         return f"some of its pods are removed only because of the command's flags: {data['command']}"
     if state == "blocked":
         return f"the eviction of {data['pod']} is refused, and retried every 5 s: {data['why']}"
+    if state == "not begun":
+        return f"the {what} of {target} does not begin, as {data['pod']} could not be evicted: {data['why']}"
     if state == "done":
         return f"the {what} of {target} is done"
     if state == "given up":
@@ -156,9 +158,15 @@ def deployment(data: Mapping[str, Any]) -> Iterator[str]:
         yield f"{by} is refused {what}: {data['why'].rpartition(' is invalid: ')[2][:160]}"
     elif state == "stuck":
         yield f"{by} waits in vain for {what.strip() or data['needs']}: {data['why']}"
+    elif state == "timed-out":
+        yield f"{what} is ready, but the timeout of {data['release']} ended after {data['timeout_s']:.0f} s"
+    elif state == "paused":
+        yield f"{by} waits for a person" + (f" before it prunes {what}" if data["object"] else "")
+    elif state == "remediated":
+        yield f"{by} begins the {data['how']} of {data['release']}, which has failed"
     elif state == "stopped":
         yield "the deployer is killed"
-    elif state == "begun" and data["way"] == "rollback":
+    elif state == "begun" and data["way"] == "rollback" and not data.get("recovery"):
         yield "the rollback begins"
 
 

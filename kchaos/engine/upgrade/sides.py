@@ -23,7 +23,7 @@ from kchaos.models.deploy.phases import HELM_HOOK, SUCCEEDED
 from kchaos.models.deploy.release import listed
 from kchaos.models.manifests.load import Loaded, Manifest, Text, load
 from kchaos.models.manifests.notes import Note
-from kchaos.models.manifests.operated import operated
+from kchaos.models.manifests.operated import is_recreated, operated
 from kchaos.models.manifests.stand_ins import StandIns
 from kchaos.models.needs.plan import COMING, NEEDS, Stored, stored
 
@@ -66,10 +66,14 @@ def before_install(inputs: dict[str, Any]) -> dict[str, Any]:
 
 
 def as_its_operator_would(old: Loaded, new: Loaded) -> Loaded:
-    """Leave the fixed fields of made StatefulSets as they were: their operators have ways around that refusal."""
+    """Keep the fixed fields of made StatefulSets (operators get around that refusal), and follow ``recreates_for``."""
     specs = {one.id: one.obj["spec"] for one in old.manifests if one.obj["kind"] == "StatefulSet"}
+    before = {one.id: one.obj for one in old.manifests}
 
     def kept(one: Manifest) -> Manifest:
+        if is_recreated(before.get(one.id), one.obj):
+            at_once = {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": "100%"}}  # an apply may refuse Recreate
+            return one._replace(obj={**one.obj, "spec": one.obj["spec"] | {"strategy": at_once}})
         if not one.is_made or one.id not in specs:
             return one
         spec = {key: value for key, value in one.obj["spec"].items() if key not in _FIXED}
@@ -185,12 +189,22 @@ def is_unchanged(request: RunRequest) -> bool:
     if any(map(_ONLY_IN_UPGRADES.search, edited)):
         return False
     sides = [
-        sorted((text.data, text.unknown, text.namespace, text.home) for text in side)
+        sorted((text.data, text.unknown, text.namespace, text.home, text.owner) for text in side)
         for side in (old.texts, request.texts)
     ]
     if sides[0] == sides[1]:
         return True
     before, after = (loaded_with(request, texts, stand_ins) for texts in (old.texts, request.texts))
+    owners = [
+        {
+            one.id: one.deployed.identity
+            for one in (*side.manifests, *side.custom)
+            if one.deployed and one.deployed.managed
+        }
+        for side in (before, after)
+    ]
+    if any(owners[1].get(ident, owner) != owner for ident, owner in owners[0].items()):
+        return False
     refused = [
         sorted((note.rule, note.object) for note in side.notes if note.level != "info") for side in (before, after)
     ]
