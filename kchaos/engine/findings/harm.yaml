@@ -30,9 +30,10 @@ rules:
     cluster loss: [KC233, KC234]
   cannot deploy:
     always: [KC206, KC303, KC309, KC316, KC343, KC344, KC350, KC363]
+    rare: [KC371]
     deploy: [KC204, KC250, KC251, KC252, KC257, KC258, KC259, KC321, KC328, KC333, KC336, KC358, KC359]
   needs a person:
-    always: [KC069, KC207, KC208, KC229, KC317, KC318, KC319, KC326, KC330, KC338, KC365, KC366]
+    always: [KC069, KC207, KC208, KC229, KC317, KC318, KC319, KC326, KC330, KC338, KC365, KC366, KC370]
     deploy: [KC255, KC334, KC337]
   blocks maintenance:
     drain: [KC203, KC226, KC354]
@@ -53,6 +54,7 @@ rules:
 generic:
   "replicate the single pod or disk of {names}, or accept it": [one pod, one database, one pod with a disk,
     meant to run alone, Recreate with one pod, held by a dead node, a disk in a lost zone, a disk on a lost node]
+  "add the key that {names} mounts by subPath, or remove that mount": [spare mount]
   "add a readinessProbe to {names}": [ready too early]
   "add a preStop hook to {names}": [ends at SIGTERM]
   "allow a slow start of {names} with a startupProbe": [killed while it starts, too little time to start]

@@ -6,8 +6,9 @@ import re
 from collections.abc import Iterator, Mapping
 
 from kchaos.check.property import Traits
-from kchaos.models.api.ids import label
-from kchaos.models.api.tree import leaves
+from kchaos.models.api.ids import label, object_id
+from kchaos.models.api.tree import get, leaves
+from kchaos.models.api.workloads import ROLLED
 from kchaos.models.datastores.detect import UNKNOWN, Lifetime, store
 from kchaos.models.deploy.phases import HELM_HOOK
 from kchaos.models.deploy.readiness import needed_id
@@ -32,11 +33,13 @@ def differences(one: Loaded, other: Loaded) -> dict[str, list[str]]:
 
 
 def drawn_notes(loaded: Loaded, drawn: Mapping[str, list[str]], by_helm: bool) -> Iterator[Note]:
-    """Yield a note for each Secret and ConfigMap whose content is drawn. A drawn annotation is on purpose."""
+    """Yield a note for each Secret and ConfigMap whose content is drawn, and say which pods that restarts."""
+    rolled = (one for one in loaded.manifests if one.obj["kind"] in ROLLED)
+    rolled = (one for one in rolled if get(one.obj, "spec", "updateStrategy", "type") != "OnDelete")
+    restarted = {one.id: paths for one in rolled if (paths := _synced(one, drawn, "spec.template."))}
+    explained: set[str] = set()
     for one in loaded.manifests:
-        fields = [path for path in drawn.get(one.id, ()) if path.startswith(("data.", "stringData."))]
-        ignored = tuple(map(".".join, ignored_fields(one.deployed.options if one.deployed else (), one.obj)))
-        fields = [path for path in fields if not path.replace("stringData.", "data.", 1).startswith(ignored)]
+        fields = _synced(one, drawn, "data.", "stringData.")
         hook = annotation(one.obj, HELM_HOOK)
         if not fields or (hook and by_helm and "upgrade" not in hook):
             continue
@@ -47,9 +50,26 @@ def drawn_notes(loaded: Loaded, drawn: Mapping[str, list[str]], by_helm: bool) -
         level = "error" if database else "info" if all(map(_HARMLESS.search, keys)) else "warning"
         when = "upgrade" if by_helm else "sync, since Argo CD has no `lookup`"
         summary = f"{', '.join(keys[:3])} of {label(one.obj)} is drawn anew at each {when}: {effect}"
+        readers = pods_of((each.obj, each) for each in loaded.manifests if each.id in restarted)
+        users = [it.owner for it in readers if any(needed_id(it.owner, need) == one.id for need in needs_of(it))]
+        summary += f". The pods of {', '.join(map(label, users[:3]))} restart each time" if users else ""
+        explained.update(map(object_id, users))
         advice = "state the value, or name a Secret that exists" + ("; or keep it with `lookup`" if by_helm else "")
         part = fields[0].partition(".")[0]
         yield one.note(RULE, level, f'{part}["{keys[0]}"]', summary, advice)._replace(cause=f"content of {one.id}")
+    for one in (one for one in loaded.manifests if one.id in restarted and one.id not in explained):
+        setting = next((path for path in restarted[one.id] if path.startswith("spec.template.spec.")), "")
+        path, when = setting or restarted[one.id][0], "upgrade" if by_helm else "sync of a new commit"
+        summary = f"{path} of {label(one.obj)} differs at each rendering, so each {when} restarts its pods"
+        advice = "state the value" if setting else "use a checksum of the settings, to restart only when they change"
+        # Under helm, a drawn annotation is a documented way to force a restart.
+        yield one.note(RULE, "info" if by_helm and not setting else "warning", path, summary, advice)
+
+
+def _synced(one: Manifest, drawn: Mapping[str, list[str]], *below: str) -> list[str]:
+    ignored = tuple(map(".".join, ignored_fields(one.deployed.options if one.deployed else (), one.obj)))
+    paths = (path for path in drawn.get(one.id, ()) if path.startswith(below))
+    return [path for path in paths if not path.replace("stringData.", "data.", 1).startswith(ignored)]
 
 
 def _databases(loaded: Loaded, secret: Manifest, keys: list[str]) -> Iterator[str]:
