@@ -19,6 +19,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED, pod_template, workload_id
 from kchaos.models.cel.times import go_duration
 from kchaos.models.cluster.simulated import Cluster
+from kchaos.models.deploy.custom import has_one_try, why_refused
 from kchaos.models.deploy.phases import Phase, hooks_of, ordinary
 from kchaos.models.deploy.phases import phases as phases_of
 from kchaos.models.deploy.plans import Plan, Plans, recovery, remedy, retries
@@ -228,7 +229,7 @@ class Deployment(Writer):
     async def _apply_all(self, release: Release, objects: Sequence[Obj], dry_run: bool = False) -> None:
         refused = False
         for obj in objects:
-            if not await self._apply(release, obj, dry_run):
+            if not (await self._admitted(release, obj) and await self._apply(release, obj, dry_run)):
                 refused = True
             elif not dry_run:
                 self._taken.add(object_id(obj))
@@ -290,6 +291,20 @@ class Deployment(Writer):
             mounts = object_id(obj) in (needed_id(pods.owner, need) for need in needs_of(pods))
             if mounts and self._applied.get(object_id(pods.owner)) != pods.owner:
                 yield object_id(pods.owner)
+
+    async def _admitted(self, release: Release, obj: Obj) -> bool:
+        """Return whether webhooks let a custom resource pass. A Job among the hooks may have waited for them."""
+        old = self._applied.get(object_id(obj))
+        if is_served(obj) or old == obj or not isinstance(self._cluster, Cluster):
+            return True
+        refusal = partial(why_refused, self._cluster, self._after, obj, old is not None)
+        jobs = (one for one in release.objects if one["kind"] == "Job" and object_id(one) in self._applied)
+        after_job = any({*hooks_of(release, one)} & {*hooks_of(release, obj)} for one in jobs)
+        if after_job or not has_one_try(release, self._before, self._after, obj):
+            await self._wait(lambda: not refusal())
+        if why := refusal():
+            self._refused(release, obj, why)
+        return not why
 
     def _stuck(self, release: Release, phase: Phase, obj: Obj, why: str, needs: str) -> None:
         """Record what a phase waits for and, if that comes only after it, in which phase or release."""

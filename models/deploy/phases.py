@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.api.tree import Obj
+from kchaos.models.deploy.custom import in_order
 from kchaos.models.deploy.release import DEFINITION, REMOVED, Release, Way, annotation, listed
 from kchaos.models.manifests.hooks import install_order
 
@@ -78,7 +79,7 @@ def phases(release: Release, way: Way, pruned: Sequence[Obj] = ()) -> list[Phase
     """Return the phases of a release, which deletes ``pruned``."""
     if release.deployer == "argo-cd":
         return _waves(release, pruned)
-    release, objects = release.for_way(way), install_order(ordinary(release))
+    release, objects = release.for_way(way), in_order(release, ordinary(release))
     main = Phase("the ordinary objects", apply=objects, prune=pruned, awaited=_awaited(release, objects))
     if not release.is_on("Hooks", True):
         return [main]

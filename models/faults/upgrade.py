@@ -86,7 +86,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
             Argument("after", {}, tree=True, required=True),
             Argument("stop_after_s", 0.0, usual=(0.0, 30.0)),
             Argument("then", "nothing", choices=("nothing", "again", "rollback")),
-            Argument("supposed", "nothing", choices=("nothing", "prune", "wait", "resume")),
+            Argument("supposed", "nothing", choices=("nothing", "prune", "wait", "resume", "helm4")),
         ),
         traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH,
         weakness="rollout",

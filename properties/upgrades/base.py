@@ -23,6 +23,7 @@ _SUPPOSED = {
     "prune": "if the deployer prunes (--prune), ",
     "wait": "if helm waits (--wait), ",
     "resume": "once a person lets the deployer go on, ",
+    "helm4": "unlike helm 3, which sends it before its webhook, ",
 }
 
 

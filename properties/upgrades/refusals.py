@@ -10,11 +10,13 @@ from kchaos.check.property import Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import given_name, named
 from kchaos.models.api.tree import Obj, get, leaves
-from kchaos.models.deploy.release import Release
+from kchaos.models.deploy.release import Release, is_served
 from kchaos.properties.messages import Message, Reason, read_message, trim_refusal
 from kchaos.properties.refusal_advice import holder_of, refusal_advice
 from kchaos.properties.upgrades.base import DuringUpgrade, some
 
+OWN_WEBHOOK = "sent before its webhook is ready"
+_AFTER_WEBHOOK = "apply it in a later release or wave, once the webhook's pods are ready, or set failurePolicy: Ignore"
 _BY_REASON = {
     Reason.NOT_OWNED: "give it a new name, or upgrade once with --take-ownership: a hook or Job made it, not helm",
     Reason.LARGE_COPY: "apply it on the server's side: ServerSideApply=true in Argo CD, or kubectl's --server-side",
@@ -80,6 +82,8 @@ def explained(mark: Mark, old: Obj | None, new: Obj) -> Refusal:
         )
     if reason := said.first(*_BY_REASON):
         diagnosis = advised(reason.value, _BY_REASON[reason])
+    elif said.first(Reason.WEBHOOK_FAILS) and not is_served(new):
+        diagnosis = advised(OWN_WEBHOOK, _AFTER_WEBHOOK)
     elif said.first(Reason.IMMUTABLE) and (gone := _claim_names(old) - _claim_names(new)):
         text = f"keep the claim template {min(gone)}: under another name, its pods get empty claims and lose their data"
         diagnosis = advised("claim replaced", text)
@@ -163,7 +167,10 @@ class Refusals(DuringUpgrade):
             found = self.violation(
                 refused.t, ident, summary, advice, True, root, field=field, cause=cause, unbounded=True
             )
-            yield found.resting_on(Evidence.GUESS) if doubt or said.first(Reason.WEBHOOK_FAILS) else found
+            sure = advice.kind == OWN_WEBHOOK and not release.guessed and release.deployer != "flux-helm"
+            yield (
+                found.resting_on(Evidence.GUESS) if doubt or (said.first(Reason.WEBHOOK_FAILS) and not sure) else found
+            )
 
     def _holder(self, ident: str, said: Message) -> str:
         """Return the old object that has what only one may have, if the new version would have freed that."""

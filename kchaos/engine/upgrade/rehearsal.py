@@ -15,6 +15,8 @@ from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.findings.grouping import FindingWithExample, findings_from_examples
 from kchaos.engine.findings.replays import Replay, build_stories
 from kchaos.engine.inputs.deploy.render import DEPLOYERS
+from kchaos.engine.lint.custom_references import lost_references
+from kchaos.engine.lint.custom_resources import refused_updates
 from kchaos.engine.preparation import NothingToRun, assemble, nodes_for, scenario_inputs
 from kchaos.engine.request import OldVersion, Prepared, RunRequest
 from kchaos.engine.results.upgrade import UpgradeResult
@@ -47,6 +49,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.harness.words import listed
 from kchaos.models.api.ids import label, named, object_id
 from kchaos.models.api.tree import get
+from kchaos.models.deploy.custom import meets_own_webhook
 from kchaos.models.deploy.phases import phases
 from kchaos.models.deploy.plans import Plans, with_removed
 from kchaos.models.deploy.release import DEFINITION, Version, definition_of, is_served
@@ -57,9 +60,10 @@ from kchaos.models.manifests.source import Text
 from kchaos.properties.messages import Reason
 from kchaos.properties.upgrades import declared as rules
 from kchaos.properties.upgrades.progress import UNUSED_CLAIM
+from kchaos.properties.upgrades.refusals import OWN_WEBHOOK
 
 _OF_AN_INSTALL = (rules.ORDER, rules.RESTARTS, rules.REFUSED, rules.IN_TIME)
-_OF_THE_DEPLOYER = (Reason.NO_DEFINITION, Reason.LARGE_COPY)
+_OF_THE_DEPLOYER = (Reason.NO_DEFINITION, Reason.LARGE_COPY, OWN_WEBHOOK)
 _OF_A_NEW_NUMBER = (rules.REFUSED, rules.ORDER, rules.DATA, rules.REQUESTS)
 """What else such runs find, the campaign finds too."""
 _OF_ANY_ROLLOUT = (rules.ENDS, rules.ROLLBACK, rules.INTERRUPTED)
@@ -152,7 +156,8 @@ def first_install(request: RunRequest, prepared: Prepared, whole: Loaded, provid
     in_templates = {one.id for one in whole.manifests if "/templates/" in f"/{one.input}"}
     defines = any(definition_of(obj, version) in in_templates for obj in version.objects.values())
     large = any(is_too_large(one, obj) for one in version.releases if not one.guessed for obj in one.objects)
-    if not (defines or large) and all(len(phases(one, "install")) == 1 and not one.after for one in version.releases):
+    risky = defines or large or meets_own_webhook(version)
+    if not risky and all(len(phases(one, "install")) == 1 and not one.after for one in version.releases):
         return Rehearsed()
     # A rendered chart does not show whether a definition came from crds/, which helm installs first.
     first = [one.id for one in whole.manifests if one.obj["kind"] == DEFINITION and one.id not in in_templates]
@@ -273,6 +278,8 @@ def _from_old(
     unfinished = f"only {tried} of {tried + trials.left_out} examples of the upgrade ran: give a larger --budget"
     found = found._replace(unfinished=[unfinished] if trials.left_out else [])
     notes = [*rendered.notes, *unsupported_changes(old_whole, rendered.loaded), *errors.notes, *undecided]
+    notes += refused_updates(old_whole, rendered.loaded, new.context, request.upgrade.deployer)
+    notes += lost_references(old_whole, rendered.loaded, new.context, given.moved)
     if request.cluster is None:
         notes += unparsable_files(loaded, new.loaded)
         notes += (

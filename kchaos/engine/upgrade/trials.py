@@ -17,6 +17,7 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import ready, terminating, uid
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.api.workloads import ROLLED, workload_id
+from kchaos.models.deploy.custom import meets_own_webhook
 from kchaos.models.deploy.phases import hooks_of
 from kchaos.models.deploy.plans import Plans
 from kchaos.models.deploy.release import RESUMED, Version
@@ -110,7 +111,7 @@ class Trials:
         return list(dict.fromkeys(mark.data["object"] for mark in self._marks if mark.data["state"] in states))
 
     def suppose(self) -> None:
-        """Try what the files leave open, if it can matter: that the deployer prunes, and that helm waits.
+        """Try what the files leave open, if it can matter: that the deployer prunes, and that helm waits or is newer.
 
         Where the deployer waits for a person, it also tries what happens afterwards.
         """
@@ -133,6 +134,9 @@ class Trials:
         )
         if waiting != after.releases:
             self._try(upgrade_step(before, replace(after, releases=waiting), supposed="wait"))
+        newer = tuple(replace(one, deployer="helm4") if one.deployer == "helm3" else one for one in after.releases)
+        if newer != after.releases and not (before.releases or self.objects("refused")) and meets_own_webhook(after):
+            self._try(upgrade_step(before, replace(after, releases=newer), supposed="helm4"))
 
     def disturb(self) -> None:
         """Try the way back and interruptions, unless the way forward fails already."""

@@ -13,6 +13,7 @@ from kchaos.engine.request import UpgradeOptions
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
+from kchaos.models.deploy.custom import WEBHOOKS
 from kchaos.models.deploy.merge import MAX_ANNOTATIONS, size_of_copy
 from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK, is_checked, phases
 from kchaos.models.deploy.release import (
@@ -96,6 +97,8 @@ def _release(
     stated += ("Wait=true",) * (options.wait and "Wait=false" in stated)
     empty = deployer == "argo-cd" and not manifests and "AllowEmpty=true" not in stated  # then it does not sync
     waits = "Wait=true" in stated or (deployer == "flux-helm" and not (by and by.managed))
+    if deployer == "kubectl" and any(one.obj["kind"] in WEBHOOKS for one in manifests):
+        manifests = sorted(manifests, key=lambda one: (one.input, one.input_line))
     objects = [_without_bulk(one.obj) for one in manifests]
     release = Release(
         deployer=deployer,  # type: ignore[arg-type]  # a key of DEPLOYERS
