@@ -20,9 +20,9 @@ from kchaos.models.api.workloads import ROLLED, pod_template, workload_id
 from kchaos.models.cel.times import go_duration
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.deploy.custom import has_one_try, why_refused
-from kchaos.models.deploy.phases import Phase, hooks_of, ordinary
+from kchaos.models.deploy.phases import Phase, after_refusal, hooks_of, ordinary
 from kchaos.models.deploy.phases import phases as phases_of
-from kchaos.models.deploy.plans import Plan, Plans, recovery, remedy, retries
+from kchaos.models.deploy.plans import Plan, Plans, is_in_sync, recovery, remedy, retries
 from kchaos.models.deploy.readiness import awaited_in, lacking, needed_id, scaled_id, stored, unhealthy
 from kchaos.models.deploy.release import (
     DEFINITION,
@@ -44,6 +44,7 @@ from kchaos.models.needs.plan import NO_NEEDS
 from kchaos.models.needs.plan import Plan as NeedsPlan
 
 NOT_OWNED = "it exists, and cannot be imported into the current release: invalid ownership metadata"
+SHARED = "shared resource found, and the Application has FailOnSharedResource=true"
 NO_DEFINITION = "no matches for its kind: ensure CRDs are installed first"
 _APPLIED_FIRST = ("Namespace", "ClusterRole", DEFINITION)
 
@@ -138,24 +139,32 @@ class Deployment(Writer):
     # -- a release -----------------------------------------------------------------------------------------------------
 
     async def _release(self, plan: Plan) -> None:
-        release, begun = plan.release, False
+        release, by_itself = plan.release, RESUMED not in plan.release.options and self._way == "upgrade"
         try:
-            if release.is_on("Suspend") and RESUMED not in release.options and self._way == "upgrade":
+            if release.is_on("Suspend") and by_itself:
                 self._mark("paused", release, object="")
                 raise Failed
             await self._dependencies(release)
-            phases = iter(plan.phases)
-            if plan.reinstall:
-                await self._phase(plan, next(phases))
-            self._check_first(plan)
-            begun = True
-            for phase in phases:
-                await self._phase(plan, phase)
+            if not (by_itself and is_in_sync(plan, self._after.provided)):
+                await self._carry_out(plan)
+            elif plan.old and (plan.old.objects, plan.old.options) != (release.objects, release.options):
+                self._mark("paused", release, object="")
             self._ended[release.name] = True
         except (Failed, Stopped):
             self._ended[release.name] = False
-            if begun and not self._stopped:
-                self._failed[release.name] = plan
+
+    async def _carry_out(self, plan: Plan) -> None:
+        for phase in plan.removal:
+            await self._phase(plan, phase)
+        self._check_first(plan)
+        try:
+            for phase in plan.phases:
+                await self._phase(plan, phase)
+        except Failed:
+            self._failed[plan.release.name] = plan
+            if plan.release.deployer == "argo-cd" and plan.release.identity and plan.release.name in self._refusing:
+                await self._phase(plan, after_refusal(plan.release))
+            raise
 
     async def _dependencies(self, release: Release) -> None:
         awaited = [name for name in release.after if name in self._plans]
@@ -174,6 +183,11 @@ class Deployment(Writer):
         release = plan.release
         own = {object_id(obj) for obj in release.objects}
         foreign = {} if release.adopts or self._recovers else dict(self._foreign(plan))
+        shared = [obj for obj in release.objects if "Application" in foreign.get(object_id(obj), {}).get("owner", "")]
+        if shared and release.deployer == "argo-cd":
+            for obj in shared:
+                self._refused(release, obj, SHARED, **foreign[object_id(obj)])
+            raise Failed
         for obj in ordinary(release) if release.tool.helm else ():
             definition = definition_of(obj, self._after)
             if definition in own and definition not in self._applied:

@@ -57,6 +57,7 @@ HelmRelease:
     "*.remediation.remediateLastFailure": "*.RemediateLastFailure={}"
     "*.strategy.name=RetryOnFailure": "*.Remediate=false"
     upgrade.remediation.strategy=uninstall: upgrade.Remediation=uninstall
+    uninstall.disableHooks=true: UninstallHooks=false
     upgrade.cleanupOnFail=true: upgrade.CleanupOnFail=true
     upgrade.chartNameChangeStrategy=InPlaceUpdate: ChartRename=upgrade
   harmless: >
@@ -64,7 +65,7 @@ HelmRelease:
     chart.spec.proxySecretRef chart.spec.reconcileStrategy chart.spec.secretRef chart.spec.serviceAccountName
     chart.spec.timeout chart.spec.verify install.createNamespace install.replace interval maxHistory persistentClient
     *.remediation.ignoreTestFailures *.strategy.retryInterval rollback.cleanupOnFail rollback.recreate
-    uninstall.deletionPropagation=foreground uninstall.disableHooks uninstall.disableWait uninstall.keepHistory
+    uninstall.deletionPropagation=foreground uninstall.disableWait uninstall.keepHistory
     uninstall.timeout test.filters test.ignoreFailures test.timeout driftDetection.ignore driftDetection.mode=disabled
     driftDetection.mode=warn install.crds=Create install.crds=CreateReplace upgrade.crds=Skip upgrade.crds=Create
   not_modelled:
@@ -142,11 +143,10 @@ syncOptions:
   title: Argo CD's sync options
   modelled: >
     ApplyOutOfSyncOnly Delete=false Force Prune=confirm Prune=false PruneLast Replace RespectIgnoreDifferences
-    ServerSideApply PrunePropagationPolicy=background
+    FailOnSharedResource ServerSideApply PrunePropagationPolicy=background
   harmless: ClientSideApplyMigration CreateNamespace PrunePropagationPolicy=foreground SkipDryRunOnMissingResource
   not_modelled:
     Delete=confirm: [a removed Application deletes its objects without asking, uninstall]
-    FailOnSharedResource: [an Application takes over the objects of another, move]
     PrunePropagationPolicy=orphan: *orphans
     Validate=false: *fields
 

@@ -86,10 +86,19 @@ def phases(release: Release, way: Way, pruned: Sequence[Obj] = ()) -> list[Phase
     return [*_hooks(release, f"pre-{way}"), main, *_hooks(release, f"post-{way}")]
 
 
-def uninstall(release: Release) -> Phase:
-    """Return the phase that deletes a whole release."""
+def uninstall(release: Release, hooks: Release, spared: Collection[str] = ()) -> list[Phase]:
+    """Return the phases that delete a whole release, with the hooks for that which another version has."""
     gone = replace(release, objects=(), options=(*release.options, REMOVED))
-    return Phase("the uninstall", prune=install_order(dropped(release, gone, ()))[::-1])
+    main = Phase("the uninstall", prune=install_order(dropped(release, gone, spared))[::-1])
+    runs_hooks = hooks.tool.helm and hooks.is_on("UninstallHooks", True)
+    return [*_hooks(hooks, "pre-delete"), main, *_hooks(hooks, "post-delete")] if runs_hooks else [main]
+
+
+def after_refusal(release: Release) -> Phase:
+    """Return what Argo CD does when a sync has failed."""
+    hooks = [obj for obj in install_order(release.objects) if hooks_of(release, obj)]
+    own = [obj for obj in hooks if "SyncFail" in hooks_of(release, obj)]
+    return Phase("SyncFail", apply=own, succeeded=_deleted_after(release, [obj for obj in hooks if obj not in own]))
 
 
 def is_checked(options: Sequence[str], obj: Obj) -> bool:

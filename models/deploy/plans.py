@@ -12,8 +12,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kchaos.models.api.ids import given_name, object_id
+from kchaos.models.deploy.merge import with_live_value
 from kchaos.models.deploy.phases import Phase, dropped, ordinary, phases, uninstall
-from kchaos.models.deploy.release import DEFINITION, REMOVED, Release, Version, Way
+from kchaos.models.deploy.release import DEFINITION, REMOVED, RESPECTS_IGNORED, Release, Version, Way, ignored_fields
 from kchaos.models.manifests.pod_templates import CLAIM
 
 _IDENTITY = {"Release": "its name or namespace", "Storage": "its storageNamespace", "Chart": "the name of its chart"}
@@ -39,6 +40,8 @@ class Plan(NamedTuple):
     old: Release | None = None
     reinstall: str = ""
     """Why the old release is uninstalled first."""
+    removal: Sequence[Phase] = ()
+    """The phases of that."""
 
 
 def predecessor(release: Release, before: Version, after: Version) -> Release | None:
@@ -69,7 +72,8 @@ def with_removed(before: Version, after: Version, prune: bool) -> Version:
         if (old.identity or not after.releases) and old not in continued and REMOVED not in old.options:
             deletes = prune or old.setting("OnRemoval") == "delete" or f"Uninstalls={old.identity}" in stated
             options = (*old.options, "Suspend=false", REMOVED)
-            removed.append(replace(old, objects=(), after=(), prune=deletes, options=options))
+            hooks = tuple(obj for phase in uninstall(old, old) for obj in phase.apply)
+            removed.append(replace(old, objects=hooks, after=(), prune=deletes, options=options))
     return replace(after, releases=(*after.releases, *removed))
 
 
@@ -108,6 +112,7 @@ class Plans:
                 looks = not giver.tool.helm or (REMOVED in giver.options and giver.identity != taker.identity)
                 saved = looks and giver.family == taker.family
                 adopts = taker.for_way("upgrade" if self._pairs[taker.name][1] else "install").adopts
+                adopts |= not taker.tool.helm  # Argo CD tries again
                 ordered = giver.name in self.all_before(taker.name) or taker.name in self.all_before(giver.name)
                 ordered |= f"Uninstalls={giver.identity}" in taker.options  # helmfile does that first
                 has_data = obj["kind"] in (CLAIM, "Namespace", DEFINITION)
@@ -135,9 +140,11 @@ class Plans:
             release = replace(release, options=(f"ServerSideApply={method}", *release.options))  # helm keeps it
         release = release.for_way(way)
         if old and reinstall:
-            return Plan(release, way, [uninstall(old), *phases(release, way)], old, reinstall)
+            return Plan(release, way, phases(release, way), old, reinstall, uninstall(old, release))
         others = {object_id(obj) for one in self._after.releases if one.name != release.name for obj in one.objects}
         elsewhere = {*(others - self.moves.keys()), *self._after.provided}
+        if old and release.tool.helm and REMOVED in release.options:
+            return Plan(release, way, uninstall(old, release, elsewhere) if release.prune else [], old)
         pruned = dropped(old, release, elsewhere) if old and release.prune else []
         return Plan(release, way, phases(release, way, pruned), old)
 
@@ -155,6 +162,19 @@ class Plans:
 def _are_distinct(giver: Release, taker: Release) -> bool:
     """Return whether two releases are certain to be two. A chart's folder may only have been renamed."""
     return bool(giver.identity and taker.identity) or bool(giver.tool.helm and taker.tool.helm and giver.objects)
+
+
+def is_in_sync(plan: Plan, provided: Collection[str]) -> bool:
+    """Return whether Argo CD sees no reason for an automated sync. It does not compare hooks."""
+    release = plan.release
+    if plan.old is None or not release.is_on("Automated") or plan.old.identity != release.identity:
+        return False
+    was, now = ({object_id(obj): obj for obj in ordinary(side)} for side in (plan.old, release))
+    for ident, obj in now.items():
+        for path in ignored_fields((*release.options, RESPECTS_IGNORED), obj):
+            now[ident] = with_live_value(now[ident], was.get(ident), path)
+    prunes = release.prune and was.keys() - {*now, *provided}
+    return not prunes and all(was.get(ident) == obj for ident, obj in now.items())
 
 
 def remedy(release: Release, way: Way) -> str:
@@ -175,7 +195,7 @@ def recovery(plan: Plan, created: Collection[str]) -> Plan | None:
     new = [obj for obj in ordinary(release) if object_id(obj) in created and release.is_on("CleanupOnFail")]
     steps = [Phase("the clean-up", prune=new)] if new else []
     if how == "uninstall":
-        steps.append(uninstall(release))
+        steps += uninstall(release, release)
     elif how and plan.old:
         back = replace(release, objects=plan.old.objects).for_way("rollback")
         return Plan(back, "rollback", [*steps, *phases(back, "rollback", dropped(release, back, ()))])

@@ -22,6 +22,7 @@ Way = Literal["install", "upgrade", "rollback"]
 DEFINITION = "CustomResourceDefinition"
 REMOVED, RESUMED = "Removed=true", "Resumed=true"
 """Options of a release: the files no longer declare it; a person has resumed it, and has confirmed its pruning."""
+RESPECTS_IGNORED = "RespectIgnoreDifferences=true"
 SYNC_OPTIONS = "argocd.argoproj.io/sync-options"
 _CREATES = re.compile(r"kubectl create (configmap|cm|secret (?:generic|tls|docker-registry)) ([a-z0-9.-]+)([^;|&]*)")
 
@@ -87,7 +88,9 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     @property
     def adopts(self) -> bool:
         """Return whether it takes over an object that exists and is not its own."""
-        return not self.tool.helm or self.is_on("TakeOwnership", self.deployer == "flux-helm")
+        if not self.tool.helm:
+            return not self.is_on("FailOnSharedResource")
+        return self.is_on("TakeOwnership", self.deployer == "flux-helm")
 
     def for_way(self, way: Way) -> Release:
         """Return it with the options of one way in force."""
@@ -183,6 +186,8 @@ def made_by_jobs(version: Version) -> dict[str, str]:
 
 def ignored_fields(options: Sequence[str], obj: Obj) -> list[list[str]]:
     """Return the paths in an object that options such as ``Ignore=Secret/db/data/password`` name."""
+    if RESPECTS_IGNORED not in options:
+        return []
     found = (option.removeprefix("Ignore=").split("/") for option in options if option.startswith("Ignore="))
     return [
         [key.replace("~1", "/") for key in path]

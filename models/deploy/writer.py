@@ -47,6 +47,8 @@ class Writer:
         self._lookup = cluster.control.store.get
         self._created: dict[str, str] = {}
         """The id that each written object has got, which differs after a ``generateName``."""
+        self._refusing: set[str] = set()
+        """The releases of which an object was refused."""
         self._stopped = False
         self.writes = 0
 
@@ -198,6 +200,7 @@ class Writer:
         self._mark(state, release, object=object_id(obj), hook=bool(hooks_of(release, obj)), **more)
 
     def _refused(self, release: Release, obj: Obj, why: str, **more: Any) -> None:
+        self._refusing.add(release.name)
         self._mark("refused", release, object=object_id(obj), why=why, hook=bool(hooks_of(release, obj)), **more)
 
     def _mark(self, state: str, release: Release | None = None, **data: Any) -> None:

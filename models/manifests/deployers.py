@@ -56,3 +56,18 @@ def podless_note(why: str, several: Sequence[Manifest], ident: str) -> Note:
     one, more = several[0], f" and {len(several) - 1} more" if len(several) > 1 else ""
     message = replace_controls(f"{one.obj['kind']} {get(one.obj, 'metadata', 'name', default='')}{more}: {why}")
     return Note("KC311", "info", one.file, one.line, message, "", ident).caused_by("no pods", why=why)
+
+
+def declared_twice(first: Manifest, last: Manifest) -> tuple[str, str, str]:
+    """Return the level, the words and the advice for two manifests of one object."""
+    same, what = first.obj == last.obj, f"{last.obj['kind']} {last.obj['metadata']['name']}"
+    content = f"with {'the same' if same else 'different'} content: this one is used, not {first.file}:{first.line}"
+    owners = {by.identity: by for one in (first, last) if (by := one.deployed) and by.managed and not one.hook}
+    if len(owners) < 2:
+        hint = "" if same else "the later one wins, as with `kubectl apply`; keep one, or test them separately"
+        return "info" if same else "warning", f"{what} is declared twice, {content}", hint
+    refuses = any(by.tool == "helmfile" and "TakeOwnership=true" not in by.options for by in owners.values())
+    effect = "helm refuses it to the second" if refuses else "They take it from each other, and either may prune it"
+    summary = f"{what} is deployed by both {' and '.join(by.name for by in owners.values())}, {content}. {effect}"
+    hint = "keep it in one release, and exempt it from pruning before you take it out of the other"
+    return "info" if same and not refuses else "warning", summary, hint

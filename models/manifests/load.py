@@ -26,7 +26,7 @@ from kchaos.models.manifests.by_version import (
 )
 from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import is_custom, is_namespaced
-from kchaos.models.manifests.deployers import RENDER_IT, podless_note, with_pods
+from kchaos.models.manifests.deployers import RENDER_IT, declared_twice, podless_note, with_pods
 from kchaos.models.manifests.edits import with_namespace, without_field
 from kchaos.models.manifests.encrypted import SOPS, as_decrypted, encryption_tool, is_opaque
 from kchaos.models.manifests.hooks import hook_of, why_left_out
@@ -476,21 +476,8 @@ class _Loader:
         if before is not None and is_copy(before, manifest):
             manifest = before
         elif before is not None and not is_copy(manifest, before):
-            same = before.obj == manifest.obj
-            summary = f"{manifest.obj['kind']} {meta['name']} is declared twice, " + (
-                "with the same content" if same else "with different content"
-            )
-            where = f"{before.file}:{before.line}"
-            hint = "" if same else "the later one wins, as with `kubectl apply`; keep one, or test them separately"
-            self._note(
-                "KC306",
-                "info" if same else "warning",
-                manifest.file,
-                manifest.line,
-                f"{summary}: this one is used, not {where}",
-                hint,
-                manifest.id,
-            )
+            level, summary, hint = declared_twice(before, manifest)
+            self._note("KC306", level, manifest.file, manifest.line, summary, hint, manifest.id)
         self._found[manifest.id] = manifest
 
 

@@ -22,7 +22,7 @@ from kchaos.properties.upgrades.deletions import shared_cause
 _SUPPOSED = {
     "prune": "if the deployer prunes (--prune), ",
     "wait": "if helm waits (--wait), ",
-    "resume": "once a person lets the deployer go on, ",
+    "resume": "once the deployer goes on, ",
     "helm4": "unlike helm 3, which sends it before its webhook, ",
 }
 

@@ -174,7 +174,7 @@ class _Stalls(DuringUpgrade):
                 yield ident, found
 
     def _why(self, ident: str, why: str, before: Version, after: Version) -> _Stall | None:
-        obj = after.objects[ident]
+        obj = after.objects.get(ident) or before.objects[ident]  # a remediation runs hooks of the failed version
         for need in lacking(obj, before, after, self.context.view.get):
             needs = needed_id(obj, need)
             words, advice = missing(needs, need.key, after, self.did("pruned", "removed"))
@@ -298,7 +298,7 @@ class Rollback(_Stalls):
             if self.done[0].data.get("recovery")
             else "a rollback after this upgrade"
         )
-        for ident, refused in self.did("refused").items():
+        for ident, refused in (pair for pair in self.did("refused").items() if pair[0] in self.before.objects):
             words, _, field, cause = explained(refused, self.after.objects.get(ident), self.before.objects[ident])
             advice = (
                 f"ship the change of {field or named(ident)} in a release of its own, and never roll back past that"

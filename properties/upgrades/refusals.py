@@ -151,7 +151,8 @@ class Refusals(DuringUpgrade):
             old, new = self.before.objects.get(ident), self.after.objects[ident]
             if owner := refused.data.get("owner"):
                 words += f" (it belongs to {owner}{', unless that happens to go first' * refused.data['race']})"
-                advice = advised(advice.kind, _TAKE_OVER.format(owner=owner))
+                how = _TAKE_OVER.format(owner=owner) if release.tool.helm else "sync once without FailOnSharedResource"
+                advice, cause = advised(Reason.NOT_OWNED.value, how), f"owned by {owner}"
             elif (
                 old
                 and release.method(new, old) == "replace"

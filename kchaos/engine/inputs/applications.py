@@ -18,7 +18,13 @@ from kchaos.engine.inputs.deploy.gaps import gap
 from kchaos.engine.inputs.deploy.inventory import EXCLUDED
 from kchaos.engine.inputs.deploy.known import generators_in
 from kchaos.engine.inputs.deploy.kustomizations import included
-from kchaos.engine.inputs.deploy.neighbours import has_foreign_budget, in_their_namespace, neighbours, node_pools
+from kchaos.engine.inputs.deploy.neighbours import (
+    has_foreign_budget,
+    in_their_namespace,
+    neighbours,
+    node_pools,
+    rivals,
+)
 from kchaos.engine.inputs.deploy.other_variants import other_variants
 from kchaos.engine.inputs.deploy.plain import PARTS
 from kchaos.engine.inputs.deploy.programs import Unrenderable
@@ -250,6 +256,8 @@ class Found:
         others = [one for one in around if one.unit not in application.units and self.is_beside(one, part)]
         others.sort(key=lambda one: one.cluster != part.cluster)
         texts += neighbours(texts, [] if self.has_all else others, repository)
+        near = [one for one in others if one.cluster == part.cluster and application.workloads and not self.has_all]
+        texts = [*rivals(texts, near, repository), *texts]  # of two copies, the loader takes the last
         if self.has_all:  # no stage was passed over
             others = [one for one in others if one.cluster or not is_for_another(one.place, name, self._given)]
         texts += node_pools(others if application.workloads else (), repository)

@@ -307,6 +307,7 @@ def _changes_owner(old: _Side, new: _Side) -> bool:
     """Return whether two parts are different releases in one cluster."""
     was, now = old.part.unit, new.part.unit
     same_cluster = (was.cluster, was.variant, old.variant) == (now.cluster, now.variant, new.variant)
+    same_cluster &= old.part.cluster == new.part.cluster
     return old.part.managed and new.part.managed and same_cluster and was.deployed.identity != now.deployed.identity
 
 

@@ -132,7 +132,7 @@ def provided_to(request: RunRequest, prepared: Prepared, notes: Sequence[Note]) 
     borrowed = {text.name for text in request.texts if text.only is not None}
     return {
         *(one.id for one in (*prepared.context.manifests, *prepared.context.custom)),
-        *(one.id for one in prepared.loaded.manifests if one.input in borrowed),
+        *(one.id for one in (*prepared.loaded.manifests, *prepared.loaded.custom) if one.input in borrowed),
         *(object_id(one.obj) for one in prepared.booted.refused),
         *(
             note.object
@@ -235,7 +235,8 @@ def _from_old(
     rendered = as_upgrade(request, whole, given.texts, booted=booted)
     absent = {object_id(one.obj): one for one in old.booted.refused}
     borrowed = {text.name for text in given.texts if text.only is not None}
-    provided |= {one.id for one in loaded.manifests if one.input in borrowed} - lacking  # their owner has dropped those
+    of_others = {one.id for one in (*loaded.manifests, *loaded.custom) if one.input in borrowed}
+    provided |= of_others - lacking - _ids(whole)  # their owner has dropped the lacking ones
     provided |= _moved_away(given, old_whole) - _ids(whole)
     dropped = _ids(old_whole) - _ids(rendered.loaded)
     if dropped and (unread := _unread(new.loaded, given.texts, request.texts)):

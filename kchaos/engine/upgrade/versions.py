@@ -15,7 +15,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscaling.autoscalers import keda_autoscalers
 from kchaos.models.deploy.custom import WEBHOOKS
 from kchaos.models.deploy.merge import MAX_ANNOTATIONS, size_of_copy
-from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK, is_checked, phases
+from kchaos.models.deploy.phases import ARGO_HOOK, ARGO_WAVE, HELM_HOOK, after_refusal, is_checked, phases, uninstall
 from kchaos.models.deploy.release import (
     DEFINITION,
     DEPLOYERS,
@@ -80,8 +80,10 @@ _OWN_RELEASE = ("helm", "helmfile", "flux", "argo-cd")
 
 
 def _is_skipped(one: Manifest, options: UpgradeOptions) -> bool:
-    """Return whether a Kustomization is told to leave an object to others."""
+    """Return whether Flux or Argo CD is told to leave an object to others."""
     by = one.deployed.object if one.deployed else ""
+    if by.startswith("Application") or options.deployer == "argo-cd":
+        return annotation(one.obj, ARGO_HOOK) == "Skip"
     told = flux_setting(one.obj, "ssa") == "ignore" or flux_setting(one.obj, "reconcile") == "disabled"
     return told and (by.startswith("Kustomization/") or (options.deployer == "flux" and not by))
 
@@ -110,7 +112,9 @@ def _release(
         options=stated,
         guessed=guessed,
     )
-    applied = {id(obj) for way in get_args(Way) for phase in phases(release, way) for obj in phase.apply}
+    steps = [phase for way in get_args(Way) for phase in phases(release, way)]
+    steps += [*uninstall(release, release), after_refusal(release)] if release.identity else []
+    applied = {id(obj) for phase in steps for obj in phase.apply}
     return replace(release, objects=tuple(obj for obj in release.objects if id(obj) in applied))  # no test hooks
 
 

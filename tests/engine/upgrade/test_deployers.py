@@ -182,6 +182,17 @@ UPGRADES = {
         | kustomization("d", [web()]),
         "error KC253",
     ),
+    "two releases claim one object": (
+        kustomization("a", [web(), settings()]) | kustomization("b", API),
+        kustomization("a", [web(), settings()]) | kustomization("b", [*API, settings(A="2")]),
+        "warning KC306",
+        "by both a and b",
+    ),
+    "a shared resource": (application("a", DATA), application("b", DATA, ["FailOnSharedResource=true"]), "error KC250"),
+    "skipped by Argo CD": (
+        application("a", [web(), claim()]),
+        application("a", [web(image="web:2"), claim(notes={"argocd.argoproj.io/hook": "Skip"})]),
+    ),
     "a renamed Kustomization": (kustomization("a", DATA), kustomization("b", DATA), "warning KC253", "unless"),
     "one that orphans": (kustomization("a", DATA, deletionPolicy="Orphan"), kustomization("b", DATA)),
     "a renamed Application": (application("a", DATA), application("b", DATA)),
@@ -219,7 +230,7 @@ UPGRADES = {
         "error KC250",
         "rolls",
     ),
-    "suspended": (*job_changes(kustomization, suspend=True), "warning KC250", "once a person"),
+    "suspended": (*job_changes(kustomization, suspend=True), "warning KC250", "once the deployer goes on"),
     "left to others": (
         kustomization("a", DATA),
         kustomization("a", [with_claim(), claim(notes={"kustomize.toolkit.fluxcd.io/ssa": "Ignore"})]),

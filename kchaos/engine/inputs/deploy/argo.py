@@ -40,17 +40,10 @@ from kchaos.engine.inputs.deploy.repository import Repository
 from kchaos.engine.inputs.deploy.units import Build, Chart, Files, RemoteChart, RemoteFolder, Tree, Unit, Unknown
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.models.api.tree import as_mapping, get, merge
+from kchaos.models.deploy.options import schemas
 from kchaos.models.manifests.source import Deployed, Text
 
-_KNOWN = {
-    "helm": """valueFiles values valuesObject parameters fileParameters releaseName namespace ignoreMissingValueFiles
-        apiVersions kubeVersion version passCredentials skipCrds skipTests skipSchemaValidation""",
-    "kustomize": """namePrefix nameSuffix namespace images replicas patches components ignoreMissingComponents version
-        commonLabels labelWithoutSelector labelIncludeTemplates forceCommonLabels
-        commonAnnotations commonAnnotationsEnvsubst forceCommonAnnotations""",
-    "directory": "recurse include exclude jsonnet",
-}
-"""The fields of a source that are applied, or that change no object under test."""
+_TOOLS = ("helm", "kustomize", "directory")
 _IMAGE = re.compile(r"(?:(?P<name>[^=]+)=)?(?P<newName>.*?)(?::(?P<newTag>[^:/@]+))?(?:@(?P<digest>.+))?", re.DOTALL)
 _VARIABLE = re.compile(r"\$(?:(\$)|(\w+)|\{(\w+)\})")
 
@@ -156,11 +149,11 @@ class _Application:
             tool, fields = found[0]
             self._source = {**self._source, tool: fields}
             return tool
-        for tool, known in _KNOWN.items():
+        for tool in _TOOLS:
             for key, value in as_mapping(self._source.get(tool)).items():
-                if value and key not in known.split():
+                if value and f"source.{tool}.{key}" not in schemas()["Application"].entries:
                     raise self._refuse(f"{tool}.{key}", f"`{tool}.{key}` is not applied")
-        return next((key for key in _KNOWN if any(as_mapping(self._source.get(key)).values())), "")
+        return next((key for key in _TOOLS if any(as_mapping(self._source.get(key)).values())), "")
 
     def _filled(self, text: str) -> str:
         """Substitute Argo CD's build environment. The commit is not known."""

@@ -48,6 +48,23 @@ def neighbours(texts: Sequence[Text], others: Sequence[Part], repository: Reposi
     return [*found, *(_beside([*texts, *found], others, repository) if claims else ())]
 
 
+def rivals(texts: Sequence[Text], others: Sequence[Part], repository: Repository) -> Iterator[Text]:
+    """Yield the objects that a release in ``texts`` deploys, and that the release of another part deploys too."""
+
+    def identity(one: Declared) -> tuple[str, str, str]:
+        return one.kind, one.namespace or one.text.home, one.name
+
+    texts = [text for text in texts if text.deployed and text.deployed.managed and text.only is None]
+    own = {identity(one) for one in objects(texts, _LINKED) if "$" not in one.id}
+    sought = {(kind, f"name: {name}{end}") for kind, _, name in own for end in ("\n", "\r", ",", "}")}
+    deployed, names = {text.deployed for text in texts}, {text.name for text in texts}
+    for part in (part for part in others if own and part.managed and part.unit.deployed not in deployed):
+        if any(_may_have(file.kinds, file.path, sought, False) for file in part.files):
+            for text in (text for text in own_texts(part.unit, repository) if text.name not in names):
+                if only := frozenset((one.kind, one.name) for one in objects([text], _LINKED) if identity(one) in own):
+                    yield text._replace(only=only)
+
+
 def node_pools(others: Sequence[Part], repository: Repository) -> Iterator[Text]:
     """Yield the NodePools of Karpenter that the other parts deploy."""
     for part in (part for part in others if any("NodePool" in file.kinds for file in part.files)):

@@ -10,7 +10,7 @@ from typing import Any
 from kchaos.engine.inputs.deploy.documents import Declared, is_file, items, read, word
 from kchaos.models.api.tree import as_mapping, get
 from kchaos.models.deploy.options import schemas, unmodelled_sync_option
-from kchaos.models.deploy.release import Release, annotation
+from kchaos.models.deploy.release import RESPECTS_IGNORED, Release, annotation
 from kchaos.models.manifests.source import Deployed, Unmodelled
 from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, line_of, parse
@@ -42,17 +42,19 @@ def with_argo_options(deployed: Deployed, one: Declared, application: Any) -> De
         schemas()["ApplicationSet"].read(is_set and one.spec, "spec."),
     )
     stated, unmodelled = [*map(str, items(spec, "syncPolicy", "syncOptions"))], [*own.unmodelled, *of_set.unmodelled]
-    options = ["Prune=true"] * (get(automated, "prune") is True and get(automated, "enabled") is not False)
+    syncs = automated is not None and get(automated, "enabled") is not False
+    options = [*["Prune=true"] * (syncs and get(automated, "prune") is True), *["Automated=true"] * syncs]
     for index, option in enumerate(stated):
         unmodelled += unmodelled_sync_option(option, f"{above}syncPolicy.syncOptions[{index}]")
         known = schemas()["syncOptions"].entry(*option.partition("=")[::2]) is not None
         options += [option] * (known and option != "Prune=true")  # only `automated` makes it prune
-    for index, entry in enumerate(items(spec, "ignoreDifferences") * ("RespectIgnoreDifferences=true" in stated)):
+    for index, entry in enumerate(items(spec, "ignoreDifferences")):
         paths = {str(path): _pointer(str(path)) for path in items(entry, "jqPathExpressions")}
         pointers = (*items(entry, "jsonPointers"), *filter(None, paths.values()))
         options += [f"Ignore={word(entry, 'kind')}/{word(entry, 'name')}{pointer}" for pointer in pointers]
         rest = {**as_mapping(entry), "jqPathExpressions": [path for path in paths if not paths[path]]}
-        unmodelled += schemas()["ignoreDifferences"].read(rest, f"{above}ignoreDifferences[{index}].").unmodelled
+        if RESPECTS_IGNORED in stated:
+            unmodelled += schemas()["ignoreDifferences"].read(rest, f"{above}ignoreDifferences[{index}].").unmodelled
     finalized = any(str(name).startswith(_FINALIZER) for name in items(application, "metadata", "finalizers"))
     options += ["OnRemoval=delete"] * (is_set or (finalized and not _outlives_its_file(one)))
     options += ["Suspend=true"] * (annotation(application, "argocd.argoproj.io/skip-reconcile") == "true")
