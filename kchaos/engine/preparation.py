@@ -106,6 +106,9 @@ def scenario_inputs(
     declared = merge_properties(request.settings.declared(), request.properties)
     inputs = inputs_of(objects, around, request.settings, request.kubernetes, declared, custom, request.members, coming)
     inputs = request.in_its_cluster(inputs, [*loaded.manifests, *context.manifests])
+    installers = {text.name for text in request.texts if text.context}
+    if unjudged := [one.id for one in context.manifests if one.input in installers]:
+        inputs[UNJUDGED] = unjudged
     return inputs | (stored(needs.graph) if needs else {})
 
 

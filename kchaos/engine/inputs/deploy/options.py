@@ -68,7 +68,7 @@ def with_argo_options(deployed: Deployed, one: Declared, application: Any) -> De
 
 def _pointer(jq: str) -> str:
     """Return a plain path of jq as a JSON pointer, with ``*`` for all items; "" for any other expression."""
-    steps = re.findall(_JQ_STEP, jq) if re.fullmatch(f"(?:{_JQ_STEP})++", jq.strip()) else ()
+    steps = () if re.sub(_JQ_STEP, "", jq).strip() else re.findall(_JQ_STEP, jq)
     return "".join("/" + ("".join(step) or "*").replace("/", "~1") for step in steps)
 
 
