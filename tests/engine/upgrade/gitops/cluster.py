@@ -192,8 +192,7 @@ def real_cluster(folder: Path) -> Iterator[Cluster]:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     etcd = [str(tool("etcd")), "--unsafe-no-fsync", "--log-level=error", f"--listen-client-urls=http://{ETCD}"]
     subprocess.Popen([*etcd, f"--advertise-client-urls=http://{ETCD}"], cwd=folder)
-    flags = ("--disable-admission-plugins=ServiceAccount", "--enable-priority-and-fairness=false")
-    with real_apiserver(ETCD, folder, *flags) as server:
+    with real_apiserver(ETCD, folder, "--disable-admission-plugins=ServiceAccount") as server:
         cluster = Cluster(server, folder)
         storage = manifest("storage.k8s.io/v1", "StorageClass", "standard", provisioner="example.com/played")
         storage["metadata"]["annotations"] = {"storageclass.kubernetes.io/is-default-class": "true"}

@@ -26,6 +26,7 @@ DEFINITIONS = TOOLS.parent / "deployers"
 SOURCES = "source.toolkit.fluxcd.io"
 WORKERS = 100
 """So many that no release waits for the timeout of another."""
+HANGS = Ending("waiting", message="the reconciliation does not end")
 _KIND = "|".join((*KINDS, "HorizontalPodAutoscaler", "CustomResourceDefinition"))
 _NAMED = re.compile(rf'\b({_KIND})(?:(?:\.\w+)? "|/(?:[\w-]+/)?)([\w.-]+)')
 _NAMED_FIRST = re.compile(rf"/([\w-]+);? [\w/]+, Kind=({_KIND})\b")
@@ -33,6 +34,7 @@ _WAITS = re.compile(r"(?i)timeout|timed out|deadline|waiting for|health check fa
 
 
 def failure(message: str, remedy: str = "") -> Ending:
+    message = re.sub(r"(?m)^\S+ (created|configured|unchanged|skipped)$", "", message)  # what has worked
     named = {*_NAMED.findall(message), *((kind, name) for name, kind in _NAMED_FIRST.findall(message))}
     state = "waiting" if _WAITS.search(message) and "is invalid" not in message else "refused"
     short = re.sub(r"^Helm (\w+) failed for release \S+ with chart \S+", r"\1:", " ".join(message.split()))
@@ -71,7 +73,7 @@ class Flux:
         cluster.repeat(self._package_charts)
         flags = ("--metrics-addr=0", "--health-addr=0", f"--concurrent={WORKERS}", "--requeue-dependency=6s")
         for program in ("kustomize-controller", "helm-controller"):
-            cluster.start(program, *flags, "--kube-api-qps=1000")
+            cluster.start(program, *flags)
 
     def _package_charts(self) -> None:
         for chart in self._cluster.live["HelmChart"].copy().values():
@@ -133,7 +135,8 @@ class Flux:
         ]
         now = seen[-1]
         if (ready := now.get("Ready")) is None or ready["status"] == "Unknown":
-            return None
+            # No timeout ends a Kustomization's wait for an object that it has deleted by force.
+            return HANGS if release["kind"] == "Kustomization" and quiet_s > 150 else None
         if ready["reason"] == "DependencyNotReady":
             return Ending("blocked") if self._is_blocked(release) else None
         if release["kind"] == "Kustomization":

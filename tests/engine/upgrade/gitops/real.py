@@ -22,7 +22,7 @@ from tests.engine.inputs.deploy.servers import write
 from tests.engine.upgrade.gitops.cluster import Cluster, manifest, real_cluster
 from tests.engine.upgrade.gitops.outcomes import KINDS, LOST, Change, Ending, Files, Outcome, Pair, fates, keep
 from tests.engine.upgrade.gitops.pairs import ROOT, pair
-from tests.engine.upgrade.gitops.programs import Argo, Flux
+from tests.engine.upgrade.gitops.programs import HANGS, Argo, Flux
 
 AT_ONCE = 16
 QUIET_S, LONGEST_S = 4.0, 480.0
@@ -60,7 +60,7 @@ class _Upgrade:
             for space in self._spaces:
                 self._cluster.changes[space].clear()
             endings = self._deploy("new", case.new)
-            if isinstance(self._deployer, Flux) and self._may_restore():
+            if isinstance(self._deployer, Flux) and HANGS not in endings.values() and self._may_restore():
                 for release in self._releases:
                     self._deployer.ask_again(release)
                 endings = self._settle([])
