@@ -48,6 +48,7 @@ from kchaos.models.load.plan import fully_grown, plan_of
 from kchaos.models.manifests.load import Loaded
 from kchaos.models.manifests.notes import Note
 from kchaos.models.needs.plan import stored
+from kchaos.properties.snapshots import UNJUDGED
 
 _OPERATORS_AFFAIRS = ("KC310", "KC320")
 """Selectors that match nothing, and the Service of a StatefulSet: in what a recipe makes, users can change neither."""

@@ -27,6 +27,7 @@ QUIET_S, STILL_S, LONGEST_S = 330.0, 1020.0, 2700.0
 longer than a kubelet's back-off, the second than a controller's."""
 SOON_S = 20.0
 TOO_LARGE = "metadata.annotations: Too long: a client-side apply keeps a copy there, which may have 256 KiB at most"
+IN_USE = "object is being deleted, and stays as long as pods use it"
 ATTEMPTS = 8
 
 
@@ -146,7 +147,7 @@ class Writer:
     async def _replace(self, release: Release, obj: Obj, **because: Any) -> None:
         await self._delete(release, obj, "replaced", **because)
         if not await self._wait(lambda: self._live(obj) is None):
-            self._refused(release, obj, "object is being deleted, and stays as long as pods use it")
+            self._refused(release, obj, IN_USE)
             raise Failed
 
     async def _delete(self, release: Release, obj: Obj, state: str, **because: Any) -> None:

@@ -23,7 +23,7 @@ _VALUES: tuple[tuple[str, Any], ...] = (
     (r"\.(sleep\.seconds|policies\.periodSeconds)$", 10),
     (r"\.(requests|limits)\.cpu$", "100m"),
     (r"\.(requests|limits)\.(memory|ephemeral-storage)$", "128Mi"),
-    (r"\.(requests|limits|capacity)\.storage$", "1Gi"),
+    (r"\.(requests|limits|capacity)\.storage$|([sS]torage|volumes?)\.size$", "1Gi"),
     (r"\.schedule$", "0 * * * *"),
     (r"\.(cidr|loadBalancerSourceRanges)$", "192.0.2.0/24"),
     (r"\.(ip|externalIPs|nameservers|addresses)$", "192.0.2.1"),

@@ -41,7 +41,10 @@ _FREE_TEXT = re.compile(
     r"|^(ConfigMap\.data|CustomResourceDefinition|\w+\.(status|kind|apiVersion))\b"
 )
 """Here a shell or a program may read the same syntax, and any text is valid."""
-_REFERENCE = re.compile(r"\.(name|namespace|secretName|hostnames|port|m..ReplicaCount)$|\.(labels|matchLabels)\.")
+_REFERENCE = re.compile(
+    r"\.(name|namespace|secretName|hostnames|port|m..ReplicaCount)$|\.(labels|matchLabels)\."
+    r"|([sS]torage|volumes?)\.(size|storageClass)$|\.(requests|limits)\.(cpu|memory|storage)$"
+)
 """What is filled in the spec of a custom resource, if the variable is in capitals: operators have their own too."""
 _LITERAL = re.compile(r"^$|([pP]ath|\.key|Dir)$|^Secret\.data")
 """Keys, paths and passwords, where ``__init__`` and ``$word`` are meant as they are."""

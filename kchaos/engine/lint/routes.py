@@ -23,7 +23,7 @@ from kchaos.models.entrance.pod_balancers import pod_balancers
 from kchaos.models.entrance.routes import ANY_HOST, DEFAULT, EXACT, PATTERN, Problem, Route, Target, describe_hosts
 from kchaos.models.entrance.routing import Routing
 from kchaos.models.manifests.custom_resources import simulated_as
-from kchaos.models.manifests.load import Loaded
+from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import DOCS, Note, Rule
 from kchaos.models.manifests.pod_templates import Pods, pods_of
 from kchaos.models.manifests.references import references_of
@@ -55,7 +55,15 @@ def route_notes(loaded: Loaded, system: System, booted: Boot) -> Iterator[Note]:
             level, text, hint = one.level, f"{_name(one.source)} {one.text}", one.hint
             if (operated and hint == NOT_IN_FILES) or any(words in text for words in unread):
                 level, text, hint = "info", f"{text}: an operator may create it", ""
+            elif hint == NOT_IN_FILES and (why := _why_absent(loaded, manifest, one.field)):
+                level, text, hint = "info", f"{text}: {why}", ""
             yield manifest.note(rule, level, one.field, text, hint, one.source)
+
+
+def _why_absent(loaded: Loaded, route: Manifest, field: str) -> str:
+    """Say which script, or which chart that was not read, may create the Service that a field names."""
+    found = (ref for ref in references_of(route, "routes") if ref.path == field)
+    return next((made_elsewhere(loaded, f"Service/{ref.space}/{ref.name}", route) for ref in found), "")
 
 
 def _other_routes(loaded: Loaded, routing: Routing) -> Iterator[Route]:

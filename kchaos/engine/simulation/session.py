@@ -393,6 +393,8 @@ class Session:
         if (standing := self._booted.standing) is not None:
             of_nodes = any(self._catalog().get(one.do).target in ("node", "zone", "provider") for one in scenario.steps)
             found = list(as_it_stands(found, standing, self._system.settings[UNJUDGED], of_nodes))
+        elif unjudged := self._system.settings.get(UNJUDGED):
+            found = [pair for pair in found if pair[1].object not in unjudged]
         virtual_s = self._loop.time() - self._began_s
         return FinishedRun(
             scenario, finished, found, steps, virtual_s, self._monitors.exercised(), deviations, self._facts

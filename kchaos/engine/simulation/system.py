@@ -99,6 +99,7 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
         if NEEDS in plain or COMING in plain:
             needs, coming = (msgspec.convert(plain.get(key, {}), Stored) for key in (NEEDS, COMING))
             expectations[NEEDS] = Plan(needs, set(map(object_id, [*objects, *context])), coming)
+        expectations |= {UNJUDGED: frozenset(plain[UNJUDGED])} if UNJUDGED in plain else {}
         if STANDING in plain:
             expectations[STANDING] = msgspec.convert(plain[STANDING], Standing)
             expectations[UNJUDGED] = frozenset(map(object_id, context))

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from kchaos.engine.inputs.deploy.options import _pointer
 from kchaos.models.deploy.options import schemas
 from tests.commands.test_cli import cli
 from tests.engine.upgrade.support import CHART, claim, findings, hook, job, obj, run, settings, web, with_claim
@@ -40,6 +41,14 @@ def test_unknown_fields_and_values_are_named_and_defaults_are_not():
     found = schemas()["HelmRelease"].read({**spec, "dependsOn": [{"name": "a", "soft": False}], "install": 5})
     assert found.settings == ("upgrade.Timeout=9m",)
     assert [one.path for one in found.unmodelled] == ["upgrade.serverSideApply", "dependsOn[0].soft", "install"]
+
+
+@pytest.mark.parametrize(
+    ("jq", "pointer"),
+    [(".a[]?.b[0]", "/a/*/b/0"), ('.a["b/c"]."d"', "/a/b~1c/d"), ('.a[] | select(.b == "c")', ""), (".a, .b", "")],
+)
+def test_plain_paths_of_jq(jq, pointer):
+    assert _pointer(jq) == pointer
 
 
 def news(result):

@@ -37,7 +37,8 @@ from kchaos.models.manifests.source import Deployed, Text
 
 UNLISTED, UNUSED = "not listed by the kustomization", "not deployed by Flux"
 BY_HAND = "a bare Pod, taken for one to debug with"
-_TO_COPY = re.compile(r"(^|/)_?(templates?|skeletons?|boilerplate)(/|$)")
+_TO_COPY = re.compile(r"(^|/)_?(templates?|skeletons?|boilerplate|legacy|todo[\w-]*|tests?[-_][\w-]+)(/|$)")
+"""Beside a deployer that does not name them, such folders are taken not to be deployed."""
 LEADERS = ("Kustomization", "Application", "ApplicationSet")
 """Each of these makes an application of its own. A HelmRelease is rendered later, with the objects beside it."""
 _OF_VARIANTS = ("overlays", "overlay", "environments", "envs", "env", "variants")

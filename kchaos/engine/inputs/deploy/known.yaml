@@ -28,6 +28,7 @@ generators:
 - {tool: Timoni, file: 'timoni\.cue', command: "timoni build app FOLDER | kchaos run -"}
 - {tool: KCL, file: 'kcl\.mod', content: k8s, command: "cd FOLDER && kcl run | kchaos run -"}
 - {tool: qbec, file: 'qbec\.yaml', command: "qbec --root FOLDER show _ | kchaos run -"}
+- {tool: CUE, file: '.*_tool\.cue', content: 'command: +"?dump\b', command: "cd FOLDER && cue cmd dump ./... | kchaos run -"}
 # These print no manifests.
 - {tool: Pulumi, file: 'package\.json|requirements\.txt|pyproject\.toml|go\.mod|Pulumi\.ya?ml|.*\.csproj',
    content: '(?i)pulumi[-_/.]kubernetes|type: kubernetes:', command: kchaos run --live}

@@ -101,6 +101,28 @@ def test_the_bootstrap_files_are_context(more):
     assert (got["verdict"], [one["name"] for one in got["applications"]]) == ("pass", ["db", "web"])
 
 
+def test_the_pods_of_an_installer_are_not_judged_when_their_node_is_lost():
+    got = result({"web/a.yaml": deployment(replicas=6)} | cluster("home", "web"), "--faults", "zone-power-loss")
+    assert "controller" not in str([(one["object"], one["affected"]) for one in got["findings"]])
+
+
+def test_a_folder_of_tests_beside_a_deployer_is_skipped():
+    files = WEB | {"test_tools/a.yaml": deployment("probe"), "a.yaml": flux("web")}
+    assert [one.name for one in found(files).applications] == ["web", "rest"]
+
+
+def test_a_placeholder_for_the_size_of_a_database():
+    spec = "spec:\n  instances: 2\n  storage:\n    size: ${SIZE}\n    storageClass: ${CLASS}"
+    assert prepared({"a.yaml": document("postgresql.cnpg.io/v1", "Cluster", "db", spec)})[1] == []
+
+
+def test_a_chart_that_is_not_fetched_may_have_the_service_of_a_route():
+    spec = "spec: {defaultBackend: {service: {name: photos-server, port: {number: 80}}}}"
+    files = {f"web/{K}": "resources: [a.yaml]\nhelmCharts: [{name: photos, repo: 'https://example.com'}]"}
+    files["web/a.yaml"] = deployment() + document("networking.k8s.io/v1", "Ingress", "photos", spec)
+    assert prepared(files)[1] == ["KC311"]
+
+
 def test_an_installer_is_no_change():
     files = WEB | cluster("home", "web")
     tree(Path("../old"), GIT | files)

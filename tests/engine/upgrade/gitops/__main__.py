@@ -18,7 +18,7 @@ from tests.engine.upgrade.gitops.predicted import predicted
 from tests.engine.upgrade.gitops.real import AT_ONCE, record
 
 
-def compare(group: str, names: list[str], folder: Path) -> bool:
+def compare(group: str, names: list[str], folder: Path, apart: bool) -> bool:
     """Print each disagreement, and then the figures. Return whether there is one."""
     outcomes, agreed, deletions = recorded(group, folder), 0, list[str]()
     if lacking := [name for name in names if name not in outcomes]:
@@ -27,7 +27,7 @@ def compare(group: str, names: list[str], folder: Path) -> bool:
     for name in names:
         case, real = pair(group, name), outcomes[name]
         assert real.digest == case.digest, f"the files of {name} have changed: record it again"
-        model = predicted(case)
+        model = predicted(case, apart)
         deletions += [f"{name}: {ident}" for ident in unpredicted_deletions(real, model)]
         if found := list(differences(real, model)):
             others = [f"({release}: {one})" for release, one in real.releases.items() if not one.objects]
@@ -49,12 +49,13 @@ def main() -> int:
     parser.add_argument("cases", nargs="*", type=_expanded, help="seeds, ranges such as 0-99, or names of samples")
     parser.add_argument("--folder", type=Path, help="of the recordings, or for the files to write")
     parser.add_argument("--at-once", type=int, default=AT_ONCE, help="too many cause timeouts on a busy machine")
+    parser.add_argument("--apart", action="store_true", help="let kchaos run each application alone")
     args = parser.parse_args()
     os.environ["PATH"] = f"{TOOLS}{os.pathsep}{os.environ['PATH']}"
     names, failed = [name for some in args.cases for name in some], 0
     for group in DEPLOYERS if args.group == "all" else [args.group]:
         if args.verb == "compare":
-            failed |= compare(group, names, args.folder or RECORDED)
+            failed |= compare(group, names, args.folder or RECORDED, args.apart)
         elif args.verb == "record":
             failed |= record(group, names, args.folder or RECORDED, args.at_once)
         else:

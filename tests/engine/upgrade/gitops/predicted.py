@@ -15,16 +15,18 @@ from kchaos.cli import run_cli
 from kchaos.engine.upgrade import rehearsal
 from kchaos.engine.upgrade.trials import Trials
 from kchaos.history.record import Entry, Mark, Write
+from kchaos.models.deploy.writer import IN_USE
 from tests.engine.inputs.deploy.servers import write
 from tests.engine.upgrade.gitops.outcomes import UNNAMED, Change, Ending, Outcome, Pair, fates
 
 _FAILURES = {"refused": "refused", "stuck": "waiting", "timed-out": "waiting", "paused": "waiting"}
 
 
-def predicted(case: Pair) -> Outcome:
+def predicted(case: Pair, apart: bool = False) -> Outcome:
+    """All releases run in one cluster, as the real ones do. With ``apart``, kchaos splits them into applications."""
     changes: list[Change] = []
     endings: dict[str, Ending] = {}
-    for number, run in enumerate(_runs(case)):
+    for number, run in enumerate(_runs(case, apart)):
         marks = [one for one in run if isinstance(one, Mark) and one.what == "deploy"]
         for entry in dropwhile(marks[0].__ne__, run):
             if isinstance(entry, Write) and case.old:
@@ -33,6 +35,7 @@ def predicted(case: Pair) -> Outcome:
             name = data.get("release", "").rpartition("/")[2]
             name = name or UNNAMED + str(number)
             if (state := _FAILURES.get(data["state"])) and (data["object"] or data["state"] != "paused"):
+                state = "waiting" if data.get("why") == IN_USE else state
                 ending = endings.setdefault(name, Ending(state, message=data.get("why", "")[:120]))
                 parts = data.get("object", "").split("/")
                 ending.objects = sorted({*ending.objects, f"{parts[0]}/{parts[-1]}"} - {"/"})
@@ -41,7 +44,7 @@ def predicted(case: Pair) -> Outcome:
     return Outcome(case.name, case.digest, fates(changes), endings)
 
 
-def _runs(case: Pair) -> list[list[Entry]]:
+def _runs(case: Pair, apart: bool) -> list[list[Entry]]:
     """Return one run for each application. The variations of the upgrade are left out, to save time."""
     said = io.StringIO()
 
@@ -64,6 +67,7 @@ def _runs(case: Pair) -> list[list[Entry]]:
                 "run",
                 "new",
                 *(["--from", "old"] if case.old else []),
+                *([] if apart else ["--app=."]),
                 "--faults=none",
                 "-j1",
                 "--corpus=none",
