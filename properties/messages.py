@@ -56,6 +56,7 @@ class Reason(StrEnum):
     LONG_NAME = "too long a name", r"\b(?:63|253) (?:characters|bytes)"
     # updates
     LARGE_COPY = "too large to apply", r"a client-side apply keeps a copy"
+    NAME_IN_USE = "name of the release in use", r"cannot reuse a name that is still in use"
     NOT_OWNED = "not owned by the release", r"invalid ownership metadata"
     NO_DEFINITION = "kind not defined", r"ensure CRDs are installed first"
     EXISTS = "exists already", r"already exists"

@@ -22,7 +22,7 @@ from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.deploy.custom import has_one_try, why_refused
 from kchaos.models.deploy.phases import Phase, after_refusal, hooks_of, ordinary
 from kchaos.models.deploy.phases import phases as phases_of
-from kchaos.models.deploy.plans import Plan, Plans, is_in_sync, recovery, remedy, retries
+from kchaos.models.deploy.plans import Plan, Plans, is_in_sync, next_attempt, recovery, remedy
 from kchaos.models.deploy.readiness import awaited_in, lacking, needed_id, scaled_id, stored, unhealthy
 from kchaos.models.deploy.release import (
     DEFINITION,
@@ -45,6 +45,7 @@ from kchaos.models.needs.plan import Plan as NeedsPlan
 
 NOT_OWNED = "it exists, and cannot be imported into the current release: invalid ownership metadata"
 SHARED = "shared resource found, and the Application has FailOnSharedResource=true"
+NAME_IN_USE = "the uninstall has kept the history, and helm cannot reuse a name that is still in use"
 NO_DEFINITION = "no matches for its kind: ensure CRDs are installed first"
 _APPLIED_FIRST = ("Namespace", "ClusterRole", DEFINITION)
 
@@ -61,10 +62,14 @@ class Deployment(Writer):
         """Whether each release that has ended has succeeded."""
         self._failed: dict[str, Plan] = {}
         """The releases that have failed after they began to write."""
+        self._blocked: set[str] = set()
+        """The releases that depend on one that has failed."""
+        self._in_vain: set[str] = set()
+        """The objects that a deployer has given up waiting for."""
         self._taken: set[str] = set()
         """The objects that their releases of the new version have applied."""
         self._existed = set(applied)
-        self._recovers = False
+        self._recovers = self._paused = False
 
     async def run(self) -> None:
         """Deploy all releases side by side, and watch until the rollouts have ended."""
@@ -82,7 +87,7 @@ class Deployment(Writer):
         except Stopped:
             self._mark("stopped")
         else:
-            self._mark("settled", succeeded=all(self._ended.values()) and not self._recovers)
+            self._mark("settled", succeeded=all(self._ended.values()) and not (self._recovers or self._paused))
 
     def _switch_needs(self) -> None:
         """Let new pods wait for what the new version needs. In a real cluster, they do that themselves."""
@@ -111,12 +116,16 @@ class Deployment(Writer):
     def recoveries(self) -> Iterator[Deployment]:
         """Yield the runs with which the deployers answer the failures of this one. Each must end before the next."""
         created = self._applied.keys() - self._existed
-        if undoing := [undo for plan in self._failed.values() if (undo := recovery(plan, created))]:
+        if undoing := [undo for plan in self._failed.values() if (undo := recovery(plan, created, self._in_vain))]:
             for plan in (plan for plan in self._failed.values() if remedy(plan.release, plan.way)):
                 self._mark("remediated", plan.release, how=remedy(plan.release, plan.way))
             yield self.back()._only(undoing)
-        if attempts := list(retries(self._failed)):
-            yield self.again()._only(attempts)
+        if attempts := [attempt for plan in self._failed.values() if (attempt := next_attempt(plan))]:
+            failed = {name for name in self._ended if not self._ended[name]} - {one.release.name for one in attempts}
+            failed -= self._blocked
+            blocked = (name for name in sorted(self._blocked) if failed.isdisjoint(self._all.all_before(name)))
+            yield (run := self.again()._only([*attempts, *(self._plans[name] for name in blocked)]))
+            yield from run.recoveries()
 
     def _only(self, plans: Iterable[Plan]) -> Deployment:
         self._plans, self._recovers = {plan.release.name: plan for plan in plans}, True
@@ -142,16 +151,21 @@ class Deployment(Writer):
         release, by_itself = plan.release, RESUMED not in plan.release.options and self._way == "upgrade"
         try:
             if release.is_on("Suspend") and by_itself:
-                self._mark("paused", release, object="")
-                raise Failed
+                self._leave_to_a_person(release)
+                self._ended[release.name] = release.tool.helm  # a Kustomization holds up those that depend on it
+                return
             await self._dependencies(release)
             if not (by_itself and is_in_sync(plan, self._after.provided)):
                 await self._carry_out(plan)
             elif plan.old and (plan.old.objects, plan.old.options) != (release.objects, release.options):
-                self._mark("paused", release, object="")
+                self._leave_to_a_person(release)
             self._ended[release.name] = True
         except (Failed, Stopped):
             self._ended[release.name] = False
+
+    def _leave_to_a_person(self, release: Release, ident: str = "") -> None:
+        self._paused = True
+        self._mark("paused", release, object=ident)
 
     async def _carry_out(self, plan: Plan) -> None:
         for phase in plan.removal:
@@ -163,7 +177,7 @@ class Deployment(Writer):
         except Failed:
             self._failed[plan.release.name] = plan
             if plan.release.deployer == "argo-cd" and plan.release.identity and plan.release.name in self._refusing:
-                await self._phase(plan, after_refusal(plan.release))
+                await self._phase(plan, after_refusal(plan.release, self._taken))
             raise
 
     async def _dependencies(self, release: Release) -> None:
@@ -176,19 +190,23 @@ class Deployment(Writer):
         while not all(name in self._ended for name in (*awaited, *earlier)):
             await self._pause()
         if not all(self._ended[name] for name in awaited):
+            self._blocked.add(release.name)
             raise Failed
 
     def _check_first(self, plan: Plan) -> None:
         """helm looks up the kind and the owner of each ordinary object before it runs a hook."""
         release = plan.release
         own = {object_id(obj) for obj in release.objects}
-        foreign = {} if release.adopts or self._recovers else dict(self._foreign(plan))
+        foreign = {} if release.adopts or (self._recovers and plan.way == "rollback") else dict(self._foreign(plan))
         shared = [obj for obj in release.objects if "Application" in foreign.get(object_id(obj), {}).get("owner", "")]
         if shared and release.deployer == "argo-cd":
             for obj in shared:
                 self._refused(release, obj, SHARED, **foreign[object_id(obj)])
             raise Failed
         for obj in ordinary(release) if release.tool.helm else ():
+            if plan.reuses_name and release.is_on("KeepHistory") and not release.is_on("ReuseName"):
+                self._refused(release, obj, NAME_IN_USE)
+                raise Failed
             definition = definition_of(obj, self._after)
             if definition in own and definition not in self._applied:
                 self._refused(release, obj, NO_DEFINITION, needs=definition)
@@ -256,7 +274,7 @@ class Deployment(Writer):
         objects = [obj for obj in objects if object_id(obj) not in saved]
         for obj in objects if self._way == "upgrade" and {REMOVED, RESUMED}.isdisjoint(release.options) else ():
             if release.setting("Prune", obj) == "confirm":
-                self._mark("paused", release, object=object_id(obj))
+                self._leave_to_a_person(release, object_id(obj))
                 raise Failed
         for obj in objects:
             move = moves.get(release.object if plan.reinstall else object_id(obj))
@@ -323,8 +341,10 @@ class Deployment(Writer):
     def _stuck(self, release: Release, phase: Phase, obj: Obj, why: str, needs: str) -> None:
         """Record what a phase waits for and, if that comes only after it, in which phase or release."""
         comes = ""
+        self._in_vain.add(object_id(obj))
         for other, _, phases, *_ in self._plans.values():
-            later = phases[[each.apply for each in phases].index(phase.apply) + 1 :] if other is release else phases
+            done = next((index + 1 for index, each in enumerate(phases) if each.apply is phase.apply), 0)
+            later = phases[done:] if other is release else phases
             for each in later if release.name in self._all.all_before(other.name) else ():
                 if needs in map(object_id, each.apply):
                     comes = comes or (each.name if other is release else other.name)

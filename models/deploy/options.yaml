@@ -58,14 +58,16 @@ HelmRelease:
     "*.strategy.name=RetryOnFailure": "*.Remediate=false"
     upgrade.remediation.strategy=uninstall: upgrade.Remediation=uninstall
     uninstall.disableHooks=true: UninstallHooks=false
+    uninstall.keepHistory=true: KeepHistory=true
+    install.replace=true: ReuseName=true
     upgrade.cleanupOnFail=true: upgrade.CleanupOnFail=true
     upgrade.chartNameChangeStrategy=InPlaceUpdate: ChartRename=upgrade
   harmless: >
     chart.metadata chart.spec.certSecretRef chart.spec.insecure chart.spec.interval chart.spec.provider
     chart.spec.proxySecretRef chart.spec.reconcileStrategy chart.spec.secretRef chart.spec.serviceAccountName
-    chart.spec.timeout chart.spec.verify install.createNamespace install.replace interval maxHistory persistentClient
+    chart.spec.timeout chart.spec.verify install.createNamespace interval maxHistory persistentClient
     *.remediation.ignoreTestFailures *.strategy.retryInterval rollback.cleanupOnFail rollback.recreate
-    uninstall.deletionPropagation=foreground uninstall.disableWait uninstall.keepHistory
+    uninstall.deletionPropagation=foreground uninstall.disableWait
     uninstall.timeout test.filters test.ignoreFailures test.timeout driftDetection.ignore driftDetection.mode=disabled
     driftDetection.mode=warn install.crds=Create install.crds=CreateReplace upgrade.crds=Skip upgrade.crds=Create
   not_modelled:

@@ -86,19 +86,21 @@ def phases(release: Release, way: Way, pruned: Sequence[Obj] = ()) -> list[Phase
     return [*_hooks(release, f"pre-{way}"), main, *_hooks(release, f"post-{way}")]
 
 
-def uninstall(release: Release, hooks: Release, spared: Collection[str] = ()) -> list[Phase]:
-    """Return the phases that delete a whole release, with the hooks for that which another version has."""
+def uninstall(release: Release, spared: Collection[str] = ()) -> list[Phase]:
+    """Return the phases that delete a whole release of helm."""
     gone = replace(release, objects=(), options=(*release.options, REMOVED))
     main = Phase("the uninstall", prune=install_order(dropped(release, gone, spared))[::-1])
-    runs_hooks = hooks.tool.helm and hooks.is_on("UninstallHooks", True)
-    return [*_hooks(hooks, "pre-delete"), main, *_hooks(hooks, "post-delete")] if runs_hooks else [main]
+    if not release.is_on("UninstallHooks", True):
+        return [main]
+    return [*_hooks(release, "pre-delete"), main, *_hooks(release, "post-delete")]
 
 
-def after_refusal(release: Release) -> Phase:
-    """Return what Argo CD does when a sync has failed."""
+def after_refusal(release: Release, applied: Collection[str] = ()) -> Phase:
+    """Return what Argo CD does when a sync has failed. After its retries, the Jobs that were ``applied`` are gone."""
     hooks = [obj for obj in install_order(release.objects) if hooks_of(release, obj)]
-    own = [obj for obj in hooks if "SyncFail" in hooks_of(release, obj)]
-    return Phase("SyncFail", apply=own, succeeded=_deleted_after(release, [obj for obj in hooks if obj not in own]))
+    ran = [obj for obj in hooks if object_id(obj) in applied]
+    gone = [obj for obj in ran if obj["kind"] == "Job" or SUCCEEDED in delete_policies(release, obj)]
+    return Phase("SyncFail", apply=[obj for obj in hooks if "SyncFail" in hooks_of(release, obj)], succeeded=gone)
 
 
 def is_checked(options: Sequence[str], obj: Obj) -> bool:

@@ -6,14 +6,14 @@ internal/reconcile/atomic_release.go, and Argo CD's controller/appcontroller.go.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from kchaos.models.api.ids import given_name, object_id
 from kchaos.models.deploy.merge import with_live_value
-from kchaos.models.deploy.phases import Phase, dropped, ordinary, phases, uninstall
+from kchaos.models.deploy.phases import Phase, delete_policies, dropped, hooks_of, ordinary, phases, uninstall
 from kchaos.models.deploy.release import DEFINITION, REMOVED, RESPECTS_IGNORED, Release, Version, Way, ignored_fields
 from kchaos.models.manifests.pod_templates import CLAIM
 
@@ -42,6 +42,8 @@ class Plan(NamedTuple):
     """Why the old release is uninstalled first."""
     removal: Sequence[Phase] = ()
     """The phases of that."""
+    reuses_name: bool = False
+    """Whether it installs a release that was just uninstalled."""
 
 
 def predecessor(release: Release, before: Version, after: Version) -> Release | None:
@@ -72,8 +74,7 @@ def with_removed(before: Version, after: Version, prune: bool) -> Version:
         if (old.identity or not after.releases) and old not in continued and REMOVED not in old.options:
             deletes = prune or old.setting("OnRemoval") == "delete" or f"Uninstalls={old.identity}" in stated
             options = (*old.options, "Suspend=false", REMOVED)
-            hooks = tuple(obj for phase in uninstall(old, old) for obj in phase.apply)
-            removed.append(replace(old, objects=hooks, after=(), prune=deletes, options=options))
+            removed.append(replace(old, objects=(), after=(), prune=deletes, options=options))
     return replace(after, releases=(*after.releases, *removed))
 
 
@@ -140,11 +141,20 @@ class Plans:
             release = replace(release, options=(f"ServerSideApply={method}", *release.options))  # helm keeps it
         release = release.for_way(way)
         if old and reinstall:
-            return Plan(release, way, phases(release, way), old, reinstall, uninstall(old, release))
+            same = all(old.setting(name) == release.setting(name) for name in ("Release", "Storage"))
+            return Plan(
+                release,
+                way,
+                phases(release, way),
+                old,
+                reinstall,
+                uninstall(replace(release, objects=old.objects)),
+                same,
+            )
         others = {object_id(obj) for one in self._after.releases if one.name != release.name for obj in one.objects}
         elsewhere = {*(others - self.moves.keys()), *self._after.provided}
         if old and release.tool.helm and REMOVED in release.options:
-            return Plan(release, way, uninstall(old, release, elsewhere) if release.prune else [], old)
+            return Plan(release, way, uninstall(old, elsewhere) if release.prune else [], old)
         pruned = dropped(old, release, elsewhere) if old and release.prune else []
         return Plan(release, way, phases(release, way, pruned), old)
 
@@ -189,25 +199,28 @@ def _retries(release: Release) -> bool:
     return release.setting("Retries") not in ("", "0")
 
 
-def recovery(plan: Plan, created: Collection[str]) -> Plan | None:
+def recovery(plan: Plan, created: Collection[str], stuck: Collection[str]) -> Plan | None:
     """Return how the deployer undoes a failed plan that has ``created`` some objects; None if it does not."""
     release, how = replace(plan.release, after=()), remedy(plan.release, plan.way)
     new = [obj for obj in ordinary(release) if object_id(obj) in created and release.is_on("CleanupOnFail")]
-    steps = [Phase("the clean-up", prune=new)] if new else []
+    hooks = [obj for obj in release.objects if object_id(obj) in stuck and release.setting("Timeout")]
+    hooks = [obj for obj in hooks if hooks_of(release, obj) and "hook-failed" in delete_policies(release, obj)]
+    steps = [Phase("the clean-up", prune=new, succeeded=hooks)] if new or hooks else []
     if how == "uninstall":
-        steps += uninstall(release, release)
+        steps += uninstall(release)
     elif how and plan.old:
         back = replace(release, objects=plan.old.objects).for_way("rollback")
         return Plan(back, "rollback", [*steps, *phases(back, "rollback", dropped(release, back, ()))])
     return Plan(replace(release, objects=()), "rollback", steps) if steps else None
 
 
-def retries(failed: Mapping[str, Plan]) -> Iterator[Plan]:
-    """Yield the attempts after a recovery. Those that would only fail and be undone once more are left out."""
-    for plan in (plan for plan in failed.values() if _retries(plan.release)):
-        how, last = remedy(plan.release, plan.way), plan.release.setting("RemediateLastFailure")
-        if how == "uninstall" and (plan.way == "upgrade" or last != "true"):
-            release = plan.release.for_way("install")
-            yield Plan(release, "install", phases(release, "install"))
-        elif how == "rollback" and last == "false":
-            yield plan
+def next_attempt(plan: Plan) -> Plan | None:
+    """Return what Flux tries after a recovery. Attempts that would only fail and be undone once more are left out."""
+    release, how = plan.release, remedy(plan.release, plan.way)
+    if how == "uninstall" and plan.way == "upgrade":
+        release = release.for_way("install")
+        return Plan(release, "install", phases(release, "install"), reuses_name=True)
+    if not how or not _retries(release) or release.is_on("RemediateLastFailure", plan.way == "upgrade"):
+        return None
+    last = replace(release, options=(*release.options, f"{plan.way}.Retries=0"))
+    return plan._replace(release=last, removal=(), reuses_name=how == "uninstall")

@@ -77,6 +77,10 @@ class DuringUpgrade(WithPreemptions):
             if not (terminating(pod) or ended(pod)):
                 yield workload_of(self.context, pod), pod
 
+    def manifest(self, ident: str) -> Obj:
+        """Return what the deployer has applied. Only the old version may have the hook of an uninstall."""
+        return self.after.objects.get(ident) or self.before.objects[ident]
+
     def release(self, mark: Mark) -> Release:
         """Return the release that a mark is about."""
         return next(one for one in (*self.after.releases, *self.before.releases) if one.name == mark.data["release"])

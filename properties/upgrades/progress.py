@@ -52,7 +52,7 @@ class Order(DuringUpgrade):
                 unbounded=True,
             )
         elif data["comes"]:
-            obj = self.after.objects[ident]
+            obj = self.manifest(ident)
             guess = needs in self.after.waits.get(ident, ())
             verb = "seems to wait for" if guess else "is bound only for" if obj["kind"] == CLAIM else "needs"
             summary = (
@@ -73,7 +73,7 @@ class Order(DuringUpgrade):
         return f"StorageClass//{get(claim, 'spec', 'storageClassName')}"
 
     def _advice(self, release: Release, ident: str, needs: str, comes: str) -> str:
-        obj, what = self.after.objects[ident], named(needs)
+        obj, what = self.manifest(ident), named(needs)
         hooks, weight = phases.hooks_of(release, obj), phases.weight(release, obj)
         if any(one.name == comes for one in self.after.releases):
             return f"deploy {what} in something that {release.name} depends on, or reverse dependsOn"
@@ -244,9 +244,7 @@ class Progress(_Stalls):
         """Report new pods that need what a new hook makes, if no upgrade runs that hook."""
         written, had = self.did("created", "changed"), {*made_by_jobs(self.before), *self.before.objects}
         for made, job in made_by_jobs(self.after).items():
-            users = pods_of(
-                (self.after.objects[one], None) for one in written if made not in had and job not in written
-            )
+            users = pods_of((self.manifest(one), None) for one in written if made not in had and job not in written)
             for pods in (one for one in users if made in (needed_id(one.owner, need) for need in needs_of(one))):
                 summary = (
                     f"the upgrade never ends: its pods need {named(made)}, which {named(job)} makes only at an install"
@@ -258,7 +256,7 @@ class Progress(_Stalls):
 
     def _behind_a_broken_pod(self, t: float, ident: str) -> Iterator[Violation]:
         """Report a mended template that a StatefulSet never rolls out, because it waits for a pod of the old one."""
-        old, new = self.before.objects.get(ident), self.after.objects[ident]
+        old, new = self.before.objects.get(ident), self.manifest(ident)
         if old is None or not starts_in_order(new) or pod_template(old) == pod_template(new):
             return
         why = next(_unknown_keys(old, self.after), "")
@@ -342,13 +340,13 @@ class Interruptions(_Stalls):
         """Judge the second run after a kill."""
         if mark.data["state"] == "settled" and self.args.get("then") == "again" and self.runs == 2:
             for ident, refused in self.did("refused").items():
-                words, advice, *_ = explained(refused, None, self.after.objects[ident])
+                words, advice, *_ = explained(refused, None, self.manifest(ident))
                 locked = self.release(refused).deployer in ("helm3", "helm4")  # Flux unlocks a release by itself
                 unlocked = ' and its release is unlocked ("another operation is in progress")' * locked
                 summary = f"after {refused.data['by']} was killed{unlocked}, the next run fails: {words}"
                 found = self.violation(refused.t, ident, summary, advice, False, f"again {ident}")
                 policy = ("metadata", "annotations", "helm.sh/hook-delete-policy")
-                as_ever = get(self.before.objects.get(ident), *policy) == get(self.after.objects[ident], *policy)
+                as_ever = get(self.before.objects.get(ident), *policy) == get(self.manifest(ident), *policy)
                 yield replace(found, severity=Severity.INFO) if as_ever else found
 
     def finish(self, t: float) -> Iterable[Violation]:

@@ -19,6 +19,7 @@ OWN_WEBHOOK = "sent before its webhook is ready"
 _AFTER_WEBHOOK = "apply it in a later release or wave, once the webhook's pods are ready, or set failurePolicy: Ignore"
 _BY_REASON = {
     Reason.NOT_OWNED: "give it a new name, or upgrade once with --take-ownership: a hook or Job made it, not helm",
+    Reason.NAME_IN_USE: "set `install.replace: true` in the HelmRelease, or take `uninstall.keepHistory` out",
     Reason.LARGE_COPY: "apply it on the server's side: ServerSideApply=true in Argo CD, or kubectl's --server-side",
     Reason.NO_DEFINITION: "move the CRD to crds/ or to a chart of its own, or make the resource a post-install hook",
     Reason.EXISTS: "add before-hook-creation to its helm.sh/hook-delete-policy",
@@ -137,7 +138,7 @@ class Refusals(DuringUpgrade):
         """Judge the end."""
         for ident, refused in self.did("refused").items() if mark.data["state"] == "settled" else ():
             release, said = self.plan(refused).release, read_message(refused.data["why"])
-            words, advice, field, cause = explained(refused, self.before.objects.get(ident), self.after.objects[ident])
+            words, advice, field, cause = explained(refused, self.before.objects.get(ident), self.manifest(ident))
             if holder := self._holder(ident, said):
                 words += f" (the old {named(holder)} still holds it)"
                 how = (
@@ -148,7 +149,7 @@ class Refusals(DuringUpgrade):
                 advice = advised(
                     advice.kind, f"{named(holder)} is still in place when this is applied: {how}", holder=holder
                 )
-            old, new = self.before.objects.get(ident), self.after.objects[ident]
+            old, new = self.before.objects.get(ident), self.manifest(ident)
             if owner := refused.data.get("owner"):
                 words += f" (it belongs to {owner}{', unless that happens to go first' * refused.data['race']})"
                 how = _TAKE_OVER.format(owner=owner) if release.tool.helm else "sync once without FailOnSharedResource"
@@ -163,7 +164,11 @@ class Refusals(DuringUpgrade):
                 advice = advised("replaced as a whole", _NO_FORCE if release.tool.helm else _NO_REPLACE)
             doubt = _doubt(release, said)
             summary = f"{refused.data['by']} can't apply it: {words}. {self._left(ident)}"
-            summary += ("" if said.first(Reason.NOT_OWNED, Reason.NO_DEFINITION) else self.aftermath(refused)) + doubt
+            summary += (
+                ""
+                if said.first(Reason.NOT_OWNED, Reason.NO_DEFINITION, Reason.NAME_IN_USE)
+                else self.aftermath(refused)
+            ) + doubt
             root = f"{ident} {'spec' if cause else field.partition('[')[0]}" if refused.data.get("reason") else ident
             found = self.violation(
                 refused.t, ident, summary, advice, True, root, field=field, cause=cause, unbounded=True
@@ -183,6 +188,8 @@ class Refusals(DuringUpgrade):
         applied = [named(ident) for ident, mark in written.items() if not mark.data["hook"]]
         if not self.before.releases:
             return "The install fails"
+        if any(mark.data.get("reinstall") for mark in self.done):
+            return "The install fails, and the old release is uninstalled already"
         if not applied:
             return "The upgrade fails, and the old version stays"
         return f"The upgrade fails half-way: the new {some(applied)} with the old {named(refused)}"

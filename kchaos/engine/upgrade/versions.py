@@ -113,7 +113,7 @@ def _release(
         guessed=guessed,
     )
     steps = [phase for way in get_args(Way) for phase in phases(release, way)]
-    steps += [*uninstall(release, release), after_refusal(release)] if release.identity else []
+    steps += [*uninstall(release), after_refusal(release)] if release.identity else []
     applied = {id(obj) for phase in steps for obj in phase.apply}
     return replace(release, objects=tuple(obj for obj in release.objects if id(obj) in applied))  # no test hooks
 
