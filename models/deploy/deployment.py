@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from kchaos.models.api.errors import ApiError
 from kchaos.models.api.ids import given_name, given_namespace, object_id
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import plural_of
@@ -20,6 +21,7 @@ from kchaos.models.api.workloads import ROLLED, pod_template, workload_id
 from kchaos.models.cel.times import go_duration
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.deploy.custom import has_one_try, why_refused
+from kchaos.models.deploy.merge import server_side
 from kchaos.models.deploy.phases import Phase, after_refusal, hooks_of, ordinary
 from kchaos.models.deploy.phases import phases as phases_of
 from kchaos.models.deploy.plans import Plan, Plans, is_in_sync, next_attempt, recovery, remedy
@@ -170,7 +172,7 @@ class Deployment(Writer):
     async def _carry_out(self, plan: Plan) -> None:
         for phase in plan.removal:
             await self._phase(plan, phase)
-        self._check_first(plan)
+        (self._compare_first if plan.release.deployer == "argo-cd" else self._check_first)(plan)
         try:
             for phase in plan.phases:
                 await self._phase(plan, phase)
@@ -198,11 +200,6 @@ class Deployment(Writer):
         release = plan.release
         own = {object_id(obj) for obj in release.objects}
         foreign = {} if release.adopts or (self._recovers and plan.way == "rollback") else dict(self._foreign(plan))
-        shared = [obj for obj in release.objects if "Application" in foreign.get(object_id(obj), {}).get("owner", "")]
-        if shared and release.deployer == "argo-cd":
-            for obj in shared:
-                self._refused(release, obj, SHARED, **foreign[object_id(obj)])
-            raise Failed
         for obj in ordinary(release) if release.tool.helm else ():
             if plan.reuses_name and release.is_on("KeepHistory") and not release.is_on("ReuseName"):
                 self._refused(release, obj, NAME_IN_USE)
@@ -214,6 +211,20 @@ class Deployment(Writer):
             if object_id(obj) in foreign and object_id(obj) not in self._taken:
                 self._refused(release, obj, NOT_OWNED, **foreign[object_id(obj)])
                 raise Failed
+
+    def _compare_first(self, plan: Plan) -> None:
+        """Argo CD compares all objects before a sync, by the Application's way of applying and not by the object's."""
+        release, foreign = plan.release, dict(self._foreign(plan))
+        for ident, obj in ((object_id(obj), obj) for obj in ordinary(release)):
+            if not release.adopts and foreign.get(ident, {}).get("owner", "").startswith("Application"):
+                self._refused(release, obj, SHARED, **foreign[ident])
+            elif release.is_on("ServerSideApply") and is_served(obj) and self._applied.get(ident, obj) != obj:
+                try:
+                    server_side(None, obj, None, force=True)
+                except ApiError as error:
+                    self._refused(release, obj, error.message, reason=error.reason)
+        if release.name in self._refusing:
+            raise Failed
 
     def _foreign(self, plan: Plan) -> Iterator[tuple[str, dict[str, Any]]]:
         """Yield the objects that exist without the marks of this release, with what is known of their owner."""
@@ -276,7 +287,7 @@ class Deployment(Writer):
             if release.setting("Prune", obj) == "confirm":
                 self._leave_to_a_person(release, object_id(obj))
                 raise Failed
-        for obj in objects:
+        for obj in (obj for obj in objects if object_id(obj) not in plan.spared):
             move = moves.get(release.object if plan.reinstall else object_id(obj))
             because = {"reinstall": plan.reinstall, "to": move and move.taker, "race": move and move.race}
             await self._delete(release, obj, "pruned", **{name: value for name, value in because.items() if value})

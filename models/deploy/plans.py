@@ -44,6 +44,8 @@ class Plan(NamedTuple):
     """The phases of that."""
     reuses_name: bool = False
     """Whether it installs a release that was just uninstalled."""
+    spared: Collection[str] = ()
+    """The objects that its phases list for pruning, and that it does not delete."""
 
 
 def predecessor(release: Release, before: Version, after: Version) -> Release | None:
@@ -156,6 +158,12 @@ class Plans:
         if old and release.tool.helm and REMOVED in release.options:
             return Plan(release, way, uninstall(old, elsewhere) if release.prune else [], old)
         pruned = dropped(old, release, elsewhere) if old and release.prune else []
+        if old and release.deployer == "argo-cd" and release.identity and REMOVED not in release.options:
+            # What Argo CD leaves in place still has its wave, and may still ask for a confirmation.
+            stay = {*elsewhere, *map(object_id, release.objects)}
+            gone = [obj for obj in ordinary(old) if given_name(obj) and object_id(obj) not in stay]
+            left = {*map(object_id, gone)} - {*map(object_id, pruned)}
+            return Plan(release, way, phases(release, way, gone), old, spared=left)
         return Plan(release, way, phases(release, way, pruned), old)
 
     def _why_reinstalled(self, new: Release, old: Release) -> str:

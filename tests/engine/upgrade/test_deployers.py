@@ -74,6 +74,7 @@ SAMPLES = {
     "argo-large-object": ("error KC250", "256 KiB"),
     "argo-prune-confirm": ("warning KC259", "until a person confirms"),
     "argo-replace-claim": ("error KC250", "replaced as a whole"),
+    "argo-server-side-off": ("error KC250", "duplicate entries"),  # the real one fails to compare it
     "argo-suspended-job": ("warning KC259", "Suspended"),
     "flux-chart-renamed": ("error KC253", "chart changes from web to shop"),
     "flux-claim-moves": ("error KC253", "moves from Kustomization flux-system/base"),
