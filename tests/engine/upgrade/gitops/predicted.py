@@ -30,7 +30,7 @@ def predicted(case: Pair) -> Outcome:
             if isinstance(entry, Write) and case.old:
                 changes.append((entry.prev or entry.obj, None) if entry.type == "DELETED" else (entry.prev, entry.obj))
         for data in (mark.data for mark in marks):
-            name = data.get("release", "").rpartition("/")[2]
+            name = data.get("release", "").rpartition("/")[2].removeprefix("release ")
             name = name or UNNAMED + str(number)
             if state := _FAILURES.get(data["state"]):
                 ending = endings.setdefault(name, Ending(state, message=data.get("why", "")[:120]))

@@ -46,6 +46,17 @@ def _define(cluster: Cluster, pattern: str) -> None:
         cluster.define(yaml.load(file.read_bytes(), yaml.CSafeLoader))
 
 
+def run_helm(cluster: Cluster, repository: Path, space: str) -> dict[str, Ending]:
+    """Deploy a plain chart or a helmfile, and return the release that has failed, if any."""
+    words = "helm upgrade --install release ." if (repository / "Chart.yaml").exists() else "helmfile sync"
+    command = [*words.split(), f"--kubeconfig={cluster.kubeconfig}", f"--namespace={space}"]
+    ran = subprocess.run(
+        command, cwd=repository, env=cluster.environment, capture_output=True, encoding="utf-8", check=False
+    )
+    name = re.search(r"failed processing release ([\w-]+)", ran.stderr)
+    return {name[1] if name else "release": failure(ran.stderr.rpartition("Error: ")[2])} if ran.returncode else {}
+
+
 class _Silent(SimpleHTTPRequestHandler):
     def log_request(self, *_: object) -> None:
         """Log only errors."""

@@ -22,7 +22,7 @@ from tests.engine.inputs.deploy.servers import write
 from tests.engine.upgrade.gitops.cluster import Cluster, manifest, real_cluster
 from tests.engine.upgrade.gitops.outcomes import KINDS, LOST, Change, Ending, Files, Outcome, Pair, fates, keep
 from tests.engine.upgrade.gitops.pairs import ROOT, pair
-from tests.engine.upgrade.gitops.programs import HANGS, Argo, Flux
+from tests.engine.upgrade.gitops.programs import HANGS, Argo, Flux, run_helm
 
 AT_ONCE = 16
 QUIET_S, LONGEST_S = 4.0, 480.0
@@ -47,6 +47,7 @@ class _Upgrade:
     def __init__(self, cluster: Cluster, deployer: Flux | Argo, case: Pair, number: int) -> None:
         self._cluster, self._deployer, self._case, self._suffix = cluster, deployer, case, f"-case{number}"
         self._spaces = {name + self._suffix for text in case.new.values() for name in _SPACES.findall(text)}
+        self._spaces = self._spaces or {f"default{self._suffix}"}
         self._releases: list[Obj] = []
 
     def run(self) -> Outcome:
@@ -74,7 +75,7 @@ class _Upgrade:
         """Return whether a Kustomization may have met an object that was still terminating."""
         lost = (ident for ident, fate in fates(self._changes()).items() if fate in LOST)
         lingered = any(ident.startswith(("Namespace/", "PersistentVolumeClaim/")) for ident in lost)
-        return lingered and self._releases[0]["kind"] == "Kustomization"
+        return lingered and any(one["kind"] == "Kustomization" for one in self._releases)
 
     def _changes(self) -> list[Change]:
         return [one for space in self._spaces for one in self._cluster.changes[space]]
@@ -85,6 +86,8 @@ class _Upgrade:
         write(repository := self._cluster.folder / f"{side}{self._suffix}", files)
         found = (yaml.safe_load(text) for text in files.values() if _DEPLOYS.search(text))
         named = {one["metadata"]["name"]: one for one in found if one["metadata"]["name"] != ROOT}
+        if not named:
+            return run_helm(self._cluster, repository, f"default{self._suffix}") | self._settle([])
 
         def depth(release: Obj) -> int:
             return sum(1 + depth(named[one["name"]]) for one in release["spec"].get("dependsOn", ()))

@@ -46,7 +46,7 @@ def test_the_comparison_notices_a_deletion_and_a_failure_on_either_side() -> Non
 
 @pytest.mark.soak
 @pytest.mark.needs("netns", "ip", "git", "openssl", "helm", "etcd", "kube-apiserver", "kube-controller-manager")
-@pytest.mark.needs("kustomize-controller", "helm-controller", "argocd", "redis-server")
+@pytest.mark.needs("kustomize-controller", "helm-controller", "helmfile", "argocd", "redis-server")
 @pytest.mark.parametrize("group", RECORDINGS)
 def test_the_real_deployer_does_what_was_recorded(group: str, tmp_path: Path) -> None:
     names = list(RECORDINGS[group])[:30]
