@@ -32,7 +32,7 @@ def predicted(case: Pair, apart: bool = False) -> Outcome:
             if isinstance(entry, Write) and case.old:
                 changes.append((entry.prev or entry.obj, None) if entry.type == "DELETED" else (entry.prev, entry.obj))
         for data in (mark.data for mark in marks):
-            name = data.get("release", "").rpartition("/")[2]
+            name = data.get("release", "").rpartition("/")[2].removeprefix("release ")
             name = name or UNNAMED + str(number)
             if (state := _FAILURES.get(data["state"])) and (data["object"] or data["state"] != "paused"):
                 state = "waiting" if data.get("why") == IN_USE else state
