@@ -107,6 +107,7 @@ class _Upgrade:
     def _settle(self, gone: list[Obj]) -> dict[str, Ending]:
         began_s = moved_s = time.monotonic()
         last: object = None
+        calm = 0
         while time.monotonic() < began_s + LONGEST_S:
             time.sleep(2)
             self._cluster.check()
@@ -119,7 +120,9 @@ class _Upgrade:
             endings = {
                 name: end for name, some in states.items() if (end := self._deployer.ending(some[0], some, quiet_s))
             }
-            if len(endings) == len(states) and quiet_s >= (90 if self._is_deleting(gone) else QUIET_S):
+            rests = len(endings) == len(states) and quiet_s >= (90 if self._is_deleting(gone) else QUIET_S)
+            calm = calm + 1 if rests else 0
+            if calm > 2:  # the watch of an object may lag behind that of its release
                 return endings
         raise NoOutcome(f"no rest: {[get(some[-1], 'status', 'conditions') for some in states.values()]}")
 
