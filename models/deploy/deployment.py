@@ -18,10 +18,10 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED, pod_template, workload_id
-from kchaos.models.cel.times import go_duration
 from kchaos.models.cluster.simulated import Cluster
 from kchaos.models.deploy.custom import has_one_try, why_refused
 from kchaos.models.deploy.merge import server_side
+from kchaos.models.deploy.options import seconds_of
 from kchaos.models.deploy.phases import Phase, after_refusal, hooks_of, ordinary
 from kchaos.models.deploy.phases import phases as phases_of
 from kchaos.models.deploy.plans import Plan, Plans, is_in_sync, next_attempt, recovery, remedy
@@ -251,11 +251,19 @@ class Deployment(Writer):
         if release.deployer == "flux":
             phase = await self._apply_in_stages(release, phase)
         else:
-            await self._apply_all(release, phase.apply)
+            await self._apply_all(release, [obj for obj in phase.apply if not self._is_synced(plan, obj)])
         await self._prune(plan, phase.prune)
         await self._await_health(release, phase)
         for obj in phase.succeeded:
             await self._delete(release, obj, "removed")
+
+    def _is_synced(self, plan: Plan, obj: Obj) -> bool:
+        """Return whether Argo CD skips an object because it is its own already, and has not changed."""
+        if not plan.release.is_on("ApplyOutOfSyncOnly") or hooks_of(plan.release, obj):
+            return False
+        return (
+            self._applied.get(object_id(obj)) == obj and object_id(obj) not in self._all.moves and bool(self._live(obj))
+        )
 
     async def _apply_in_stages(self, release: Release, phase: Phase) -> Phase:
         """Flux tries all objects of a stage before it writes one. Return the phase without what it does not await."""
@@ -283,8 +291,11 @@ class Deployment(Writer):
         release, moves = plan.release, self._all.moves
         saved = {ident for ident, move in moves.items() if move.saved_if_taken and ident in self._taken}
         objects = [obj for obj in objects if object_id(obj) not in saved]
-        for obj in objects if self._way == "upgrade" and {REMOVED, RESUMED}.isdisjoint(release.options) else ():
-            if release.setting("Prune", obj) == "confirm":
+        for obj in objects if self._way == "upgrade" and RESUMED not in release.options else ():
+            if "confirm" in (
+                release.setting("Prune", obj),
+                REMOVED in release.options and release.setting("Delete", obj),
+            ):
                 self._leave_to_a_person(release, object_id(obj))
                 raise Failed
         for obj in (obj for obj in objects if object_id(obj) not in plan.spared):
@@ -314,7 +325,7 @@ class Deployment(Writer):
             for obj, why in waiting():
                 self._stuck(release, phase, obj, why, next(self._needs(obj), ""))
             raise Failed
-        timeout_s, took_s = (go_duration(release.setting("Timeout") or "0") or 0) / 1e9, self._rt.now() - began_s
+        timeout_s, took_s = seconds_of(release.setting("Timeout")), self._rt.now() - began_s
         if 0 < timeout_s < took_s:
             self._mark("timed-out", release, object=object_id(last[0]), timeout_s=timeout_s, took_s=round(took_s))
             if release.tool.helm:  # a Kustomization checks again later

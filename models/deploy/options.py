@@ -13,6 +13,14 @@ import msgspec
 from kchaos.models.manifests.source import Unmodelled
 
 _WAY = re.compile(r"^(install|upgrade|rollback)(?=\.|$)")
+_TERM = r"(\d{1,12}(?:\.\d+)?)(ms|s|m|h)"
+_VALUES = {
+    "Timeout={}": (f"({_TERM})+", "a duration such as 5m"),
+    "Timeout={}s": (r"\d+", "a number of seconds"),
+    "Retries={}": (r"-?\d+", "a number"),
+}
+INVALID = "invalid"
+"""Stands for the events of an option whose value the deployer would refuse."""
 _UNKNOWN = ("kchaos does not know it, and takes it as absent", "switch", "refusal", "removal", "move")
 
 
@@ -62,12 +70,25 @@ class Schema(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True)
         for path, value in self._fields(tree, ""):
             text = str(value).lower() if isinstance(value, bool) else str(value)
             entry = self.entry(path, text)
-            if entry in self.settings:
+            if wanted := self._wanted_instead(path, value, entry):
+                unmodelled.append(Unmodelled(above + path, f"it must be {wanted}", (INVALID,)))
+            elif entry in self.settings:
                 settings.append(self.settings[entry].replace("*", path.partition(".")[0]).replace("{}", text))
             elif entry is None or (entry in self.not_modelled and (text != "false" or "=" in entry)):
                 instead, *events = self.not_modelled[entry] if entry else _UNKNOWN
                 unmodelled.append(Unmodelled(above + path, instead, tuple(events)))
         return Options(tuple(settings), tuple(unmodelled))
+
+    def _wanted_instead(self, path: str, value: Any, entry: str | None) -> str:
+        """Return what a field must be, if its value is of another type. A placeholder may become anything."""
+        if re.search(r"\$|\{\{|stand-in", str(value)):
+            return ""
+        if entry is None and self.has_fields(path):
+            return "a mapping, or a list of mappings"
+        if value in ("true", "false") and any(f"{name}=true" in self.settings for name in self._names(path)):
+            return "true or false, without quotes"
+        pattern, words = _VALUES.get(self.settings.get(entry or "", "").removeprefix("*."), (".*", ""))
+        return "" if re.fullmatch(pattern, str(value)) else words
 
     def _fields(self, tree: Any, path: str) -> Iterator[tuple[str, Any]]:
         if tree in (None, "", [], {}):
@@ -80,6 +101,12 @@ class Schema(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True)
         elif path:
             for index, item in enumerate(tree):
                 yield from self._fields(item, f"{path}[{index}]")
+
+
+def seconds_of(timeout: str) -> float:
+    """Return the seconds of a timeout such as ``1m30s``; 0 if there is none, or only a placeholder."""
+    terms = re.findall(_TERM, timeout) if re.fullmatch(f"({_TERM})+", timeout) else ()
+    return sum(float(number) * {"ms": 0.001, "s": 1, "m": 60, "h": 3600}[unit] for number, unit in terms)
 
 
 @cache

@@ -145,10 +145,9 @@ syncOptions:
   title: Argo CD's sync options
   modelled: >
     ApplyOutOfSyncOnly Delete=false Force Prune=confirm Prune=false PruneLast Replace RespectIgnoreDifferences
-    FailOnSharedResource ServerSideApply PrunePropagationPolicy=background
+    Delete=confirm FailOnSharedResource ServerSideApply PrunePropagationPolicy=background
   harmless: ClientSideApplyMigration CreateNamespace PrunePropagationPolicy=foreground SkipDryRunOnMissingResource
   not_modelled:
-    Delete=confirm: [a removed Application deletes its objects without asking, uninstall]
     PrunePropagationPolicy=orphan: *orphans
     Validate=false: *fields
 

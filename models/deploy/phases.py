@@ -71,14 +71,17 @@ def ordinary(release: Release) -> list[Obj]:
 def dropped(old: Release, new: Release, elsewhere: Collection[str]) -> list[Obj]:
     """Return what pruning would delete. helm also deletes an object that has become a hook."""
     stay = {object_id(obj) for obj in (ordinary(new) if new.tool.helm else new.objects)}
-    gone = (obj for obj in ordinary(old) if given_name(obj) and object_id(obj) not in stay)
+    with_hooks = new.deployer == "argo-cd" and REMOVED in new.options
+    gone = (
+        obj for obj in (old.objects if with_hooks else ordinary(old)) if given_name(obj) and object_id(obj) not in stay
+    )
     return [obj for obj in gone if object_id(obj) not in elsewhere and not new.keeps(obj)]
 
 
 def phases(release: Release, way: Way, pruned: Sequence[Obj] = ()) -> list[Phase]:
     """Return the phases of a release, which deletes ``pruned``."""
     if release.deployer == "argo-cd":
-        return _waves(release, pruned)
+        return [Phase("the deletion", prune=pruned)] if REMOVED in release.options else _waves(release, pruned)
     release, objects = release.for_way(way), in_order(release, ordinary(release))
     main = Phase("the ordinary objects", apply=objects, prune=pruned, awaited=_awaited(release, objects))
     if not release.is_on("Hooks", True):

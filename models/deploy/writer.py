@@ -65,8 +65,6 @@ class Writer:
             release.method(obj, old),
             any(release.has_option(one, "Force=true") for one in (obj, old or obj)),
         )
-        if old == obj and not hook and release.is_on("ApplyOutOfSyncOnly") and self._live(obj) is not None:
-            return True
         if is_too_large(release, obj) and not (old and is_too_large(release, old)):  # else it is applied otherwise
             self._refused(release, obj, TOO_LARGE, reason="Invalid")
             return False

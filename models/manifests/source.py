@@ -49,7 +49,11 @@ class Deployed(NamedTuple):
     def identity(self) -> tuple[str, ...]:
         """Return what can make a deployer delete or refuse objects when it changes, although those stay the same."""
         names = (option for option in self.options if option.startswith(("Release=", "Storage=", "Chart=", "Replace=")))
-        return (self.object, *names, *(one.name or one.path for one in self.unmodelled if "switch" in one.events))
+        return (
+            self.object,
+            *names,
+            *(one.name or one.path for one in self.unmodelled if {"switch", "invalid"} & {*one.events}),
+        )
 
     @property
     def managed(self) -> bool:

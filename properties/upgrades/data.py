@@ -91,6 +91,7 @@ class Data(DuringUpgrade):
             )
         elif kind == "Namespace":
             users = [user for user, one in self.after.objects.items() if given_namespace(one) == given_name(obj)]
+            users.sort(key=lambda user: not user.startswith(CLAIM))
             lost = "everything in it is deleted, claims too"
         elif kind == DEFINITION:
             users = [user for user, one in self.after.objects.items() if _uses(one, ident, self.before)]

@@ -11,6 +11,7 @@ _KEEP = {
     "flux": "kustomize.toolkit.fluxcd.io/prune: disabled",
     "kubectl": "what exempts it from your deployer's pruning",
 }
+_ORPHANS = {"argo-cd": "takes the resources finalizer off", "flux": "sets deletionPolicy: Orphan in"}
 
 
 def deletion(mark: Mark, release: Release, instead: str = "") -> tuple[str, str]:
@@ -26,18 +27,24 @@ def deletion(mark: Mark, release: Release, instead: str = "") -> tuple[str, str]
     if data["state"] == "replaced":
         return f"{by} deletes and recreates {what}", "make it an ordinary object, without a hook or force"
     if data.get("reinstall"):
-        advice = f"keep the old name; or first ship a release that annotates {what} with {keep}"
+        advice = (
+            "keep that as it was (releaseName fixes the name, and upgrade.chartNameChangeStrategy: InPlaceUpdate "
+            f"allows another chart); or first ship a release that annotates all its objects with {keep}"
+        )
         advice = (
             f"first ship a change that exempts {release.name} from pruning, then move it" if data.get("to") else advice
         )
         return f"{race}{by} deletes {what} when it uninstalls {release.name}, because {data['reinstall']}", advice
     if data.get("to"):
-        advice = f"first ship a change that annotates it with {keep}, then move it"
+        first = f"annotates {what}, and all that moves with it, with {keep}"
+        if release.deployer in _ORPHANS:
+            first = f"{_ORPHANS[release.deployer] if removed else 'turns pruning off for'} {release.name}, or {first}"
+        advice = f"first ship a change that {first}; then ship this one"
         return f"{race}{by} deletes {what}, because it moves from {release.name} to {data['to']}", advice
     if data["way"] == "rollback":
         advice = f"let the release roll back instead, or annotate {what} with {keep}"
         return f"after the failed upgrade, {by} uninstalls {release.name} and deletes {what}", advice
-    advice = f"keep it among the deployed objects; or first ship a release that annotates it with {keep}"
+    advice = f"keep {what} among the deployed objects; or first ship a release that annotates it with {keep}"
     return f"{by} prunes {what}", advice
 
 

@@ -112,7 +112,7 @@ class Waiting(DuringUpgrade):
             advice = f"raise the timeout of {data['release']} to {math.ceil(data['took_s'] * 1.5 / 60)} minutes or more"
             yield self.violation(mark.t, ident, summary, advised("short timeout", advice), False)
         elif data["state"] == "paused" and ident:
-            summary = "it has Prune=confirm, so the sync stops before this wave until a person confirms its deletion"
+            summary = "because of its sync options, Argo CD stops and waits until a person confirms its deletion"
             advice = "confirm it with `argocd app confirm-deletion`, or remove it in a change of its own"
             yield self.violation(mark.t, ident, summary, advised("waits for a person", advice), False)
         elif data["state"] == "stuck" and data["why"] == SUSPENDED:

@@ -137,6 +137,8 @@ class Refusals(DuringUpgrade):
     def step(self, mark: Mark) -> Iterable[Violation]:
         """Judge the end."""
         for ident, refused in self.did("refused").items() if mark.data["state"] == "settled" else ():
+            if f"Namespace//{ident.split('/')[1]}" in self.did("pruned"):
+                continue  # that deletion is the finding
             release, said = self.plan(refused).release, read_message(refused.data["why"])
             words, advice, field, cause = explained(refused, self.before.objects.get(ident), self.manifest(ident))
             if holder := self._holder(ident, said):

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from difflib import SequenceMatcher
 from functools import cached_property
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
@@ -245,6 +246,16 @@ class Counterparts:
             sides += [giver for giver in givers if giver and giver not in sides]
         return sides
 
+    def _in_lost_namespaces(self, olds: Sequence[_Side]) -> list[_Side]:
+        """Return a few parts with workloads in a Namespace that one of these drops, since pruning deletes them too."""
+        found: list[_Side] = []
+        for old in (old for old in olds if old in self._edited and "Prune=true" in old.part.unit.deployed.options):
+            lost = {name for kind, _, name in old.only_here if kind == "Namespace"}
+            near = (side for side in self._now if lost and side.variant == old.variant and side.part.workloads)
+            near = (side for side in near if self.new.is_beside(side.part, old.part))
+            found += islice((side for side in near if any(name[1] in lost for name in _all_objects(side))), 3)
+        return list(dict.fromkeys(found))
+
     def applications(self, narrow: bool) -> Iterator[Counterpart]:
         """Yield the applications of both versions. With ``narrow``, the changed files are all that has changed."""
         touched = self._touched if narrow else self._now
@@ -261,6 +272,8 @@ class Counterparts:
         for application in applications:
             sides = [by_unit[id(unit)] for unit in application.units]
             chosen = self._with_givers([side for side in sides if side in touched])
+            losers = [side.match for side in chosen if side.match] + idle * (application.name == REST)
+            chosen += [side for side in self._in_lost_namespaces(losers) if side not in chosen]
             olds = [old for side in chosen for old in self._origins[side]] + idle * (application.name == REST)
             yield self._pair(application, chosen, list(dict.fromkeys(olds)), any(side.variant for side in sides))
         names = [each.name for each in applications]

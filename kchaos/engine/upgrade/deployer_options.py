@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from kchaos.models.api.tree import as_mapping, get
-from kchaos.models.deploy.options import schemas, unmodelled_sync_option
+from kchaos.models.deploy.options import INVALID, schemas, unmodelled_sync_option
 from kchaos.models.deploy.release import SYNC_OPTIONS, listed
 from kchaos.models.manifests.loaded import Loaded, Manifest
 from kchaos.models.manifests.notes import Note, Rule
@@ -36,6 +36,10 @@ def _remarks(loaded: Loaded) -> Iterable[Note]:
     options = [option for manifest in manifests if manifest.deployed for option in manifest.deployed.unmodelled]
     options += [option for manifest in manifests for option in unmodelled_annotations(manifest)]
     for name, option in {name_of(option): option for option in reversed(options)}.items():
+        if INVALID in option.events:
+            summary = f"{name} has a value that the deployer does not accept, so kchaos has left it out"
+            yield Note("KC305", "warning", option.file, option.line, summary, option.instead)
+            continue
         yield Note(RULE, "info", option.file, option.line, f"the deployer's {name} is not modelled: {option.instead}")
 
 

@@ -391,7 +391,8 @@ def _at_field(finding: Finding, manifests: Mapping[str, Manifest]) -> Finding:
 
 def _result(old: str, before: Version, after: Version, trials: Trials, remarks: Sequence[str]) -> UpgradeResult:
     was, now, cost = before.objects, after.objects, trials.cost()
-    guessed = dict.fromkeys(release.tool.name for release in after.releases if release.guessed)
+    deploying = [one for one in after.releases if any(obj["kind"] not in DEPLOYERS for obj in one.objects)]
+    guessed = dict.fromkeys(release.tool.name for release in deploying or after.releases if release.guessed)
     guesses = [f"the files do not say who deploys them: {name} is assumed (--deployer)" for name in guessed]
     guesses += [f"{one.name} is suspended, so it applies nothing yet" for one in after.releases if one.is_on("Suspend")]
     moves = Plans(before, after, "upgrade").moves

@@ -36,7 +36,8 @@ def with_doubts(
     notes, doubted = dict[str, Note](), dict[str, str]()
     for option, ident, event in _undecided(old, new, trials):
         name = name_of(option)
-        summary = f"{name} is not modelled, and could change what happens to {named(ident)}: {option.instead}"
+        summary = f"{name} ({option.file}:{option.line}) is not modelled: {option.instead}"
+        summary += f". It could change what happens to {named(ident)}"
         notes.setdefault(name, Note(RULE, "unknown", option.file, option.line, summary, _HINT, ident, root=name))
         doubted |= {ident: name} if event == "refusal" else {}
 
@@ -62,7 +63,7 @@ def _undecided(old: Loaded, new: Loaded, trials: Trials) -> Iterator[tuple[Unmod
         for option in now.get(name, before):
             is_new = plan.old and name_of(option) not in map(name_of, before)
             events["switch"] = list(map(object_id, plan.release.objects)) if is_new else []
-            yield from ((option, ident, event) for event in option.events for ident in events[event])
+            yield from ((option, ident, event) for event in option.events for ident in events.get(event, ()))
         events["switch"] = []
         for event, ident in ((event, ident) for event, idents in events.items() for ident in idents):
             yield from ((option, ident, event) for option in annotated.get(ident, ()) if event in option.events)

@@ -44,6 +44,21 @@ def test_unknown_fields_and_values_are_named_and_defaults_are_not():
 
 
 @pytest.mark.parametrize(
+    ("schema", "spec", "words"),
+    [
+        ("HelmRelease", {"upgrade": {"timeout": "5 minutes"}}, "a duration"),
+        ("HelmRelease", {"install": {"remediation": {"retries": "three"}}}, "a number"),
+        ("Kustomization", {"dependsOn": "base"}, "a mapping"),
+        ("Kustomization", {"prune": "true"}, "true or false"),
+        ("release", {"timeout": "5m"}, "a number of seconds"),
+    ],
+)
+def test_a_value_of_the_wrong_type(schema, spec, words):
+    settings, (found,) = schemas()[schema].read(spec)
+    assert not settings and found.instead.startswith(f"it must be {words}")
+
+
+@pytest.mark.parametrize(
     ("jq", "pointer"),
     [(".a[]?.b[0]", "/a/*/b/0"), ('.a["b/c"]."d"', "/a/b~1c/d"), ('.a[] | select(.b == "c")', ""), (".a, .b", "")],
 )
@@ -197,6 +212,22 @@ UPGRADES = {
         kustomization("a", [web(), settings()]) | kustomization("b", [*API, settings(A="2")]),
         "warning KC306",
         "by both a and b",
+    ),
+    "a second release of one chart": (
+        helmfile(DATA, {"name": "a"}),
+        helmfile(DATA, {"name": "a"}, {"name": "b"}),
+        "warning KC306",
+        "helm refuses",
+    ),
+    "a Namespace that another application is in": (
+        *(
+            kustomization("a", [*some, obj("Namespace", "other")])
+            | kustomization("b", DATA, targetNamespace="shop")
+            | kustomization("c", API)
+            for some in ([SPACE], [])
+        ),
+        "error KC253",
+        "PersistentVolumeClaim data",
     ),
     "a shared resource": (application("a", DATA), application("b", DATA, ["FailOnSharedResource=true"]), "error KC250"),
     "skipped by Argo CD": (

@@ -58,11 +58,16 @@ def rivals(texts: Sequence[Text], others: Sequence[Part], repository: Repository
     own = {identity(one) for one in objects(texts, _LINKED) if "$" not in one.id}
     sought = {(kind, f"name: {name}{end}") for kind, _, name in own for end in ("\n", "\r", ",", "}")}
     deployed, names = {text.deployed for text in texts}, {text.name for text in texts}
-    for part in (part for part in others if own and part.managed and part.unit.deployed not in deployed):
-        if any(_may_have(file.kinds, file.path, sought, False) for file in part.files):
-            for text in (text for text in own_texts(part.unit, repository) if text.name not in names):
+    others = [part for part in others if own and part.managed and part.unit.deployed not in deployed]
+    charts = {(Path(text.release.folder), text.release.namespace) for text in texts if text.release}
+    twins = [part for part in others if (part.place, part.unit.namespace) in charts]
+    twins = twins if len(twins) < 8 else []  # each would be rendered for each other
+    for part in others:
+        if part in twins or any(_may_have(file.kinds, file.path, sought, False) for file in part.files):
+            for text in (text for text in own_texts(part.unit, repository) if text.sources or text.name not in names):
                 if only := frozenset((one.kind, one.name) for one in objects([text], _LINKED) if identity(one) in own):
-                    yield text._replace(only=only)
+                    apart = f"{part.unit.deployed.name}: " * (text.name in names)  # borrowed texts are told by name
+                    yield text._replace(name=apart + text.name, only=only)
 
 
 def node_pools(others: Sequence[Part], repository: Repository) -> Iterator[Text]:

@@ -26,6 +26,7 @@ def predicted(case: Pair, apart: bool = False) -> Outcome:
     """All releases run in one cluster, as the real ones do. With ``apart``, kchaos splits them into applications."""
     changes: list[Change] = []
     endings: dict[str, Ending] = {}
+    removed = {Path(file).stem for file in case.old.keys() - case.new.keys() if file.startswith("cluster/")}
     for number, run in enumerate(_runs(case, apart)):
         marks = [one for one in run if isinstance(one, Mark) and one.what == "deploy"]
         for entry in dropwhile(marks[0].__ne__, run):
@@ -34,6 +35,8 @@ def predicted(case: Pair, apart: bool = False) -> Outcome:
         for data in (mark.data for mark in marks):
             name = data.get("release", "").rpartition("/")[2].removeprefix("release ")
             name = name or UNNAMED + str(number)
+            if name in removed:
+                continue  # the harness reads no status of a release that it has deleted
             if (state := _FAILURES.get(data["state"])) and (data["object"] or data["state"] != "paused"):
                 state = "waiting" if data.get("why") == IN_USE else state
                 ending = endings.setdefault(name, Ending(state, message=data.get("why", "")[:120]))

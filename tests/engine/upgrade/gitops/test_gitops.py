@@ -12,7 +12,16 @@ from tests.engine.upgrade.gitops.predicted import predicted
 from tests.engine.upgrade.gitops.real import record
 
 RECORDINGS = {group: recorded(group) for group in (*DEPLOYERS, "samples")}
-KNOWN: dict[tuple[str, str], str] = {}
+KNOWN = {
+    ("argo-cd", "70"): "only the retry replaces the claim that the first attempt has created",
+    ("argo-cd", "172"): "Argo CD syncs an unchanged Application, which has a StatefulSet and ServerSideApply=true",
+    ("argo-cd", "189"): "only the retry replaces the hook that the first attempt has created",
+    ("flux-helm", "157"): "with install.disableHooks, the old version is rendered without its hook for deletion",
+    (
+        "samples",
+        "flux-namespace-moves",
+    ): "at its next interval the giver fails without its Namespace, and blocks the taker",
+}
 """Why kchaos disagrees on a pair. Even there, it must predict each deletion."""
 QUICK, SLOW = 3, 20
 """How many pairs of each group `make test` and CI compare. `make soak` compares the rest."""
