@@ -57,6 +57,7 @@ class Reason(StrEnum):
     # updates
     LARGE_COPY = "too large to apply", r"a client-side apply keeps a copy"
     NAME_IN_USE = "name of the release in use", r"cannot reuse a name that is still in use"
+    FORCE_ON_SERVER = "force with a server-side apply", r"--force cannot be used with --server-side"
     NOT_OWNED = "not owned by the release", r"invalid ownership metadata"
     NO_DEFINITION = "kind not defined", r"ensure CRDs are installed first"
     EXISTS = "exists already", r"already exists"

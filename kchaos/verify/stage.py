@@ -16,6 +16,7 @@ from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj, diff, get, merge, put
 from kchaos.models.api.workloads import pod_template
 from kchaos.models.deploy import phases
+from kchaos.models.deploy.plans import Plans
 from kchaos.models.deploy.release import Version, is_served, version_of
 from kchaos.models.faults.upgrade import UPGRADE
 from kchaos.models.manifests.operated import operated
@@ -103,6 +104,7 @@ class Stage:
         self._named += (found[0] for found in _ID.finditer(target))
         if step.do == UPGRADE:
             self._check_upgrade(step)
+            step = _with_versions(step, _without_remediation)
             step = _with_versions(step, _writable_part)
             self._named += (ident for version in versions([step]) for ident in version.objects)
         elif step.do in _CHANGES_OBJECTS:
@@ -124,6 +126,14 @@ class Stage:
                         raise _not_in_place(f"the upgrade runs the hook {object_id(obj)}")
                     if release.has_option(obj, "Force=true") or not given_name(obj):
                         raise _not_in_place(f"the upgrade may make {object_id(obj)} anew")
+        plans = Plans(before, after, "upgrade")
+        for name, plan in plans.by_name.items():
+            release, old = plan.release, before.objects
+            if plan.reinstall or plans.moves:
+                raise _not_in_place(f"{name} may delete objects: it is renamed, or objects move between releases")
+            for obj, was in ((obj, old.get(object_id(obj), obj)) for obj in release.objects):
+                if release.method(obj, was) == "replace" or release.has_option(was, "Force=true"):
+                    raise _not_in_place(f"the upgrade may replace {object_id(obj)} as a whole")
         gone = before.objects.keys() ^ after.objects.keys()
         gone = gone if step.args.get("then") == "rollback" else gone - after.objects.keys()
         if gone and any(release.prune for release in (*before.releases, *after.releases)):
@@ -150,6 +160,13 @@ def _writable_part(version: Version) -> Version:
         return tuple(one for one in objects if is_served(one) and _is_writable(one["kind"]))
 
     return replace(version, releases=tuple(replace(one, objects=kept(one.objects)) for one in version.releases))
+
+
+def _without_remediation(version: Version) -> Version:
+    """In place, only the journal undoes a failed upgrade: a deployer's own recovery may delete objects."""
+    off = ("Remediate=false", "upgrade.CleanupOnFail=false")
+    releases = (replace(one, options=(*one.options, *off)) if one.identity else one for one in version.releases)
+    return replace(version, releases=tuple(releases))
 
 
 def _lost(original: Any, copied: Any) -> Iterator[str]:

@@ -65,6 +65,9 @@ class Writer:
             release.method(obj, old),
             any(release.has_option(one, "Force=true") for one in (obj, old or obj)),
         )
+        if forced and method == "server" and release.deployer == "argo-cd":
+            self._refused(release, obj, "--force cannot be used with --server-side")
+            return False
         if is_too_large(release, obj) and not (old and is_too_large(release, old)):  # else it is applied otherwise
             self._refused(release, obj, TOO_LARGE, reason="Invalid")
             return False

@@ -20,6 +20,7 @@ _AFTER_WEBHOOK = "apply it in a later release or wave, once the webhook's pods a
 _BY_REASON = {
     Reason.NOT_OWNED: "give it a new name, or upgrade once with --take-ownership: a hook or Job made it, not helm",
     Reason.NAME_IN_USE: "set `install.replace: true` in the HelmRelease, or take `uninstall.keepHistory` out",
+    Reason.FORCE_ON_SERVER: "take Force=true off it; or, if it may be deleted, add ServerSideApply=false to it",
     Reason.LARGE_COPY: "apply it on the server's side: ServerSideApply=true in Argo CD, or kubectl's --server-side",
     Reason.NO_DEFINITION: "move the CRD to crds/ or to a chart of its own, or make the resource a post-install hook",
     Reason.EXISTS: "add before-hook-creation to its helm.sh/hook-delete-policy",

@@ -108,6 +108,11 @@ def upgrade(before, after):
     )
 
 
+def released(*sides):
+    releases = (Release(deployer="flux-helm", name="web", objects=tuple(app()), options=options) for options in sides)
+    return upgrade_step(*(Version(releases=(one,)) for one in releases))
+
+
 HOOK = put(made("ConfigMap"), {"helm.sh/hook": "pre-upgrade"}, "metadata", "annotations")
 REFUSED = {
     "memory-leak can't be played on a real cluster": ([step("memory-leak")], ()),
@@ -122,6 +127,8 @@ REFUSED = {
     ),
     "taint needs a Node, a key": ([step("taint", "Node/node-1", taint={"effect": "NoSchedule"})], ()),
     "prunes Service/shop/web": ([upgrade(app(), app()[:1])], ("--in-place",)),
+    "it is renamed": ([released(("Release=shop/a",), ("Release=shop/b",))], ("--in-place",)),
+    "as a whole": ([released((), ("Replace=true", "ServerSideApply=false"))], ("--in-place",)),
     "runs the hook ConfigMap/shop/it": ([upgrade(app(), [*app(), HOOK])], ("--in-place",)),
     "changes Secret/shop/it": ([upgrade(app(), [*app(), made("Secret")])], ("--in-place",)),
     "--max-outage soon: not a time": ([], ("--max-outage", "soon")),

@@ -16,6 +16,9 @@ KNOWN = {
     ("argo-cd", "70"): "only the retry replaces the claim that the first attempt has created",
     ("argo-cd", "172"): "Argo CD syncs an unchanged Application, which has a StatefulSet and ServerSideApply=true",
     ("argo-cd", "189"): "only the retry replaces the hook that the first attempt has created",
+    ("argo-cd", "323"): "ApplyOutOfSyncOnly also skips an object of which only an ignored field differs",
+    ("argo-cd", "393"): "as 172",
+    ("argo-cd", "397"): "this hook is still there after the failed sync",
     ("flux-helm", "157"): "with install.disableHooks, the old version is rendered without its hook for deletion",
     (
         "samples",
