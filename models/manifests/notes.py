@@ -108,6 +108,8 @@ UNGUARDED = "replicas with no budget and no spread"
 """The cause of that kind of KC329."""
 UNFETCHED, UNREAD, NOT_IN_INPUT, MISSPELT = "not fetched", "not read", "not in the input", "misspelt name"
 """Kinds of cause that several checks give."""
+IN_A_TEMPLATE = "mistake in a template"
+"""The kind of cause that is corrected in a chart's template, and not in its values."""
 MADE_ELSEWHERE = "made elsewhere"
 """The kind of cause for a missing object that a script creates, or that may be in what was not read."""
 FIXABLE = ("KC327", "KC328", "KC329")

@@ -13,6 +13,7 @@ from kchaos.models.api.workloads import pod_path
 from kchaos.models.manifests.chart_keys import layer_for
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.loaded import path_text, steps_of
+from kchaos.models.manifests.notes import IN_A_TEMPLATE
 from kchaos.models.manifests.source import SNAPSHOT
 from kchaos.properties.advice_texts import POD, REPLICAS
 
@@ -81,7 +82,7 @@ def _change_in(manifest: Manifest, diagnosis: Diagnosis) -> Place:
         return Place(object=manifest.id)
     place, origin = manifest.place(path), manifest.origin
     chart = origin.chart(manifest.node) if origin and not (place.patched and manifest.node_at(path)) else None
-    if origin and chart and chart.layers:
+    if origin and chart and chart.layers and diagnosis.kind != IN_A_TEMPLATE:
         key = origin.key(manifest.node, path) if path else ()
         if not key and ", " in place.value:  # a file has the rendered value
             key = tuple(place.value.partition(",")[0].partition("[")[0].split("."))

@@ -10,7 +10,7 @@ from typing import Any
 from kchaos.models.api.ids import label
 from kchaos.models.api.tree import FieldPath, at
 from kchaos.models.manifests.loaded import Loaded, Manifest, path_text
-from kchaos.models.manifests.notes import RENDERING, Note, Rule
+from kchaos.models.manifests.notes import IN_A_TEMPLATE, RENDERING, Note, Rule
 from kchaos.models.manifests.redact import is_secret_name
 from kchaos.models.manifests.source import Text
 
@@ -54,7 +54,8 @@ def _note(one: Manifest, path: FieldPath, trace: str, hint: str) -> Note:
     if one.obj["kind"] == "Secret" or is_secret_name(name) or not re.search(r"\(\w+64=\d{1,5}\)", trace):
         trace = re.sub(r"(?s)(?<=[=\[]).+(?=.)|^[\d.]+", "…", trace)
     text = f"{name} of {label(one.obj)} is rendered with {trace}, which a template has printed in place of a value"
-    return one.note("KC370", "warning", path_text(path), text, hint)._replace(set_by="", cause=f"{trace} in {name}")
+    note = one.note("KC370", "warning", path_text(path), text, hint).caused_by(IN_A_TEMPLATE)
+    return note._replace(set_by="", cause=f"{trace} in {name}")
 
 
 def _texts(tree: Any, path: FieldPath) -> Iterator[FieldPath]:

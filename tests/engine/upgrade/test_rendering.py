@@ -39,7 +39,7 @@ def chart(action, where=VARIABLE, **values):
 )
 def test_traces_of_a_template(cli, action, where, trace):
     result = run(cli, None, chart(action, where, port=8080, size=10485760, login={"word": "hunter2"}))
-    found = [(trace in one["summary"], one["file"]) for one in findings(result, "KC370")]
+    found = [(trace in one["summary"], one["change_in"]["file"]) for one in findings(result, "KC370")]
     assert found == [(True, "new/templates/app.yaml")] * bool(trace) and "hunter2" not in json.dumps(result)
 
 
