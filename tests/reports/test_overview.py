@@ -19,7 +19,7 @@ from kchaos.engine.results.resilience import resilience
 from kchaos.engine.results.result import Cell
 from kchaos.engine.rules import rule_of
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.manifests.notes import UNBOUNDED, UNGUARDED
+from kchaos.models.manifests.notes import SPARE_MOUNT, UNBOUNDED, UNGUARDED
 from kchaos.properties.advice_texts import remedies
 from kchaos.reports.actions import place
 from kchaos.reports.headline import headline
@@ -77,7 +77,7 @@ def test_the_table_names_only_what_exists():
     listed = [(rule, event) for events in table().rules.values() for event in events for rule in events[event]]
     assert all(rule_of(rule) and event in table().events for rule, event in listed) and len(dict(listed)) == len(listed)
     kinds = {kind for some in table().generic.values() for kind in some}
-    assert kinds - set(remedies()) == {UNBOUNDED, UNGUARDED}
+    assert kinds - set(remedies()) == {UNBOUNDED, UNGUARDED, SPARE_MOUNT}
 
 
 def test_harm_decides_the_order_and_generic_advice_comes_below():

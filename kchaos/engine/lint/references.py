@@ -20,7 +20,7 @@ from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get, mappings
 from kchaos.models.manifests.chart_defaults import VALUES
 from kchaos.models.manifests.load import Loaded, Manifest
-from kchaos.models.manifests.notes import ASSUMED, DOCS, MADE_ELSEWHERE, MISSPELT, NOT_IN_INPUT, Note, Rule
+from kchaos.models.manifests.notes import ASSUMED, DOCS, MADE_ELSEWHERE, MISSPELT, NOT_IN_INPUT, SPARE_MOUNT, Note, Rule
 from kchaos.models.manifests.pod_templates import CLAIM, Need, Pods, needs_of, pods_of
 from kchaos.models.manifests.previews import why_no_secrets
 from kchaos.models.security.rbac import Rbac
@@ -202,7 +202,7 @@ def _sub_paths(one: Pods, known: Existing, writers: Creators) -> Iterator[Note]:
                 hint = did_you_mean(wanted, files, "write one of those, add that key, or remove the mount")
                 optional = {*files} <= {each.get("subPath") for each in container["volumeMounts"]}  # no file is left
                 note = one.manifest.note("KC319", "warning", at, text, hint)
-                note = note.caused_by("spare mount" if optional else MISSPELT)
+                note = note.caused_by(SPARE_MOUNT if optional else MISSPELT)
                 yield note._replace(root=f"{note.object} subPath", cause=f"subPath {wanted}")
 
 
