@@ -19,7 +19,7 @@ def deletion(mark: Mark, release: Release, instead: str = "") -> tuple[str, str]
     data, removed = mark.data, REMOVED in release.options
     by, what = data["by"], named(instead or data["object"])
     keep = _KEEP.get(release.deployer, "helm.sh/resource-policy: keep")
-    keep = keep.replace("Prune=", "Delete=") if removed or data.get("reinstall") else keep
+    keep = keep.replace("Prune=", "Delete=") if removed else keep
     race = f"unless {data.get('to')} happens to be applied first, " if data.get("race") else ""
     if data.get("each_time"):
         advice = "take Force=true,Replace=true off it, or set that for a single sync"

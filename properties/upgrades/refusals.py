@@ -141,7 +141,8 @@ class Refusals(DuringUpgrade):
             if f"Namespace//{ident.split('/')[1]}" in self.did("pruned"):
                 continue  # that deletion is the finding
             release, said = self.plan(refused).release, read_message(refused.data["why"])
-            words, advice, field, cause = explained(refused, self.before.objects.get(ident), self.manifest(ident))
+            old, new = self.before.objects.get(ident), self.manifest(ident)
+            words, advice, field, cause = explained(refused, old, new)
             if holder := self._holder(ident, said):
                 words += f" (the old {named(holder)} still holds it)"
                 how = (
@@ -152,7 +153,6 @@ class Refusals(DuringUpgrade):
                 advice = advised(
                     advice.kind, f"{named(holder)} is still in place when this is applied: {how}", holder=holder
                 )
-            old, new = self.before.objects.get(ident), self.manifest(ident)
             if owner := refused.data.get("owner"):
                 words += f" (it belongs to {owner}{', unless that happens to go first' * refused.data['race']})"
                 how = _TAKE_OVER.format(owner=owner) if release.tool.helm else "sync once without FailOnSharedResource"
